@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncGenerator, Awaitable, Callable
+from functools import partial
 from typing import TypeVar, cast
 
 from oned.agent import checking
@@ -20,6 +21,7 @@ from oned.agent.facets.devices import DEVICES
 from oned.agent.guests import machines
 from oned.agent.network import firewall
 from oned.agent.protocol import Machine, Order, Query, Report, Result, Token, footprints
+from oned.agent.records import survey, writing
 from oned.agent.reporting import Reporter, measure
 from oned.agent.storage.files import images
 from oned.agent.system import Lock, System
@@ -111,6 +113,10 @@ class Agent:
                 return await transfer.describe(self._system, query)
             if query["query"] == "backups":
                 return await backup_survey.answer(self._system, query)
+            if query["query"] == "survey-vms":
+                return await survey.answer(self._mounts, query)
+            if query["query"] == "write-records":
+                return await writing.Writer(self._mounts, self._leader).answer(query)
             if query["query"] == "check":
                 return await checking.check(self._mounts, query)
             if query["query"] == "stat":
@@ -137,7 +143,8 @@ async def _outcome(attempt: Attempt) -> Result:
         # An order that waits here holds no thread, says why it waits, and can be cancelled.
         for directory in action.mounts(work):
             await attempt.mounts.space(directory)
-        result = await action.run(attempt, work)
+        writer = writing.Writer(attempt.mounts, attempt.leader)
+        result = await writer.accompany(attempt.order, partial(action.run, attempt, work))
         if attempt.warnings:
             result["warning"] = ". ".join(filter(None, (result.get("warning"), *attempt.warnings)))
         return result

@@ -10,7 +10,7 @@ run on every server.
 - hosts: ``monitor``, ``host_fencing``, ``evacuator``, ``firewalls``, ``zombies``
 - placement: ``scheduler``, ``rescheduler``, ``planner``
 - queued work: ``backups``, ``scheduled_actions``, ``guest_commands``, ``network_updater``,
-  ``hook_runner``
+  ``hook_runner``, ``records``
 - the zone: ``activator``, ``data_migrations``, ``retention``, ``markets``, ``metrics``
 """
 

@@ -30,6 +30,8 @@ from oned.controller.host_fencing import HostFencer, Summary
 from oned.controller.host_probe import HostProbe
 from oned.controller.links import Links
 from oned.controller.monitor import Monitor
+from oned.controller.records import agenda
+from oned.controller.records.writer import RecordWriter
 from oned.controller.rescheduler import Rescheduler
 from oned.controller.scheduled_actions import Timetable
 from oned.controller.scheduler import Scheduler
@@ -88,6 +90,7 @@ FOLLOWED = frozenset(
         *network_updater.TABLES,
         *firewalls.TABLES,
         *checker.TABLES,
+        *agenda.TABLES,
     }
 )
 """The tables whose changes ``Controller.changed`` must get."""
@@ -105,6 +108,7 @@ class _Leadership:
         *,
         checks_hosts: bool,
         host_probe: HostProbe | None,
+        due_records: agenda.Agenda,
     ) -> None:
         self._database = changes.services.database
         self._tasks = tasks
@@ -131,6 +135,7 @@ class _Leadership:
         self.links = links
         self._firewalls = firewalls.Firewalls(changes, links, tasks)
         self._locks = GroupLocks(changes, links, tasks)
+        self._records = RecordWriter(changes, links, tasks, due_records)
         self.sender = Sender(
             changes,
             links,
@@ -139,6 +144,7 @@ class _Leadership:
             locks=self._locks,
             closed=self._monitor.order_closed,
             allowed=self.host_fencer.wait_until_allowed,
+            attach=self._records.attach,
         )
         for fence in FENCES.find(self._database.reader):  # before any order is sent
             self._follow_fence(fence.body, exists=True)
@@ -166,6 +172,7 @@ class _Leadership:
         self._tasks.start("VMs of backup jobs", self._backups.move_vms)
         self._tasks.start("network updates", self._networks.run)
         self._tasks.start("retention", self._retain)
+        self._tasks.start("records", self._records.run)
         self.checker.load()
         self._commands.load()
         self._locks.load()
@@ -282,6 +289,7 @@ class Controller:
         self._tasks = Tasks(changes.services.sources.now, changes.services.turns)
         self._term: Term | None = None
         self._leadership: _Leadership | None = None
+        self._due_records = agenda.Agenda(changes.services.sources.now)
         changes.ask = self._ask
 
     def leading(self, term: Term) -> None:
@@ -296,6 +304,7 @@ class Controller:
 
     def changed(self, changes: Sequence[RowChange]) -> None:
         """Handle the row changes of applied entries."""
+        self._due_records.follow(changes)
         if self._leadership is not None and self._services.phase is not Phase.ACTIVE:
             assert self._term is not None
             self.leading(self._term)  # a copy has found its original after all
@@ -347,6 +356,7 @@ class Controller:
             self._execute,
             checks_hosts=self._checks_hosts,
             host_probe=self._host_probe,
+            due_records=self._due_records,
         )
         self._tasks.start("load", self._leadership.load)
         self._confirm_takeover()
@@ -363,8 +373,8 @@ class Controller:
             self._host_probe.withdraw()
         self._term = self._leadership = None
         self._changes.outbox.backlog.clear()
-        self._services.observed.orders.clear()
-        self._services.observed.hosts.clear()
+        self._due_records.reset()
+        self._services.observed.end_term()
 
     async def _ask(self, target: Target, query: Query, uid: int) -> Result:
         if query["query"] == SURVEY:

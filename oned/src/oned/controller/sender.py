@@ -8,7 +8,7 @@ from contextlib import AbstractAsyncContextManager, nullcontext
 from functools import partial
 
 from oned.agent.actions.adoption import may_copy
-from oned.agent.protocol import Result
+from oned.agent.protocol import Order, Result
 from oned.controller.drivers.interface import Unreachable
 from oned.controller.firewalls import Firewalls
 from oned.controller.group_locks import GroupLocks
@@ -40,7 +40,7 @@ _COPIES = ("import", "create", "await-upload", "restore-image", "publish")
 class Sender:
     """Sends the open orders during one term. ``closed`` is called for each order that ends.
 
-    Each attempt to send an order first waits for ``allowed``.
+    Each attempt to send an order first waits for ``allowed``. ``attach`` adds its VM's record.
 
     Attributes:
         open: the open orders, by the key of their row.
@@ -56,6 +56,7 @@ class Sender:
         locks: GroupLocks,
         closed: Callable[[OpenOrder], None],
         allowed: Callable[[OpenOrder], Awaitable[None]] | None = None,
+        attach: Callable[[OpenOrder, Order], Order] = lambda _row, order: order,
     ) -> None:
         self.open: dict[str, OpenOrder] = {}
         self._changes = changes
@@ -64,6 +65,7 @@ class Sender:
         self._firewalls = firewalls
         self._locks = locks
         self._closed, self._allowed = closed, allowed
+        self._attach = attach
         self._fenced: dict[str, Phase] = {}
         self._recorder = Recorder(changes, tasks)
         self._copies = Slots(per_user=COPIES_PER_USER)
@@ -141,7 +143,8 @@ class Sender:
                     async with asyncio.timeout(order["timeout_seconds"] + GRACE_SECONDS):
                         again = progress.attempts > 1
                         await self._firewalls.precede_order(row.host_id, connection, again=again)
-                        return self._locks.explain(await connection.run(order, note))
+                        result = await connection.run(self._attach(row, order), note)
+                        return self._locks.explain(result)
             except Unreachable as error:
                 progress.output, progress.is_unreachable = str(error), True
             finally:

@@ -441,6 +441,16 @@ VM_BACKUPS = Problem(
     " schedule whose author is disabled.",
 )
 
+VM_RECORDS = Problem(
+    "vm_records",
+    Severity.DEGRADED,
+    Subject.ZONE,
+    "A VM's record cannot be written beside its disks, so a restore may miss its latest changes",
+    'Repair the cause, which the leader logs as "a VM\'s record cannot be written". The write is'
+    " retried.",
+    after_seconds=25.0,
+)
+
 BACKUP_JOBS = Problem(
     "backup_jobs",
     Severity.DEGRADED,

@@ -26,6 +26,8 @@ class Observed:
 
     orders: dict[str, Progress] = field(default_factory=dict)
     hosts: dict[int, tuple[int, Report]] = field(default_factory=dict)
+    unwritten_records: set[int] = field(default_factory=set)
+    """The VMs whose records could not be written."""
     samples: Samples = field(default_factory=Samples)
     """Unlike the rest, these are on every server and outlast a term."""
     federation: Callable[[], Mapping[str, Any] | None] = lambda: None
@@ -36,3 +38,9 @@ class Observed:
     """Describes the lag on a standby's leader; empty on any other server."""
     key_file: Callable[[], AttributeCipher | None] = lambda: None
     """Reads this server's ``one_key``, which may be newer than the key that it has loaded."""
+
+    def end_term(self) -> None:
+        """Forget what only a leader keeps current."""
+        self.orders.clear()
+        self.hosts.clear()
+        self.unwritten_records.clear()

@@ -78,24 +78,24 @@ class Carrier(TypedDict, total=False):
 
 
 class WriteRecords(TypedDict):
-    """Write records, and delete ``obsolete`` directories in ``DETACHED``. Returns ``Written``."""
+    """Write records. The result's ``details`` are ``Written``.
+
+    Attributes:
+        obsolete: directories in ``DETACHED`` to delete.
+        datastores: those whose directories in ``DETACHED`` the host lists afterwards.
+    """
 
     query: Literal["write-records"]
     deposits: list[Deposit]
     obsolete: list[str]
+    datastores: list[str]
 
 
 class Written(TypedDict, total=False):
-    """The ``details`` of the result: why a write or deletion failed, by directory."""
+    """Why a write or deletion failed, by directory; and the directories that were asked for."""
 
     errors: dict[str, str]
-
-
-class ListDetached(TypedDict):
-    """Ask for the directories in ``DETACHED`` of these datastores, as ``details["paths"]``."""
-
-    query: Literal["list-detached"]
-    datastores: list[str]
+    detached: list[str]
 
 
 class Survey(TypedDict):
@@ -180,4 +180,4 @@ class Page(TypedDict):
     next: str
 
 
-RecordQuery = Union[WriteRecords, ListDetached, Survey]
+RecordQuery = Union[WriteRecords, Survey]

@@ -14,11 +14,11 @@ from functools import partial
 from posixpath import basename, dirname
 
 from oned.agent import files
-from oned.agent.errors import Failed, Stalled
+from oned.agent.errors import Failed, Stale, Stalled
 from oned.agent.execution.leader_token import LeaderToken
 from oned.agent.execution.mounts import SPACE_SECONDS, Mounts
-from oned.agent.protocol import Result, records
-from oned.agent.protocol.records import Deposit, ListDetached, Stamp, WriteRecords
+from oned.agent.protocol import Order, Result, records
+from oned.agent.protocol.records import Deposit, Stamp, WriteRecords, Written
 from oned.agent.records.survey import read_record
 from oned.agent.storage.directories import OWNER
 from oned.agent.system import System
@@ -42,18 +42,31 @@ class Writer:
         for path in query["obsolete"]:
             steps[path] = self._attempt(path, "delete", partial(self._delete_detached, path))
         errors = zip(steps, await asyncio.gather(*steps.values()))
-        return {
-            "outcome": "done",
-            "details": {"errors": {path: error for path, error in errors if error}},
-        }
+        written = Written(errors={path: error for path, error in errors if error})
+        listed = await asyncio.gather(*map(self._list_detached, query["datastores"]))
+        written["detached"] = [path for paths in listed for path in paths][:LISTED_MAX]
+        return {"outcome": "done", "details": dict(written)}
 
-    async def list_detached(self, query: ListDetached) -> Result:
-        paths = [
-            f"{folder}/{name}"
-            for folder in (f"{datastore}/{records.DETACHED}" for datastore in query["datastores"])
-            for name in await self._mounts.read(self._system.names, folder, SPACE_SECONDS)
-        ]
-        return {"outcome": "done", "details": {"paths": paths[:LISTED_MAX]}}
+    async def accompany(self, order: Order, work: Callable[[], Awaitable[Result]]) -> Result:
+        """Write an order's record before its work, or after it if that creates the directory.
+
+        A failed write does not change the result. The leader writes again when the order has ended.
+        """
+        deposit = order.get("record")
+        has_failed = deposit and await self.write(deposit)
+        result = await work()
+        if deposit and has_failed and result["outcome"] == "done":
+            with suppress(Stale):  # The next leader needs the result.
+                await self.write(deposit)
+        return result
+
+    async def _list_detached(self, datastore: str) -> list[str]:
+        folder = f"{datastore}/{records.DETACHED}"
+        try:
+            names = await self._mounts.read(self._system.names, folder)
+        except (Failed, Stalled):
+            return []  # Its obsolete records wait for the next leader.
+        return [f"{folder}/{name}" for name in names]
 
     async def write(self, deposit: Deposit) -> str:
         """Write one record. Return the error; nothing if this record or a newer one is there."""

@@ -21,6 +21,7 @@ from oned.server.probes.network import Network, roles_of
 from oned.server.probes.scheme import Scheme
 from oned.server.probes.scripts import Scripts
 from oned.server.probes.settings import Settings
+from oned.server.probes.vm_records import VmRecords
 
 
 def build(
@@ -56,5 +57,6 @@ def build(
         Backups(
             environment.server_name, environment.var, lambda: node.reader if is_readable() else None
         ),
+        VmRecords(api.changes.services.observed),
         MySQLCopy(node.store.mirror),
     ]

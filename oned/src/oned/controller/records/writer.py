@@ -1,0 +1,253 @@
+"""Sends the records that are due to their hosts in batches, and attaches records to orders."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+from dataclasses import dataclass, field
+from functools import partial
+from itertools import count, islice
+
+import msgspec
+import structlog
+
+from oned.agent.protocol import Order, Result
+from oned.agent.protocol.records import Deposit, WriteRecords, Written
+from oned.controller.drivers.interface import Unreachable
+from oned.controller.links import Links
+from oned.controller.records.agenda import Agenda
+from oned.controller.tasks import Tasks
+from oned.model import comparison
+from oned.model.calls.call import Call
+from oned.model.calls.failures import Failure
+from oned.model.common import sealing
+from oned.model.pools.objects import named
+from oned.model.tables.levels import Level
+from oned.model.tables.orders import SSH, OpenOrder, Target
+from oned.resources.hosts import outlines
+from oned.resources.hosts.model import ERROR, OFFLINE, Host
+from oned.resources.vms.lifecycle.store import OPERATIONS
+from oned.resources.vms.model import Vm
+from oned.resources.vms.records import envelope, sites
+from oned.resources.vms.records.building import Builder
+from oned.resources.vms.records.sites import Site
+from oned.transactions.changes import Changes
+from oned.transactions.fair_scheduling import pause
+
+LEVEL = Level.SHARED_FAULTS
+ROUND_SECONDS = 0.5
+"""Changes within this time share a write."""
+PER_SECOND = 100
+"""Records of unchanged VMs that are rewritten: after an upgrade, an election or a new key."""
+BATCH = 16
+ANSWER_SECONDS = 60.0
+KEY_SECONDS = 5.0
+"""Between checks for a new ``one_key`` or zone level."""
+
+_log = structlog.get_logger()
+
+
+@dataclass(slots=True)
+class _Queue:
+    """What waits for one host: the site of each VM, and the VM of each obsolete directory."""
+
+    due: dict[int, Site] = field(default_factory=dict)
+    obsolete: dict[str, int] = field(default_factory=dict)
+
+
+class RecordWriter:
+    """Writes records during one term of an active zone."""
+
+    def __init__(self, changes: Changes, links: Links, tasks: Tasks, agenda: Agenda) -> None:
+        self._changes, self._links, self._tasks, self._agenda = changes, links, tasks, agenda
+        self._unwritten = changes.services.observed.unwritten_records
+        self._queues: dict[str, _Queue] = {}
+        self._detached: dict[int, set[Site]] = {}
+        self._listed: set[str] = set()
+        """The hosts that have listed their detached records."""
+        self._serials = count()
+        self._has_work = asyncio.Event()
+
+    def attach(self, row: OpenOrder, order: Order) -> Order:
+        """Return the order with its VM's present record, or as it is if it gets none."""
+        if sites.may_carry(row) and (call := self._call()).has(LEVEL):
+            site = sites.of_order(call, row)
+            if site and (deposit := self._deposit(call, Builder(call), row.oid, site)):
+                return {**order, "record": deposit}
+        return order
+
+    async def run(self) -> None:
+        """Queue all VMs now and after each new key, and pass those that are due to their hosts."""
+        while not self._call().has(LEVEL):  # noqa: ASYNC110
+            await asyncio.sleep(KEY_SECONDS)
+        self._agenda.wake = self._has_work.set
+        used_key: bytes | None = None
+        while True:
+            await asyncio.sleep(ROUND_SECONDS)
+            cipher = self._changes.read(sealing.find_key)
+            if (key := cipher.keys[0] if cipher else b"") != used_key:
+                used_key = key
+                self._agenda.add_all(self._changes.read(sites.live_vms))
+            await self._route(self._agenda.take(int(PER_SECOND * ROUND_SECONDS)))
+            if not self._agenda:
+                self._has_work.clear()
+                with suppress(TimeoutError):
+                    async with asyncio.timeout(KEY_SECONDS):
+                        await self._has_work.wait()
+
+    def _call(self) -> Call:
+        return self._changes.read(lambda call: call)
+
+    async def _route(self, oids: list[int]) -> None:
+        """Add VMs to their hosts' queues, all at once, so that they form batches."""
+        routed: dict[int, Site] = {}
+        for first in range(0, len(oids), 4 * BATCH):
+            call = self._call()
+            for oid in oids[first : first + 4 * BATCH]:
+                if site := sites.of_vm(call, oid):
+                    routed[oid] = site
+                else:
+                    self._agenda.forget(oid)
+                    self._settle(oid, "")
+            await pause()
+        for oid, site in routed.items():
+            self._queue(site.host).due[oid] = site
+
+    def _queue(self, host: str) -> _Queue:
+        if host not in self._queues:
+            self._queues[host] = _Queue()
+            self._tasks.start(("records", host), partial(self._drain, host))
+        return self._queues[host]
+
+    async def _drain(self, host: str) -> None:
+        """Send batches until the host's queue is empty. If it does not answer, retry all later."""
+        queue = self._queues[host]
+        try:
+            while (queue.due or queue.obsolete) and self._state_of(host) != OFFLINE:
+                await self._send_batch(host, queue)
+            error = ""
+        except (Unreachable, TimeoutError) as failure:
+            # A host in ERROR is a standing problem already.
+            error = "" if self._state_of(host) == ERROR else str(failure) or "no answer"
+        del self._queues[host]
+        for oid in queue.due:
+            if self._changes.read(self._may_write, oid, host):
+                self._retry(oid, error and f"{host}: {error}")
+        if queue.obsolete:
+            self._listed.discard(host)
+
+    def _state_of(self, host: str) -> int | None:
+        reader = self._changes.services.database.reader
+        oid = named(reader, Host.KIND, host)
+        outline = None if oid is None else outlines.load(reader, oid)
+        return outline.state if outline else None
+
+    async def _send_batch(self, host: str, queue: _Queue) -> None:
+        # The timeout is outside, so that it does not drop the connection of the host's orders.
+        async with (
+            asyncio.timeout(ANSWER_SECONDS),
+            self._links.to(Target(SSH, host), can_wait=True) as connection,
+        ):
+            query, sent = self._build_batch(host, queue)
+            if not (query["deposits"] or query["obsolete"]):
+                await pause()
+                return
+            try:
+                written = _parse(await connection.ask(query), query)
+            except BaseException:
+                queue.due = sent | queue.due
+                self._listed.discard(host)
+                raise
+        self._listed.add(host)
+        for path in written.get("detached", ()):
+            if (oid := self._changes.read(sites.vm_of_detached, path)) is not None:
+                known, site = self._detached.setdefault(oid, set()), Site(host, path, True)
+                if site not in known:
+                    known.add(site)
+                    self._agenda.add([oid])
+            await pause()
+        for oid, site in sent.items():
+            if error := written.get("errors", {}).get(site.directory):
+                self._retry(oid, f"{host}: {error}")
+            else:
+                self._settle(oid, site.directory)
+
+    def _build_batch(self, host: str, queue: _Queue) -> tuple[WriteRecords, dict[int, Site]]:
+        """Take the next batch from a queue. Return its query, and the site of each VM in it."""
+        call, sent = self._call(), {}
+        builder = Builder(call)
+        unlisted = [] if host in self._listed else sites.detaching_datastores(call)
+        query = WriteRecords(query="write-records", deposits=[], obsolete=[], datastores=unlisted)
+        for oid in list(islice(queue.due, BATCH)):
+            if (site := queue.due.pop(oid)) != sites.of_vm(call, oid):
+                self._agenda.add([oid])
+            elif deposit := self._deposit(call, builder, oid, site):
+                query["deposits"].append(deposit)
+                sent[oid] = site
+        for path in list(islice(queue.obsolete, BATCH)):
+            home = sites.of_vm(call, oid := queue.obsolete.pop(path))
+            if (home and home.directory == path) or not self._may_write(call, oid, host):
+                self._detached.setdefault(oid, set()).add(Site(host, path, True))
+            else:
+                query["obsolete"].append(path)
+        return query, sent
+
+    def _may_write(self, call: Call, oid: int, host: str) -> bool:
+        """Whether the comparison after a restore is done with a record. If not, hold its VM."""
+        is_allowed = comparison.may_write_record(call.reader, oid, host)
+        if not is_allowed:
+            self._agenda.hold(oid)
+            self._unwritten.discard(oid)
+        return is_allowed
+
+    def _deposit(self, call: Call, builder: Builder, oid: int, site: Site) -> Deposit | None:
+        """Build and seal a record. If that is not possible now, the VM is queued for later."""
+        if not self._may_write(call, oid, site.host):
+            return None
+        try:
+            record = builder.build(call.view(Vm, oid))
+            sealed = envelope.seal(sealing.zones_key(call), record)
+        except (Failure, envelope.TooLarge) as error:
+            self._retry(oid, error.text if isinstance(error, Failure) else str(error))
+            return None
+        except Exception:  # noqa: BLE001  # a damaged row must stop neither orders nor other VMs
+            _log.exception("a VM's record cannot be built", vm=oid)
+            self._retry(oid, "the record cannot be built: run 'onedb fsck'")
+            return None
+        self._agenda.watch(record)
+        if site.is_detached:
+            self._detached.setdefault(oid, set()).add(site)
+        return Deposit(
+            directory=site.directory,
+            sealed=sealed,
+            serial=next(self._serials),
+            is_detached=site.is_detached,
+        )
+
+    def _retry(self, oid: int, error: str) -> None:
+        """Queue a VM for later, and note its error, if any, for the standing problem."""
+        self._agenda.delay(oid)
+        # An operation may have yet to create the directory, or may just have deleted it.
+        if error and not OPERATIONS.get(self._changes.services.database.reader, oid):
+            if oid not in self._unwritten:
+                _log.warning("a VM's record cannot be written", vm=oid, error=error)
+            self._unwritten.add(oid)
+
+    def _settle(self, oid: int, directory: str) -> None:
+        """Note that a VM's record is in this directory, or in none, and delete detached copies."""
+        self._unwritten.discard(oid)
+        for site in sorted(self._detached.pop(oid, ())):
+            # The same path on another host may be the same directory.
+            if site.directory == directory:
+                self._detached.setdefault(oid, set()).add(site)
+            else:
+                self._queue(site.host).obsolete[site.directory] = oid
+
+
+def _parse(result: Result, query: WriteRecords) -> Written:
+    """Validate a host's answer. If the query has failed as a whole, each write has."""
+    if result["outcome"] == "done":
+        with suppress(msgspec.ValidationError):
+            return msgspec.convert(result.get("details", {}), Written)
+    error = result.get("message") or "the answer is malformed"
+    return Written(errors={deposit["directory"]: error for deposit in query["deposits"]})

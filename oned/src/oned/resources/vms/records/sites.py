@@ -1,0 +1,107 @@
+"""Decides which host and directory keep a VM's record, and which orders carry it there."""
+
+from __future__ import annotations
+
+import re
+from typing import NamedTuple
+
+from oned.agent.protocol.records import DETACHED
+from oned.model.calls.call import Call
+from oned.model.tables.orders import DUMMY, SSH, OpenOrder
+from oned.model.vm_states import State
+from oned.resources.datastores import Datastore
+from oned.resources.vms.lifecycle import compat
+from oned.resources.vms.lifecycle.placements import PLACEMENTS, Role
+from oned.resources.vms.lifecycle.run import RETIRE
+from oned.resources.vms.model import Vm
+from oned.resources.vms.records.model import subject_of
+from oned.resources.vms.storage import stored_files
+
+CARRIERS = frozenset(
+    {
+        *("boot", "checkpoint", "adopt-vm"),
+        *("receive", "send", "adopt", "take-over", "reserve", "store", "fetch"),
+        *("create-disk", "delete-disk", "resize-disk", "restore-disks", "plug", "unplug", "resize"),
+        *("create-snapshot", "revert-snapshot", "delete-snapshot"),
+        *("create-disk-snapshot", "revert-disk-snapshot", "delete-disk-snapshot"),
+        *("capture", "store-backup"),
+    }
+)
+"""The actions that start, move, change or back up a guest. Powering it off waits for no record."""
+
+_DETACHED_PATH = re.compile(rf".*/{DETACHED}/(vm-([0-9]{{1,10}})-[0-9]+)")
+
+
+class Site(NamedTuple):
+    """A directory on a host. One that ``is_detached`` exists only for the record."""
+
+    host: str
+    directory: str
+    is_detached: bool = False
+
+
+def of_vm(call: Call, oid: int) -> Site | None:
+    """Return the site at a VM's home; None if it has no disks on a real host."""
+    placements = PLACEMENTS.find(call.reader, vm=oid)
+    home = next((place for place in placements if place.role == Role.HOME), None)
+    if not placements and (vm := call.peek(Vm, oid)) and vm.lifecycle_state.is_on_host:
+        home = None if vm.read_only else compat.placement(vm)
+    if home is None or home.vm_mad == DUMMY:
+        return None
+    datastore = call.peek(Datastore, home.ds_id)
+    if datastore is None or datastore.read_only:
+        return None
+    host = home.hostname or stored_files.working_host(call, call.view(Vm, oid))
+    if home.is_stored and not (home.directory or datastore.backend.shares_directories):
+        subject = subject_of(call.view(Vm, oid))
+        return Site(host, f"{datastore.base_path}/{DETACHED}/{subject}", is_detached=True)
+    return Site(host, home.directory or f"{datastore.base_path}/{oid}")
+
+
+def may_carry(row: OpenOrder) -> bool:
+    """A test without reads that rules out most orders."""
+    work = row.order["work"]
+    return (
+        row.kind == Vm.KIND.root
+        and row.target.driver == SSH
+        and row.purpose != RETIRE
+        and (work["action"] in CARRIERS or work["action"] == "delete")
+        and "machine" in work
+    )
+
+
+def of_order(call: Call, row: OpenOrder) -> Site | None:
+    """Return where an order that ``may_carry`` a record writes it, if anywhere."""
+    work = row.order["work"]
+    if work["action"] in CARRIERS:
+        return Site(row.target.host, work["machine"]["directory"])
+    # An undeploy is about to delete the only directory of a VM whose disks are elsewhere.
+    site = None if work["machine"].get("is_stored") else of_vm(call, row.oid)
+    return site._replace(host=row.target.host) if site and site.is_detached else None
+
+
+def live_vms(call: Call) -> list[int]:
+    """Return the IDs of all VMs that are not terminated, with those of a host together."""
+    placed = call.reader.rows("SELECT vm FROM placements ORDER BY hostname, vm")
+    live = call.reader.rows(
+        "SELECT oid FROM vm_pool INDEXED BY vm_pool_access WHERE state != ?", State.DONE.value[:1]
+    )
+    return [int(oid or 0) for (oid,) in dict.fromkeys(placed + live)]
+
+
+def detaching_datastores(call: Call) -> list[str]:
+    """Return the directories of the datastores that may have detached records."""
+    bodies = call.reader.rows("SELECT body FROM datastore_pool ORDER BY oid")
+    stores = (Datastore.parse(str(body)) for (body,) in bodies)
+    return [
+        store.base_path
+        for store in stores
+        if store.is_system and not store.backend.shares_directories
+    ]
+
+
+def vm_of_detached(call: Call, path: str) -> int | None:
+    """Return the VM whose detached record a host has listed; None if the zone does not know it."""
+    match = _DETACHED_PATH.fullmatch(path)
+    vm = call.peek(Vm, int(match[2])) if match else None
+    return vm.oid if match and vm and subject_of(vm) == match[1] else None
