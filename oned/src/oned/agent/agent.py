@@ -12,7 +12,7 @@ from oned.agent.actions import declared, guest_commands
 from oned.agent.backups import survey as backup_survey
 from oned.agent.backups import transfer
 from oned.agent.errors import AgentError, Failed, Superseded, Unavailable, Uncertain
-from oned.agent.execution import group_locks, journal
+from oned.agent.execution import forgetting, group_locks, journal
 from oned.agent.execution.attempt import POLL_SECONDS, Attempt, clock
 from oned.agent.execution.journal import Journal
 from oned.agent.execution.leader_token import LeaderToken
@@ -117,6 +117,8 @@ class Agent:
                 return await survey.answer(self._mounts, query)
             if query["query"] == "write-records":
                 return await writing.Writer(self._mounts, self._leader).answer(query)
+            if query["query"] == "forget-journals":
+                return await forgetting.answer(self._system, self._leader, query)
             if query["query"] == "check":
                 return await checking.check(self._mounts, query)
             if query["query"] == "stat":

@@ -13,6 +13,7 @@ from oned.controller import (
     activator,
     checker,
     firewalls,
+    journal_cleaner,
     leap_recorder,
     markets,
     network_updater,
@@ -146,6 +147,7 @@ class _Leadership:
             allowed=self.host_fencer.wait_until_allowed,
             attach=self._records.attach,
         )
+        self._clean_journals = partial(journal_cleaner.run, changes, links, self.sender.open)
         for fence in FENCES.find(self._database.reader):  # before any order is sent
             self._follow_fence(fence.body, exists=True)
 
@@ -173,6 +175,7 @@ class _Leadership:
         self._tasks.start("network updates", self._networks.run)
         self._tasks.start("retention", self._retain)
         self._tasks.start("records", self._records.run)
+        self._tasks.start("journals", self._clean_journals)
         self.checker.load()
         self._commands.load()
         self._locks.load()

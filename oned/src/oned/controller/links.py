@@ -142,6 +142,9 @@ class Links:
         except (Unreachable, TimeoutError) as error:
             return Result(outcome="failed", message=str(error) or f"no answer from {target.host}")
 
+    def connected(self) -> list[Target]:
+        return [target for target, link in self._links.items() if link.connection]
+
     def last_failure(self, target: Target) -> type[Unreachable] | None:
         """How the last attempt to connect failed; None if it succeeded."""
         return self._failures.get(target)

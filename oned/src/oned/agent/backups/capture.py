@@ -16,7 +16,7 @@ from oned.agent.facets.snapshots import SNAPSHOTS
 from oned.agent.facets.transfers import TRANSFERS
 from oned.agent.guests import machines
 from oned.agent.protocol import Result, backups
-from oned.agent.protocol.backups import DESCRIPTION, Await, Capture
+from oned.agent.protocol.backups import DESCRIPTION, RECORD, Await, Capture
 from oned.agent.protocol.disks import megabytes
 from oned.agent.storage.interface import Tracked
 
@@ -142,9 +142,12 @@ class _Capture:
 
     async def _complete(self) -> int:
         """Make the directory durable, and return its size in MB."""
-        description, size = f"{self._directory}/{DESCRIPTION}", 0
-        await self._system.write(description, self._work["description"].encode())
-        for path in (*self._copies.values(), description):
+        texts, size = {f"{self._directory}/{DESCRIPTION}": self._work["description"]}, 0
+        if record := self._attempt.order.get("record"):
+            texts[f"{self._directory}/{RECORD}"] = record["sealed"]
+        for path, text in texts.items():
+            await self._system.write(path, text.encode())
+        for path in (*self._copies.values(), *texts):
             await self._system.sync(path)
             size += await self._system.facet(TRANSFERS).size(path)
         await self._system.sync(self._directory)

@@ -14,6 +14,7 @@ from urllib.parse import quote
 
 from oned.agent import files
 from oned.agent.errors import AgentError, Failed
+from oned.agent.execution.closed_orders import ClosedOrders, covers
 from oned.agent.execution.leader_token import LeaderToken
 from oned.agent.protocol import Order, Result
 from oned.agent.system import Lock, System
@@ -59,6 +60,18 @@ def lock_path(system: System, name: str) -> str:
     return f"{directory(system)}/locks/{quote(name, safe='')}"
 
 
+def orders_path(system: System, name: str) -> str:
+    return f"{directory(system)}/orders/{quote(name, safe='')}.json"
+
+
+async def load(system: System, path: str) -> list[Entry]:
+    try:
+        entries: list[Entry] = json.loads(await system.read(path) or b"[]")
+    except ValueError:
+        return []  # A damaged journal is a lost one.
+    return entries
+
+
 def name_of(order: Order) -> str:
     """A stored copy has a journal of its own, because its VM may run on the same host."""
     machine = order["work"].get("machine", {})
@@ -76,7 +89,8 @@ class Journal:
         self._system = system
         self._leader = leader
         self._order = order
-        self._path = f"{directory(system)}/orders/{quote(name_of(order), safe='')}.json"
+        self._path = orders_path(system, name_of(order))
+        self._closed = ClosedOrders(system, leader, directory(system))
         self._locks = lock_path(system, name_of(order))
 
     async def try_lock(self) -> Lock | None:
@@ -88,6 +102,8 @@ class Journal:
         async with self._edit() as entries:
             await self._leader.check()
             if self._is_sequence_used(entries):
+                return
+            if await self._is_forgotten(entries):
                 return
             if entry := self._find(entries):
                 # It was open in the backup from which the zone was restored.
@@ -106,6 +122,8 @@ class Journal:
         """The result of an order that was received; None while it is open."""
         entries = await self._load()
         if not self._find(entries) and self._is_sequence_used(entries):
+            return cancelled()
+        if await self._is_forgotten(entries):
             return cancelled()
         result = self._own(entries)["result"]
         if result:
@@ -187,11 +205,11 @@ class Journal:
         return entry
 
     async def _load(self) -> list[Entry]:
-        try:
-            entries: list[Entry] = json.loads(await self._system.read(self._path) or b"[]")
-        except ValueError:
-            return []  # A damaged journal is a lost one.
-        return entries
+        return await load(self._system, self._path)
+
+    async def _is_forgotten(self, entries: list[Entry]) -> bool:
+        """Whether the order is over, and its subject's file was deleted."""
+        return not entries and covers(await self._closed.load(), self._order["sequence"])
 
     @asynccontextmanager
     async def _edit(self) -> AsyncIterator[list[Entry]]:

@@ -87,6 +87,9 @@ async def try_lock(path: str) -> FileLock | None:
         return None
     except OSError as error:
         raise _failure(path, error) from error
+    if os.fstat(lock.descriptor).st_nlink == 0:  # Its last holder has just deleted the file.
+        lock.release()
+        return None
     return lock
 
 

@@ -13,6 +13,7 @@ from oned.agent.protocol.checks import Check
 from oned.agent.protocol.footprints import Footprints
 from oned.agent.protocol.group_locks import Inquiry
 from oned.agent.protocol.inventory import Inventory
+from oned.agent.protocol.journals import ForgetJournals
 from oned.agent.protocol.links import Link, Tags
 from oned.agent.protocol.records import Carrier, RecordQuery
 from oned.agent.protocol.repositories import Describe, SurveyBackups
@@ -377,13 +378,17 @@ Query = Union[
     CommandStatus,
     Describe,
     SurveyBackups,
+    ForgetJournals,
     Enforce,
     Inquiry,
     Footprints,
     Check,
     RecordQuery,
 ]
-"""Safe to repeat, and in no journal. Only ``Enforce``, ``Inquiry`` and ``WriteRecords`` write."""
+"""Safe to repeat, and in no journal.
+
+Only ``Enforce``, ``Inquiry``, ``WriteRecords`` and ``ForgetJournals`` write.
+"""
 
 
 class Space(TypedDict):

@@ -56,6 +56,7 @@ class Kind:
             ``oned.model.tables.levels``.
         has_sizes: the sizes of an owner's objects can be summed without reading them.
         found_by: an SQL expression over the body, which gets an index.
+        live: an SQL condition for the objects that have not ended, if ended ones are kept.
         is_read_mostly: many calls load the same body, so it is cached in parsed form.
         mostly_same: the tags of elements without a usual form that most objects have in common.
         called: how messages name it, unless that is its root.
@@ -83,6 +84,13 @@ class Kind:
     configured_as: str = ""
     mostly_same: tuple[str, ...] = ()
     shared: bool | None = None
+    live: str = ""
+
+    @property
+    def live_rows(self) -> str:
+        """The SQL after FROM that visits no ended object. Add conditions with AND."""
+        index = "live" if self.live else "access"
+        return f"{self.table} INDEXED BY {self.table}_{index} WHERE {self.live or 1}"
 
     @property
     def word(self) -> str:

@@ -1,0 +1,62 @@
+"""Deletes the journals of subjects that have ended, and the lock files that nobody holds."""
+
+from __future__ import annotations
+
+from urllib.parse import unquote
+
+from oned.agent import files
+from oned.agent.execution import journal
+from oned.agent.execution.closed_orders import ClosedOrders, covers
+from oned.agent.execution.leader_token import LeaderToken
+from oned.agent.protocol import Result
+from oned.agent.protocol.journals import Closed, ForgetJournals
+from oned.agent.system import System
+
+KEPT_SECONDS = 7 * 86400
+"""A journal outlasts its last order by this, for troubleshooting. Safety does not depend on it."""
+PAGE_NAMES = 256
+
+
+async def answer(system: System, leader: LeaderToken, query: ForgetJournals) -> Result:
+    """Delete the ended journals whose orders are all closed, and list the next ones."""
+    directory = journal.directory(system)
+    if query["ended"]:
+        closed = await ClosedOrders(system, leader, directory).add(query["closed"])
+        for name in query["ended"]:
+            await _forget(system, leader, name, closed)
+    stored = await system.names(f"{directory}/orders")
+    kept = {unquote(name.removesuffix(".json")) for name in stored if name.endswith(".json")}
+    names = sorted(name for name in kept if name > query["after"])[:PAGE_NAMES]
+    if not names:
+        await _sweep_locks(system, kept)
+    return {"outcome": "done", "details": {"names": names}}
+
+
+async def _forget(system: System, leader: LeaderToken, name: str, closed: Closed) -> None:
+    def is_over(entry: journal.Entry) -> bool:
+        is_closed = entry["history"] != leader.token["history"] or covers(closed, entry["sequence"])
+        return is_closed and entry["events"][-1]["time"] <= system.now() - KEPT_SECONDS
+
+    locks, path = journal.lock_path(system, name), journal.orders_path(system, name)
+    if (work := await system.try_lock(f"{locks}.work")) is None:
+        return
+    try:
+        async with files.locked(system, f"{locks}.edit"):
+            await leader.check()
+            if all(map(is_over, await journal.load(system, path))):
+                await system.remove(f"{path}.new")
+                await system.remove(path)
+    finally:
+        work.release()
+
+
+async def _sweep_locks(system: System, journals: set[str]) -> None:
+    """Delete the free locks that belong to no journal. Those of volume groups hold data."""
+    directory = f"{journal.directory(system)}/locks"
+    for name in await system.names(directory):
+        is_needed = name.startswith("group.") or unquote(name).rpartition(".")[0] in journals
+        if not is_needed and (lock := await system.try_lock(f"{directory}/{name}")) is not None:
+            try:
+                await system.remove(f"{directory}/{name}")
+            finally:
+                lock.release()
