@@ -20,12 +20,16 @@ FIRST_SECONDS, INTERVAL_SECONDS = 10, 3600
 PAUSE_SECONDS = 0.05
 """The pause between batches, which leaves most of the time to API calls."""
 
+IDLE_BATCHES_MAX = 64
+"""After so many batches that delete nothing, a purge pauses until the next hour. So the data that
+is kept costs no more than this, however much there is."""
+
 _DAY_SECONDS = 86400
 _log = structlog.get_logger()
 
 
 async def run(changes: Changes) -> None:
-    """Run on the leader. It keeps no state: the next leader starts from the first VM."""
+    """Run on the leader. The next leader starts from the first VM."""
     services = changes.services
     settings = services.config.retention
     days = {
@@ -34,6 +38,7 @@ async def run(changes: Changes) -> None:
         "accounting": settings.accounting_days,
     }
     rounds_left = 0
+    cursors = dict.fromkeys(days, 0)
     while any(days.values()):
         await asyncio.sleep(FIRST_SECONDS)
         if not services.sources.is_sure():
@@ -48,19 +53,23 @@ async def run(changes: Changes) -> None:
         now = services.now()
         leaps = changes.read(Leaps)
         for kind in (kind for kind in days if days[kind] and is_ready):
-            await _purge(changes, kind, Period(0, leaps.recorded(now - days[kind] * _DAY_SECONDS)))
+            period = Period(0, leaps.recorded(now - days[kind] * _DAY_SECONDS))
+            cursors[kind] = await _purge(changes, kind, period, cursors[kind])
 
 
-async def _purge(changes: Changes, kind: str, period: Period) -> None:
-    batch, first, deleted = Batch(END, 0), 0, 0
+async def _purge(changes: Changes, kind: str, period: Period, first: int) -> int:
+    """Purge from the key ``first`` on, and return the key at which the next run begins."""
+    batch, deleted, idle = Batch(END, 0), 0, 0
 
     def purge(call: Call) -> None:
         nonlocal batch
         batch = purging.purge(call, kind, period, first)
 
-    while first != END and not changes.services.zone_disabled:
+    while first != END and idle < IDLE_BATCHES_MAX and not changes.services.zone_disabled:
         await changes.decide(purge)
         first, deleted = batch.following, deleted + batch.deleted
+        idle += not batch.deleted
         await asyncio.sleep(PAUSE_SECONDS)
     if deleted:
         _log.info("old data was deleted", data=kind, count=deleted)
+    return 0 if first == END else first

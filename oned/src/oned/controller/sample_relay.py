@@ -69,6 +69,7 @@ class SampleRelay:
         self._file = file
         self._samples = services.observed.samples
         self._samples.saved, self._samples.last_saved = file.series, file.newest
+        self._samples.saved_ids = file.ids
         self._interval = services.config.monitoring_interval_host_seconds
         self._history = Followed(services.database, "db_versioning", zone_history.read)
         self._opened_history: str | None = None

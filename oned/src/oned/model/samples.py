@@ -137,6 +137,7 @@ class Samples:
         unsent: samples that this server took as the leader, and has yet to send and save.
         saved: reads the saved samples of a kind and id after a time, in short runs, oldest first.
         last_saved: reads the last of them.
+        saved_ids: lists the objects of a kind that have saved samples after a time.
     """
 
     def __init__(self) -> None:
@@ -145,6 +146,7 @@ class Samples:
         self.unsent: deque[Sample] = deque(maxlen=QUEUE_MAX)
         self.saved: Callable[[int, int, int], Iterable[list[Sample]]] = lambda *_: ()
         self.last_saved: Callable[[int, int, int], Sample | None] = lambda *_: None
+        self.saved_ids: Callable[[int, int], list[int]] = lambda *_: []
 
     def publish(self, samples: list[Sample]) -> None:
         """Add samples that this server has taken."""
@@ -165,6 +167,10 @@ class Samples:
 
     def current(self, kind: int, oid: int) -> Sample | None:
         return self.vms.get(oid) if kind == VM else self.hosts.get(oid)
+
+    def ids(self, kind: int, after: int) -> list[int]:
+        """List the objects that have a current sample, or one that was saved after a time."""
+        return sorted({*(self.vms if kind == VM else self.hosts), *self.saved_ids(kind, after)})
 
     def newest(self, kind: int, oid: int, after: int) -> Sample | None:
         """Return the current sample, or else the last one that was saved after a time."""

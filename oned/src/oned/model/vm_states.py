@@ -146,3 +146,7 @@ class State(Enum):
     @property
     def is_failure(self) -> bool:
         return self.name.endswith("_FAILURE")
+
+
+LIVE_VMS = f"vm_pool INDEXED BY vm_pool_live WHERE state != {State.DONE.value[0]}"
+"""``Vm.KIND.live_rows``, for the resources that VMs depend on."""

@@ -20,7 +20,6 @@ from oned.model.pools.objects import NO_OID, PoolObject
 from oned.model.tables import rows
 from oned.model.tables.entry import Reader
 from oned.model.tables.levels import Level
-from oned.model.vm_states import State
 from oned.resources import documents
 from oned.resources.accounts import memberships
 from oned.resources.backups import job_methods as backup_jobs
@@ -47,7 +46,7 @@ RESOURCES: tuple[Resource[Any], ...] = tuple(
 )
 """What a user can own in one zone. Marketplaces and their apps belong to the whole federation."""
 
-_OWNED = "SELECT oid, gid, length(CAST(body AS BLOB)) FROM {0} INDEXED BY {0}_access WHERE uid = ?"
+_OWNED = "SELECT oid, gid, length(CAST(body AS BLOB)) FROM {} AND uid = ?"
 _NAMED_OWNERS = {"DISK": "IMAGE", "NIC": "NETWORK", "NIC_ALIAS": "NETWORK"}
 
 
@@ -94,10 +93,8 @@ def owned(call: Call, uid: int) -> Steps[list[Owned]]:
 
 def _of_kind(reader: Reader, resource: Resource[Any], uid: int) -> list[Owned]:
     """The query does not wait for changes in flight. An object that they create is left out."""
-    sql = _OWNED.format(table := resource.kind.table)
-    if resource is vms.RESOURCE:
-        sql += f" AND state != {State.DONE.value[0]}"
-    found: Any = reader.rows(*rows.loose(table, f"{sql} ORDER BY oid")(uid))
+    sql = _OWNED.format(resource.kind.live_rows)
+    found: Any = reader.rows(*rows.loose(resource.kind.table, f"{sql} ORDER BY oid")(uid))
     return [Owned(resource, *row) for row in found]
 
 

@@ -55,6 +55,7 @@ _ADD = "INSERT OR IGNORE INTO samples VALUES {}"
 _KEEP_NEWEST = """INSERT INTO newest VALUES {} ON CONFLICT (kind, oid)
 DO UPDATE SET time = excluded.time, data = excluded.data WHERE excluded.time > time"""
 _NEWEST = "SELECT data FROM newest WHERE kind = ? AND oid = ? AND time > ?"
+_IDS = "SELECT json_group_array(oid) FROM newest WHERE kind = ? AND time > ?"
 _PAGE = """SELECT data FROM samples WHERE (period, kind, oid, time) > (?, ?, ?, ?)
 ORDER BY period, kind, oid, time LIMIT ?"""
 _DECODER: msgspec.msgpack.Decoder[Sample] = msgspec.msgpack.Decoder(Sample)
@@ -81,7 +82,7 @@ def _insert(database: sqlite3.Connection, sql: str, rows: Sequence[tuple[object,
 class SampleFile:
     """The file is created by the first ``save``, and deleted if it turns out to be damaged.
 
-    ``series``, ``newest`` and ``close`` belong to the event loop. The other methods block, run in
+    ``series``, ``newest``, ``ids`` and ``close`` belong to the event loop. The others block, run in
     one other thread at a time, and raise ``StorageError``.
     """
 
@@ -154,6 +155,13 @@ class SampleFile:
             for (data,) in self._reading().execute(_NEWEST, (kind, oid, after)).fetchall():
                 return _DECODER.decode(data)
         return None
+
+    def ids(self, kind: int, after: int) -> list[int]:
+        """List the objects whose last sample is later than a time."""
+        with suppress(*_ERRORS):
+            ((listed,),) = self._reading().execute(_IDS, (kind, after))
+            return msgspec.json.decode(listed, type=list[int])
+        return []
 
     def close(self) -> None:
         self._close_reader()

@@ -57,11 +57,15 @@ def _pool(kind: Kind) -> Table:
         *names,
         # A covering index for filtering and sizing lists. Without it, SQLite has to read each body
         # to reach the columns after it.
-        Index(
-            f"{name}_access",
-            *("oid", "uid", "gid", "group_u", "other_u"),
-            *kind.columns,
-            text(SIZE),
+        *(
+            Index(
+                f"{name}_{suffix}",
+                *("oid", "uid", "gid", "group_u", "other_u"),
+                *kind.columns,
+                text(SIZE),
+                sqlite_where=text(kind.live) if suffix == "live" else None,
+            )
+            for suffix in (("access", "live") if kind.live else ("access",))
         ),
         *([Index(f"{name}_size", "uid", text(SIZE))] if kind.has_sizes else ()),
         *([Index(f"{name}_found", text(kind.found_by))] if kind.found_by else ()),

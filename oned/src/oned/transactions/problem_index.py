@@ -86,13 +86,11 @@ class ProblemIndex:
             self.affected, self._has_news = affected, False
 
     def _list(self, source: Source) -> Iterator[None]:
-        """Examine all objects of a pool."""
-        table, last = source.kind.table, -1
+        """Examine all objects of a pool that have not ended."""
+        last = -1
         if self._changes.services.level < source.kind.level:
             return
-        sql = (
-            f"SELECT oid FROM {table} INDEXED BY {table}_access WHERE oid > ? ORDER BY oid LIMIT ?"  # noqa: S608
-        )
+        sql = f"SELECT oid FROM {source.kind.live_rows} AND oid > ? ORDER BY oid LIMIT ?"  # noqa: S608
         while ids := [int(oid or 0) for (oid,) in self._database.reader.rows(sql, (last, BATCH))]:
             last = ids[-1]
             yield from self._examine(source, ids)

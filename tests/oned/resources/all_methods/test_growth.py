@@ -185,7 +185,7 @@ def test_vms_are_shown_without_parsing_or_sorting(zone, monkeypatch):
     for (sql, parameters), _ in list(zone.queries):
         plan = str(zone.rows(f"EXPLAIN QUERY PLAN {sql}", parameters))
         assert "TEMP B-TREE" not in plan
-        assert "CROSS JOIN" not in sql or "COVERING INDEX vm_pool_access" in plan
+        assert "CROSS JOIN" not in sql or "COVERING INDEX vm_pool_" in plan
 
 
 def test_a_list_hides_what_became_a_secret_after_it_was_stored(zone):

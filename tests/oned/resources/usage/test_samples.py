@@ -43,6 +43,7 @@ def file(tmp_path):
 @pytest.fixture
 def cloud(known, file):
     known.observed.samples.saved, known.observed.samples.last_saved = file.series, file.newest
+    known.observed.samples.saved_ids = file.ids
     cloud = Cloud(known)
     cloud.start()
     return cloud

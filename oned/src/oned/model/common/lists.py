@@ -26,6 +26,7 @@ class Chosen(NamedTuple):
 
     Attributes:
         source: a table with another form of the bodies, to read instead of the pool.
+        index: the end of the index's name.
     """
 
     kind: Kind
@@ -34,14 +35,24 @@ class Chosen(NamedTuple):
     order: str
     parameters: tuple[Value, ...]
     source: str = ""
+    index: str = "access"
+
+    def only_live(self) -> Chosen:
+        """Leave out the objects that have ended, without visiting them."""
+        condition = f"{self.condition or ' WHERE 1'} AND {self.kind.live}"
+        return self._replace(condition=condition, index="live") if self.kind.live else self
+
+    @property
+    def _rows(self) -> str:
+        return f"{self.kind.table} INDEXED BY {self.kind.table}_{self.index}{self.condition}"
 
     def objects(self) -> Statement:
         """Build the query for ids and bodies. It streams rows without sorting or buffering."""
         table = self.kind.table
         order = "" if self.page else f" ORDER BY id {self.order}"
         return Statement(
-            f"SELECT each.oid, each.body FROM (SELECT oid AS id FROM {table} "  # noqa: S608
-            f"INDEXED BY {table}_access{self.condition} ORDER BY oid {self.order}{self.page}) "
+            f"SELECT each.oid, each.body FROM (SELECT oid AS id FROM {self._rows} "  # noqa: S608
+            f"ORDER BY oid {self.order}{self.page}) "
             f"CROSS JOIN {self.source or table} AS each ON each.oid = id{order}",
             self.parameters,
         )
@@ -57,19 +68,17 @@ class Chosen(NamedTuple):
 
     def ids(self) -> Statement:
         """Build the query for the ids alone, in ascending order."""
-        table = self.kind.table
         return Statement(
-            f"SELECT oid FROM {table} INDEXED BY {table}_access{self.condition}"  # noqa: S608
+            f"SELECT oid FROM {self._rows}"  # noqa: S608
             f" ORDER BY oid{self.page}",
             self.parameters,
         )
 
     def size(self) -> Statement:
         """Build the query for the total size of the bodies, in bytes."""
-        table = self.kind.table
         return Statement(
-            f"SELECT sum(size) FROM (SELECT length(CAST(body AS BLOB)) AS size FROM {table} "  # noqa: S608
-            f"INDEXED BY {table}_access{self.condition} ORDER BY oid {self.order}{self.page})",
+            f"SELECT sum(size) FROM (SELECT length(CAST(body AS BLOB)) AS size FROM {self._rows} "  # noqa: S608
+            f"ORDER BY oid {self.order}{self.page})",
             self.parameters,
         )
 

@@ -13,14 +13,14 @@ from oned.model.calls.draft import save
 from oned.model.calls.failures import Failure
 from oned.model.pools import xml
 from oned.model.tables import rows
-from oned.model.vm_states import State
+from oned.model.vm_states import LIVE_VMS
 from oned.resources.datastores import buckets, repositories
 from oned.resources.datastores.model import Datastore
 from oned.template import Template
 
 _ID = re.compile("[0-9]{1,10}")
-_LIVE = "SELECT json_group_array(oid) FROM vm_pool INDEXED BY vm_pool_access WHERE state != ?"
-_LIVE_VMS = rows.loose("vm_pool", _LIVE)
+_LIVE = f"SELECT json_group_array(oid) FROM {LIVE_VMS}"  # noqa: S608
+_ALL_LIVE = rows.loose("vm_pool", _LIVE)
 _LIVE_AMONG = rows.loose("vm_pool", f"{_LIVE} AND oid IN (SELECT value FROM json_each(?))")  # noqa: S608
 
 
@@ -70,7 +70,6 @@ def record(call: Call, oid: int, result: Result) -> None:
 
 
 def _live_vms(call: Call, among: list[int] | None = None) -> list[int]:
-    done = State.DONE.value[0]
-    query = _LIVE_VMS(done) if among is None else _LIVE_AMONG(done, json.dumps(sorted(among)))
+    query = _ALL_LIVE() if among is None else _LIVE_AMONG(json.dumps(sorted(among)))
     found: list[int] = json.loads(str(call.reader.rows(*query)[0][0]))
     return found

@@ -20,7 +20,7 @@ from oned.model.pools.objects import MODELS
 from oned.model.pools.paths import BodyPath
 from oned.model.tables import orders, rows
 from oned.model.tables.levels import Level
-from oned.model.vm_states import State
+from oned.model.vm_states import LIVE_VMS, State
 from oned.resources import clusters
 from oned.resources.datastores import attributes, backends, model, repositories
 from oned.resources.datastores.attributes import BANDWIDTH, COMPATIBLE, IDS, MOVED
@@ -30,8 +30,8 @@ from oned.template import Template
 # The index picks the VMs, because reading all bodies of a large zone takes seconds.
 _UNPLACED = rows.search(
     "vm_pool",
-    """SELECT oid FROM vm_pool INDEXED BY vm_pool_access WHERE state != ?
-    AND NOT EXISTS (SELECT 1 FROM placements WHERE vm = oid AND role = 'home')""",
+    f"""SELECT oid FROM {LIVE_VMS}
+    AND NOT EXISTS (SELECT 1 FROM placements WHERE vm = oid AND role = 'home')""",  # noqa: S608
 )
 _PLACED = rows.search("placements", "SELECT vm FROM placements WHERE ds_id = ? LIMIT 1")
 _ORDER_LIKE = rows.search(
@@ -46,7 +46,7 @@ def _in_use(call: Call, datastore: Datastore) -> str | None:
     if datastore.is_system:
         for (vm_id,) in call.reader.rows(*_PLACED(datastore.oid)):
             return f"Datastore {datastore.oid} has the disks of VM {vm_id}."
-        unplaced = [int(it or 0) for (it,) in call.reader.rows(*_UNPLACED(State.DONE.value[0]))]
+        unplaced = [int(it or 0) for (it,) in call.reader.rows(*_UNPLACED())]
         vms = MODELS[ObjectType.VM]
         path = BodyPath(vms.KIND, "HISTORY_RECORDS/HISTORY/DS_ID")
 

@@ -17,7 +17,6 @@ from oned.model.federation.scopes import CLEANUPS, SHARED
 from oned.model.pools.objects import MODELS
 from oned.model.tables.entry import Reader
 from oned.model.tables.table import Table
-from oned.model.vm_states import State
 
 LISTED_MAX = 1000
 _ROWS_NAMED = 8
@@ -153,9 +152,8 @@ def orphans(reader: Reader) -> list[Orphan]:
     """The first ``LISTED_MAX`` orphans. For a call that only reads."""
     found: list[Orphan] = []
     for kind in (MODELS[each].KIND for each in sorted(MODELS) if each not in SHARED):
-        alive = f"state != {State.DONE.value[0]} AND " if kind.root == "VM" else ""
         sql = (
-            f"SELECT oid, uid, gid FROM {kind.table} WHERE {alive}(uid NOT IN (SELECT oid FROM"  # noqa: S608
+            f"SELECT oid, uid, gid FROM {kind.live_rows} AND (uid NOT IN (SELECT oid FROM"  # noqa: S608
             " user_pool) OR gid NOT IN (SELECT oid FROM group_pool)) ORDER BY oid LIMIT ?"
         )
         listed = reader.rows(sql, (LISTED_MAX - len(found),))

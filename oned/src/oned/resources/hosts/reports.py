@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 import re
+from typing import Any
 
 from oned.agent.protocol import Report
+from oned.model.access.acl import ObjectType
 from oned.model.calls.call import Call
 from oned.model.calls.draft import save
 from oned.model.pools import xml
+from oned.model.pools.objects import MODELS
 from oned.model.pools.paths import BodyPath
 from oned.model.samples import HostSample, NodeSample
+from oned.model.tables import rows
 from oned.resources.clusters import Cluster
 from oned.resources.hosts import fences, findings
 from oned.resources.hosts.inventory import NODES_MAX
@@ -25,6 +29,11 @@ ATTRIBUTES_MAX = 64
 _ATTRIBUTE = re.compile(r"(?!IM_MAD|VM_MAD|FENCE_|PCI_|RESERVED_)[A-Z][A-Z0-9_]{0,63}")
 """The names of the attributes that a host may report."""
 _MONITORING = BodyPath(Host.KIND, "MONITORING")
+_ID = re.compile("[0-9]{1,10}")
+_DATASTORES = rows.loose(
+    "datastore_pool",
+    "SELECT oid, body FROM datastore_pool WHERE oid IN (SELECT value FROM json_each(?))",
+)
 
 SOURCES = (Cluster.KIND.table, findings.FINDINGS.name, fences.FENCES.name)
 """The tables that ``record`` reads, besides the host's row."""
@@ -56,7 +65,7 @@ def record(call: Call, oid: int, report: Report) -> None:
     if host.template.get("HYPERVISOR") == "kvm" and "KVM_MACHINES" not in host.template:
         host.template.set("KVM_MACHINES", "")  # Sunstone's forms crash if one host lacks it.
     findings.show(host, findings.load(call, oid), report["warnings"])
-    _list_strays(host, report)
+    _list_strays(call, host, report)
     _write(call, host, before, "\n".join(report["problems"]))
 
 
@@ -94,14 +103,25 @@ def _has_other_space(host: Host, report: Report) -> bool:
     return abs(free_mb - host.share["FREE_DISK"]) > DISK_CHANGE * free_mb
 
 
-def _list_strays(host: Host, report: Report) -> None:
+def _orphans(call: Call, directories: list[str], vm_ids: set[str]) -> list[str]:
+    """Return the directories of VMs that are not on the host. Those with backups are none."""
+    strays = [name for name in directories if name.partition("/")[2] not in vm_ids]
+    stores = {name.partition("/")[0] for name in strays}
+    ids = {int(store) for store in stores if _ID.fullmatch(store)}
+    bodies = call.reader.rows(*_DATASTORES(str(sorted(ids)))) if ids else ()
+    model: Any = MODELS[ObjectType.DATASTORE]  # Datastores depend on hosts.
+    of_backups = {str(oid) for oid, body in bodies if model.parse(body).is_backup}
+    return sorted(name for name in strays if name.partition("/")[0] not in of_backups)
+
+
+def _list_strays(call: Call, host: Host, report: Report) -> None:
     """List the domains and directories that the zone does not know. They are never deleted."""
     ids = {str(oid) for oid in host.vms}
     domains = sorted(set(report["domains"] or ()) - {f"one-{oid}" for oid in ids})
     strays = {
         "ZOMBIES": [name for name in domains if name.startswith("one-")],
         "WILDS": [name for name in domains if not name.startswith("one-")],
-        "ORPHANS": sorted(it for it in report["directories"] if it.partition("/")[2] not in ids),
+        "ORPHANS": _orphans(call, report["directories"], ids),
     }
     for name, found in strays.items():
         _put(host, name, ", ".join(found))

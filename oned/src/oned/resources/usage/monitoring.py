@@ -8,6 +8,7 @@ from functools import partial
 
 from oned.model import samples
 from oned.model.access.permissions import Right
+from oned.model.calls.access import Condition
 from oned.model.calls.call import Call
 from oned.model.calls.failures import wrong_parameter
 from oned.model.calls.registry import Parameter, Registry, Type, integer
@@ -58,7 +59,10 @@ def _of_one(kind: int, call: Call, oid: int) -> Stream:
 def _of_pool(kind: int, call: Call, flag: int, seconds: int) -> Stream:
     if seconds < _ALL:
         raise wrong_parameter("The seconds must be positive, 0 for the newest sample or -1 for all")
-    chosen = lists.choose(call, _MODELS[kind].KIND, filter_flag=flag)
+    oldest = call.now - call.config.usage.expiration_seconds[kind]
+    ids = str(call.reader.observed.samples.ids(kind, oldest))
+    sampled = Condition("oid IN (SELECT value FROM json_each(?))", (ids,))
+    chosen = lists.choose(call, _MODELS[kind].KIND, filter_flag=flag, where=sampled)
 
     def parts() -> Parts:
         with closing(call.reader.scan(*chosen.ids())) as rows:

@@ -158,6 +158,7 @@ class Vm(PoolObject):
             EGID,
         ),
         mostly_same=("SNAPSHOTS", "BACKUPS", "EGID"),
+        live=f"state != {State.DONE.value[0]}",
         called="virtual machine",
         level=Level.VMS,
         shared=False,

@@ -26,9 +26,7 @@ PAGE_ROWS = 2000
 
 _DONE = State.DONE.value[0]
 _RARELY_CHANGED = "db_versioning"
-_VM_STATES = (
-    "SELECT oid, state FROM vm_pool INDEXED BY vm_pool_access WHERE oid > ? ORDER BY oid LIMIT ?"
-)
+_LIVE_VMS = f"SELECT oid FROM {Vm.KIND.live_rows} AND oid > ? ORDER BY oid LIMIT ?"  # noqa: S608
 
 
 class Collector:
@@ -101,11 +99,10 @@ class Collector:
         # A snapshot reports no rows, but raises the versions of all tables.
         if (content := self._database.table_version(_RARELY_CHANGED)) != self._content:
             self._content, self._vms, self._listed = content, {}, -1
-        while page := self._database.reader.rows(_VM_STATES, (self._listed, PAGE_ROWS)):
-            for oid, state in page:
+        while page := self._database.reader.rows(_LIVE_VMS, (self._listed, PAGE_ROWS)):
+            for (oid,) in page:
                 self._listed = int(oid or 0)
-                if state != _DONE:
-                    self._vms.setdefault(self._listed, None)
+                self._vms.setdefault(self._listed, None)
             yield None
         for oid in list(self._vms):
             yield self._vms.get(oid) or self._read_vm(oid)

@@ -94,12 +94,13 @@ def _pool(  # noqa: PLR0917
 ) -> Listing | Stream:
     if not _ANY <= state <= _LAST_STATE:
         raise wrong_parameter(f"Incorrect state filter {state}")
-    special = {_ANY: Condition(), _NOT_DONE: Condition("state != ?", State.DONE.value[:1])}
-    where = special.get(state, Condition("state = ?", (state,)))
+    where = Condition() if state in (_ANY, _NOT_DONE) else Condition("+state = ?", (state,))
     page = range(2**31)
     if query and end < lists.TO_END:  # A page of a search counts matches, not rows.
         page, start, end = page[max(start, 0) :][:-end], lists.FROM_START, lists.TO_END
     chosen = lists.choose(call, Vm.KIND, filter_flag=flag, start=start, end=end, where=where)
+    if state not in (_ANY, State.DONE.value[0]):
+        chosen = chosen.only_live()
     if query:
         parts = partial(_search, call, chosen, Query(query), page, extended=extended)
         return Stream(Vm.KIND.pool_root, parts)

@@ -41,7 +41,7 @@ BATCH_CHARACTERS = 256 * 1024
 
 def waiting(reader: Reader) -> list[tuple[int, int, int]]:
     """Id, STATE and owner of the VMs that wait."""
-    sql = "SELECT oid, state, uid FROM vm_pool INDEXED BY vm_pool_access WHERE state IN (?, ?)"
+    sql = f"SELECT oid, state, uid FROM {Vm.KIND.live_rows} AND state IN (?, ?)"  # noqa: S608
     found = reader.rows(sql, WAITING)
     return sorted((int(oid or 0), int(state or 0), int(uid or 0)) for oid, state, uid in found)
 
