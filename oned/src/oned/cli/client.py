@@ -117,12 +117,14 @@ class FetchedBackup:
         index: the last log entry that it includes.
         checksum: SHA-256 in hexadecimal.
         size: in bytes.
+        sealed: if the file is sealed, the header of its snapshot, as JSON.
     """
 
     index: str
     checksum: str
     size: int
     is_current: bool = True
+    sealed: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -204,8 +206,10 @@ class Client:
             else:
                 return
 
-    def fetch_backup(self, path: Path) -> FetchedBackup:
+    def fetch_backup(self, path: Path, form: str = "plain") -> FetchedBackup:
         """Download a new backup from the server to ``path``.
+
+        ``form`` is the header X-One-Backup. Unless it is "plain", a server with a key seals it.
 
         Raises:
             ClientError: the server refused, or the download is incomplete.
@@ -214,7 +218,7 @@ class Client:
         digest, size = hashlib.sha256(), 0
         patient = self.at(self.endpoint, timeout_seconds=max(BACKUP_SECONDS, self.timeout_seconds))
         with patient.answer(
-            "GET", "/backup", None, {"Authorization": f"Basic {token}"}
+            "GET", "/backup", None, {"Authorization": f"Basic {token}", "X-One-Backup": form}
         ) as response:
             if response.status != http.client.OK:
                 said = response.read(_ERROR_BYTES).decode(errors="replace").strip()
@@ -238,7 +242,9 @@ class Client:
                 kind=FailureKind.TRANSIENT,
             )
         is_current = headers.get("X-One-Current") != "no"
-        return FetchedBackup(headers.get("X-One-Index", ""), digest.hexdigest(), size, is_current)
+        _print_warnings(headers.get_all("Warning", []))
+        index, sealed = headers.get("X-One-Index", ""), headers.get("X-One-Sealed", "")
+        return FetchedBackup(index, digest.hexdigest(), size, is_current, sealed)
 
     def _post(self, request: bytes) -> tuple[bytes, http.client.HTTPMessage]:
         with self.answer("POST", None, request, {"Content-Type": "text/xml"}) as response:

@@ -37,6 +37,7 @@ class ArchiveSettings:
         base_interval_seconds: between base snapshots.
         retention_seconds: for how long every point in time stays recoverable.
         backlog: log entries that servers keep for an archive that cannot be reached.
+        encrypt: seal each new file, so that reading it needs the recovery key.
     """
 
     location: str = single("LOCATION", Location(), "")
@@ -44,6 +45,7 @@ class ArchiveSettings:
     base_interval_seconds: int = single("BASE_INTERVAL", types.Integer(1), 86_400)
     retention_seconds: int = single("RETENTION", types.Integer(1), 7 * 86_400)
     backlog: int = single("BACKLOG", types.Integer(0), 500_000)
+    encrypt: bool = single("ENCRYPT", types.BOOLEAN, False)
 
 
 @dataclass(frozen=True, slots=True)

@@ -54,6 +54,7 @@ from oned.server.probes.identity_providers import Ldap, OpenId
 from oned.server.probes.names import Names
 from oned.server.probes.objects import Objects
 from oned.storage.sample_file import SampleFile
+from oned.storage.sealed.keys import Keyring
 from oned.storage.store import Store
 from oned.telemetry import logs
 from oned.telemetry import metrics as telemetry
@@ -200,7 +201,7 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:
             "term": node.core.term,
         }
     )
-    archiver = Archiver(node, config.archive)
+    archiver = Archiver(node, config.archive, Keyring.of(config.path))
     ArchiveMetrics(metrics.registry, archiver.report)
     api_certificates = _api_certificates(config)
     certificates = [each for each in (peers and peers.certificates, api_certificates) if each]

@@ -41,6 +41,8 @@ from oned.storage.archive import targets
 from oned.storage.archive.targets import Target
 from oned.storage.bootstrap import forced_bootstrap_change, server_id_for
 from oned.storage.inspection import read_only
+from oned.storage.sealed import backups as sealed_backups
+from oned.storage.sealed.keys import Keyring
 from oned.storage.snapshot import NUMBER_MAX
 from oned.storage.store import Store
 
@@ -319,12 +321,14 @@ def _begin_with_backup(
     # After an interrupted attempt, the original database is already aside.
     aside = backup.aside(database, request.id)
     inactive = request.inactive or request.standby
+    keyring = Keyring.of(config.path)
     with tempfile.TemporaryDirectory(prefix=".founding-", dir=environment.var) as directory:
         if target := request.target():
-            source = restoring.from_archive(request.source, target, Path(directory))
+            source = restoring.from_archive(request.source, target, Path(directory), keyring)
         else:
             source = restoring.Source(Path(directory) / f"source{locations.SUFFIX}")
             locations.place(request.source).fetch(source.snapshot)
+            sealed_backups.opened(source.snapshot, keyring)
         return restoring.restore(
             source,
             database,

@@ -38,6 +38,7 @@ from oned.storage.archive import local_log, replay, targets
 from oned.storage.archive.catalog import History, Name
 from oned.storage.archive.files import Archive
 from oned.storage.archive.targets import Route, Target
+from oned.storage.sealed.keys import NO_KEYS, Keyring
 from oned.storage.snapshot import Header
 from oned.storage.store import Store
 
@@ -92,13 +93,15 @@ class Source:
     target: Target = Target()
 
 
-def from_archive(location: str, target: Target, scratch: Path) -> Source:
+def from_archive(
+    location: str, target: Target, scratch: Path, keyring: Keyring = NO_KEYS
+) -> Source:
     """Find the target, and fetch its base into ``scratch``.
 
     Raises:
         StorageError: the archive cannot be read, or does not have the target.
     """
-    archive = Archive(location)
+    archive = Archive(location, keyring)
     histories = archive.histories()
     try:
         route = targets.choose(histories, target)

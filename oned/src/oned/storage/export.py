@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import os
+import signal
 import sqlite3
 import sys
 from dataclasses import dataclass
@@ -36,11 +37,13 @@ class Export:
     Attributes:
         checksum: SHA-256 of the file, in hexadecimal.
         size: of the file, in bytes.
+        warnings: for whoever asked for it.
     """
 
     header: snapshot.Header
     checksum: str
     size: int
+    warnings: tuple[str, ...] = ()
 
 
 def write(database: Path, path: Path) -> Export:
@@ -68,15 +71,20 @@ async def write_beside(database: Path, path: Path) -> Export:
         StorageError: the process failed.
         DatabaseDamaged: the database is corrupt.
     """
+    return await run("oned.storage.export", str(database), str(path))
+
+
+async def run(module: str, *arguments: str, stop: int = signal.SIGKILL) -> Export:
+    """Run a module that prints an ``Export``. If this is cancelled, it gets the signal ``stop``."""
     process = await asyncio.create_subprocess_exec(
-        *(sys.executable, "-m", "oned.storage.export", str(database), str(path)),
+        *(sys.executable, "-m", module, *arguments),
         stdout=asyncio.subprocess.PIPE,
         stderr=asyncio.subprocess.PIPE,
     )
     try:
         out, stderr = await process.communicate()
     except asyncio.CancelledError:
-        process.kill()
+        process.send_signal(stop)
         await process.wait()
         raise
     if process.returncode:

@@ -2,15 +2,21 @@
 
 Any server can answer, preferably a follower. A subprocess writes one backup at a time. The response
 carries its length and checksum, so that clients can detect truncation.
+
+A server with a sealing key adds the zone's files and seals the backup, always for its own key. A
+client may ask for the plain database instead, as ``onedb fsck`` does, and gets no files then.
 """
 
 from __future__ import annotations
 
 import asyncio
-from contextlib import suppress
+import signal
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 from typing import BinaryIO
 
+import msgspec
 import structlog
 from aiohttp import web
 
@@ -20,7 +26,10 @@ from oned.api.services import Services
 from oned.errors import StorageError, describe
 from oned.model.audit import describing
 from oned.model.calls.failures import Code
-from oned.storage.export import Export
+from oned.storage.export import Export, run
+from oned.storage.scratch import scratch_directory
+from oned.storage.sealed.keys import Keyring
+from oned.template import warnings
 
 PATH = "/backup"
 CHECKSUM_HEADER = "X-One-Checksum"
@@ -33,6 +42,14 @@ SERVER_HEADER = "X-One-Server"
 
 CURRENT_HEADER = "X-One-Current"
 """``no`` if no leader has confirmed that the backup has every acknowledged write."""
+
+FORM_HEADER = "X-One-Backup"
+"""In a request: ``plain``, or ``started`` to start a temporary server on it before it is sealed."""
+
+SEALED_HEADER = "X-One-Sealed"
+"""The JSON header of the snapshot inside a sealed backup, which the client cannot read."""
+
+_SEALER = "oned.cli.server.sealer"
 
 BLOCK = 256 * 1024
 """Bytes that are read and sent at a time."""
@@ -73,6 +90,8 @@ class Backups:
         if not caller.is_admin or caller.restricted:
             self._services.audit.note(caller, _DOWNLOAD, error=Code.AUTHORIZATION.name)
             raise Refusal(403, "Only oneadmin, or a user of its group, may take a backup")
+        if request.headers.get(FORM_HEADER, "") not in ("", "plain", "started"):
+            raise Refusal(400, f"{FORM_HEADER} must be plain or started")
         if self._lock.locked():
             raise Refusal(503, "Another backup is being made here", {"Retry-After": "10"})
         self._services.audit.note(caller, _DOWNLOAD)
@@ -83,30 +102,48 @@ class Backups:
     ) -> web.StreamResponse:
         started, size = self._now(), 0
         try:
-            async with self._database.backup() as (path, export):
-                response, whole = await _send(
-                    request, path, export, self._database.status().server_id, is_current=is_current
-                )
+            async with self._take(request.headers.get(FORM_HEADER, "")) as (path, export, headers):
+                headers += [
+                    (SERVER_HEADER, str(self._database.status().server_id)),
+                    (CURRENT_HEADER, "yes" if is_current else "no"),
+                ]
+                response, whole = await _send(request, path, export, headers)
                 size = export.size if whole else 0
                 return response
-        except StorageError as error:
+        except (StorageError, OSError) as error:
             return Refusal(503, f"No backup could be made: {error}").response
         finally:
             outcome = "success" if size else "failed"
             self._metrics.backup(outcome, self._now() - started, size)
 
+    @asynccontextmanager
+    async def _take(self, form: str) -> AsyncIterator[tuple[Path, Export, list[tuple[str, str]]]]:
+        """Provide the file, and the headers that describe a sealed one."""
+        settings = self._services.config.path
+        async with self._database.backup() as (path, export):
+            if form == "plain" or not Keyring.of(settings).seals():
+                yield path, export, []
+                return
+            # In the state directory, where a starting server removes abandoned ones.
+            with scratch_directory(path.parent.parent) as made:
+                target = Path(made) / "zone.bck"
+                arguments = map(str, (settings, path, target, form))
+                sealed = await run(_SEALER, *arguments, stop=signal.SIGTERM)
+                headers = [("Warning", text) for text in warnings.to_headers(sealed.warnings)]
+                headers.append((SEALED_HEADER, msgspec.json.encode(sealed.header).decode()))
+                yield target, sealed, headers
+
 
 async def _send(
-    request: web.BaseRequest, path: Path, export: Export, server_id: int, *, is_current: bool
+    request: web.BaseRequest, path: Path, export: Export, headers: list[tuple[str, str]]
 ) -> tuple[web.StreamResponse, bool]:
     """Stream the file. Return the response, and whether it was sent completely."""
     response = web.StreamResponse(
-        headers={
-            CHECKSUM_HEADER: export.checksum,
-            INDEX_HEADER: str(export.header.index),
-            SERVER_HEADER: str(server_id),
-            CURRENT_HEADER: "yes" if is_current else "no",
-        }
+        headers=[
+            (CHECKSUM_HEADER, export.checksum),
+            (INDEX_HEADER, str(export.header.index)),
+            *headers,
+        ]
     )
     response.content_type = "application/octet-stream"
     response.content_length = export.size

@@ -24,6 +24,7 @@ from oned.server.archiver.process import Worker
 from oned.storage.archive import timestamps
 from oned.storage.archive.appending import Progress
 from oned.storage.archive.worker import Append, KeepUp, Reply
+from oned.storage.sealed.keys import NO_KEYS, Keyring
 from oned.transactions.services import Followed
 
 TICK_SECONDS = 0.5
@@ -46,12 +47,15 @@ _log = structlog.get_logger()
 class Archiver:
     """Archives the log, unless ``settings`` is None or ``activation.may_archive`` forbids it."""
 
-    def __init__(self, node: Node, settings: ArchiveSettings | None) -> None:
+    def __init__(
+        self, node: Node, settings: ArchiveSettings | None, keyring: Keyring = NO_KEYS
+    ) -> None:
         self._node = node
+        self._keyring = keyring
         self._may_archive = Followed(node, attributes.TABLE, activation.may_archive)
         self._is_on = settings is not None
         self._settings = settings or ArchiveSettings()
-        self._appender = Worker(node.store.path, self._settings, node.sources.wall)
+        self._appender = Worker(node.store.path, self._settings, node.sources.wall, keyring)
         self._task: asyncio.Task[None] | None = None
         self._upkeep: asyncio.Task[None] | None = None
         self._is_ending = asyncio.Event()
@@ -207,7 +211,9 @@ class Archiver:
         return reply
 
     async def _keep_up(self, history: str) -> None:
-        worker = Worker(self._node.store.path, self._settings, self._node.sources.wall)
+        worker = Worker(
+            self._node.store.path, self._settings, self._node.sources.wall, self._keyring
+        )
         job = KeepUp(history, may_delete=self._node.sources.is_sure())
         try:
             error = (await worker.do(job, UPKEEP_SECONDS)).error

@@ -18,6 +18,7 @@ from oned.config.archive import ArchiveSettings
 from oned.errors import describe
 from oned.storage.archive import timestamps
 from oned.storage.archive.worker import Job, Reply, Setup
+from oned.storage.sealed.keys import NO_KEYS, Keyring
 
 _SCRATCH = ".archive-"
 _REPLY_BYTES = 128 << 20
@@ -37,8 +38,13 @@ class Worker:
     """Runs one job at a time in a worker process. Close it after cancelling a job."""
 
     def __init__(
-        self, database: Path, settings: ArchiveSettings, wall: Callable[[], float] = time.time
+        self,
+        database: Path,
+        settings: ArchiveSettings,
+        wall: Callable[[], float] = time.time,
+        keyring: Keyring = NO_KEYS,
     ) -> None:
+        self._keyring = keyring
         self._wall = wall
         self._database = database
         self._settings = settings
@@ -85,7 +91,9 @@ class Worker:
             stdout=PIPE,
             limit=_REPLY_BYTES,
         )
-        _send(self._process, Setup(str(self._database), self._scratch, self._settings))
+        _send(
+            self._process, Setup(str(self._database), self._scratch, self._settings, self._keyring)
+        )
         return self._process
 
 

@@ -28,6 +28,7 @@ from oned.server.archiver.process import Worker
 from oned.storage.archive import timestamps
 from oned.storage.archive.catalog import Point
 from oned.storage.archive.worker import Read, StartAgain
+from oned.storage.sealed.keys import Keyring
 from oned.transactions.changes import Changes
 from oned.transactions.services import Followed
 
@@ -51,7 +52,10 @@ class Follower:
         self._stored = Followed(node, attributes.TABLE, standby.read)
         location = settings.location if settings else ""
         self._worker = Worker(
-            node.store.path, ArchiveSettings(location), changes.services.sources.wall
+            node.store.path,
+            ArchiveSettings(location),
+            changes.services.sources.wall,
+            Keyring.of(changes.services.config.path),
         )
         self._task: asyncio.Task[None] | None = None
         self._is_wanted = asyncio.Event()

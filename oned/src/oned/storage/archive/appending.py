@@ -17,6 +17,7 @@ from oned.storage.archive import local_log, retention, segments, timestamps
 from oned.storage.archive.catalog import History, Name, Point, Segment
 from oned.storage.archive.files import Archive
 from oned.storage.archive.segments import Timed
+from oned.storage.sealed.keys import NO_KEYS, Keyring
 
 SEGMENTS_AT_ONCE = 8
 """The most segments in one round, so that progress is reported during a long backlog."""
@@ -60,11 +61,13 @@ class Progress:
 class Appender:
     """Remembers the archive's files between rounds. Replace it after an error."""
 
-    def __init__(self, database: Path, settings: ArchiveSettings, scratch: Path) -> None:
+    def __init__(
+        self, database: Path, settings: ArchiveSettings, scratch: Path, keyring: Keyring = NO_KEYS
+    ) -> None:
         self._database = database
         self._settings = settings
         self._scratch = scratch
-        self._archive = Archive(settings.location)
+        self._archive = Archive(settings.location, keyring)
         self._history: History | None = None
         self._list_at_us = 0
         self._seen_end = 0
@@ -151,6 +154,8 @@ class Appender:
         end = segments.point(entries[-1].entry) if entries else previous
         time_us = max([time_us, *(each.time_us for each in entries)])
         segment = Segment(previous.at, end, time_us, snapshot.checksum(path))
+        if self._settings.encrypt:
+            segment = self._archive.seal(name, segment, path)
         self._archive.put(name, segment, path)
         return segment
 

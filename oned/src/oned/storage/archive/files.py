@@ -6,12 +6,16 @@ import re
 import time
 from contextlib import suppress
 from pathlib import Path
+from typing import TypeVar
 
 from oned.errors import StorageError
 from oned.storage import locations, snapshot
 from oned.storage.archive import catalog
-from oned.storage.archive.catalog import File, History, Name
+from oned.storage.archive.catalog import Base, File, History, Name, Segment
+from oned.storage.sealed import envelope
+from oned.storage.sealed.keys import NO_KEYS, Keyring
 
+_F = TypeVar("_F", Base, Segment)
 _FOLDERS = ("base", "log")
 _UNFINISHED = re.compile(r"\..+\.(bck|gz)\.[0-9a-f]{8}")
 """Matches the temporary name of a file that is being written to a directory."""
@@ -20,7 +24,8 @@ _UNFINISHED = re.compile(r"\..+\.(bck|gz)\.[0-9a-f]{8}")
 class Archive:
     """The archive at a location. Every method raises ``StorageError`` if it is unavailable."""
 
-    def __init__(self, location: str) -> None:
+    def __init__(self, location: str, keyring: Keyring = NO_KEYS) -> None:
+        self._keyring = keyring
         self.location = location
         self._root = locations.place(location)
 
@@ -44,18 +49,30 @@ class Archive:
         found = (self.history(name) for name in self.names())
         return sorted((each for each in found if each.runs), key=lambda each: each.until_us)
 
+    def seal(self, name: Name, file: _F, path: Path) -> _F:
+        """Seal the local copy of a file, and return the file with its new checksum."""
+        envelope.seal(path, path, self._keyring.sealing_key(), purpose=_purpose(name, file))
+        return file._replace(sha256=snapshot.checksum(path))
+
     def put(self, name: Name, file: File, path: Path) -> None:
         if isinstance(self._root, locations.Directory) and not self._root.path.is_dir():
             raise StorageError(f"there is no directory {self._root.path}")
         self._root.below(f"{name}/{file.path}").put(path, replace=True)
 
     def fetch(self, name: Name, file: File, directory: Path) -> Path:
-        """Copy a file into ``directory``, and verify its checksum."""
+        """Copy a file into ``directory``, verify its checksum, and unseal it if it is sealed."""
         path = directory / Path(file.path).name
         self._root.below(f"{name}/{file.path}").fetch(path)
         if snapshot.checksum(path) != file.sha256:
             path.unlink()
             raise StorageError(f"{name}/{file.path} is damaged: its checksum is wrong")
+        if envelope.is_sealed(path):
+            try:
+                key = self._keyring.recovery_key(f"the archive {self.location}")
+                envelope.unseal(path, path, key, purpose=_purpose(name, file))
+            except StorageError:
+                path.unlink()
+                raise
         return path
 
     def delete(self, name: Name, file: File) -> None:
@@ -74,3 +91,8 @@ class Archive:
         for folder in (*(top / each for each in _FOLDERS), top) if has_ended else ():
             with suppress(OSError):  # it contains unrelated files
                 folder.rmdir()
+
+
+def _purpose(name: Name, file: File) -> str:
+    """Bind a sealed file to its place in the archive, so that it cannot stand in for another."""
+    return f"{name}/{file._replace(sha256='').path}"

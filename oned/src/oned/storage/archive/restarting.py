@@ -33,6 +33,7 @@ from oned.storage.archive.files import Archive
 from oned.storage.archive.tailing import Batch
 from oned.storage.archive.targets import Route, Target
 from oned.storage.inspection import Frozen, frozen, read_only
+from oned.storage.sealed.keys import NO_KEYS, Keyring
 from oned.storage.store import Store
 
 BATCH_CHARACTERS = 512 * 1024
@@ -48,8 +49,10 @@ _Keys: TypeAlias = dict[str, tuple[set[Row], set[Row]]]
 class Restart:
     """Keeps the verified base, and the differences, between the batches of one attempt."""
 
-    def __init__(self, location: str, database: Path, scratch: Path) -> None:
-        self._archive, self._database = Archive(location), database
+    def __init__(
+        self, location: str, database: Path, scratch: Path, keyring: Keyring = NO_KEYS
+    ) -> None:
+        self._archive, self._database = Archive(location, keyring), database
         self._folder = scratch / "restart"
         self._copy = self._folder / "one.db"
         self._batches: Generator[Batch, None, None] | None = None

@@ -19,6 +19,7 @@ from oned.storage.archive.catalog import Base, History, Name, Point, Run
 from oned.storage.archive.files import Archive
 from oned.storage.archive.segments import Timed
 from oned.storage.archive.targets import Route, Target
+from oned.storage.sealed.keys import NO_KEYS, Keyring
 
 BATCH_ENTRIES = 100
 BATCH_BYTES = 128 * 1024
@@ -48,8 +49,8 @@ class Batch:
 class Tail:
     """Remembers a segment and the place in the listing between reads. Replace it after an error."""
 
-    def __init__(self, location: str, scratch: Path) -> None:
-        self._archive = Archive(location)
+    def __init__(self, location: str, scratch: Path, keyring: Keyring = NO_KEYS) -> None:
+        self._archive = Archive(location, keyring)
         self._scratch = scratch
         self._end: Point | None = None
         self._unread: deque[Timed] = deque()

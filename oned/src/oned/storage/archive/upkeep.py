@@ -10,21 +10,30 @@ from oned.storage import snapshot
 from oned.storage.archive import local_log, retention, timestamps
 from oned.storage.archive.catalog import Base, History, Name
 from oned.storage.archive.files import Archive
+from oned.storage.sealed.keys import NO_KEYS, Keyring
 
 
 def keep_up(
-    database: Path, settings: ArchiveSettings, name: Name, scratch: Path, *, may_delete: bool = True
+    database: Path,
+    settings: ArchiveSettings,
+    name: Name,
+    scratch: Path,
+    *,
+    may_delete: bool = True,
+    keyring: Keyring = NO_KEYS,
 ) -> None:
     """Take a base if one is due, and apply the retention. ``name`` is ``database``'s history.
 
     Raises:
         StorageError: the archive or the database cannot be used.
     """
-    archive = Archive(settings.location)
+    archive = Archive(settings.location, keyring)
     history = archive.history(name)
     if retention.is_base_due(history, settings, timestamps.now()):
         path = scratch / "base"
         base = _export(database, name, path)
+        if settings.encrypt:
+            base = archive.seal(name, base, path)
         archive.put(name, base, path)
         history = History.of(name, [*history.files(), base])
     if not may_delete:

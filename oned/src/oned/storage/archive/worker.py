@@ -24,6 +24,7 @@ from oned.storage.archive.catalog import Name, Point
 from oned.storage.archive.restarting import Restart
 from oned.storage.archive.tailing import Batch, Tail
 from oned.storage.export import NICE
+from oned.storage.sealed.keys import NO_KEYS, Keyring
 
 _ERROR_CHARACTERS = 500
 
@@ -34,6 +35,7 @@ class Setup(msgspec.Struct):
     database: str
     scratch: str
     settings: ArchiveSettings
+    keyring: Keyring = NO_KEYS
 
 
 class _Job(msgspec.Struct, kw_only=True):
@@ -100,19 +102,28 @@ def main() -> None:
         timestamps.follow(job.clock)
         try:
             if isinstance(job, Append):
-                appender = appender or Appender(database, setup.settings, scratch)
+                appender = appender or Appender(database, setup.settings, scratch, setup.keyring)
                 reply.progress = appender.append(job.confirmed_us, list_again=job.list_again)
             elif (name := Name.parse(job.history)) is None:
                 reply.error = f"{job.history} is not the name of a history"
             elif isinstance(job, Read):
-                tail = tail or Tail(setup.settings.location, scratch)
+                tail = tail or Tail(setup.settings.location, scratch, setup.keyring)
                 reply.batch = tail.read(name, job.after, job.time_us)
             elif isinstance(job, StartAgain):
-                restart = restart or Restart(setup.settings.location, database, scratch)
+                restart = restart or Restart(
+                    setup.settings.location, database, scratch, setup.keyring
+                )
                 reply.batch = restart.next(name, job.after, job.silence_us, takes_any=job.takes_any)
             else:
                 os.nice(NICE)
-                upkeep.keep_up(database, setup.settings, name, scratch, may_delete=job.may_delete)
+                upkeep.keep_up(
+                    database,
+                    setup.settings,
+                    name,
+                    scratch,
+                    may_delete=job.may_delete,
+                    keyring=setup.keyring,
+                )
         except (StorageError, OSError) as error:
             appender, tail, reply.error = None, None, str(error)[:_ERROR_CHARACTERS]
         with suppress(BrokenPipeError):  # the server was killed

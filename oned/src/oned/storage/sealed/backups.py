@@ -31,6 +31,7 @@ class Manifest(msgspec.Struct):
         server: the name of the server that sealed it.
         etc: the directory of that server's oned.conf.
         files: by a relative name, whose first part says where the file belongs.
+        named: the names of the files that settings refer to, by their paths on that server.
         left_out: the reason for each file that is missing, by the same names.
     """
 
@@ -40,6 +41,7 @@ class Manifest(msgspec.Struct):
     server: str = ""
     etc: str = ""
     files: dict[str, File] = {}
+    named: dict[str, str] = {}
     left_out: dict[str, str] = {}
 
     def warnings(self) -> list[str]:

@@ -15,7 +15,7 @@ import tempfile
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
-from typing import IO
+from typing import IO, Self
 
 import msgspec
 from cryptography.exceptions import InvalidSignature
@@ -194,7 +194,7 @@ class _Sink:
     def flush(self) -> None:
         """Do nothing: the file's owner flushes it."""
 
-    def __enter__(self) -> _Sink:
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_raised: object) -> None:

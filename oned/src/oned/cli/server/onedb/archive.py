@@ -12,7 +12,7 @@ import click
 from oned.cli.command import argument
 from oned.cli.server.main import config_option
 from oned.cli.server.onedb import freshness
-from oned.cli.server.onedb.group import F, onedb, scratch_option
+from oned.cli.server.onedb.group import F, onedb, recovery_key_option, scratch_option
 from oned.cli.settings import settings
 from oned.cli.terminal import echo
 from oned.errors import StorageError
@@ -23,6 +23,7 @@ from oned.storage.archive import replay, timestamps
 from oned.storage.archive.catalog import History, Run
 from oned.storage.archive.files import Archive
 from oned.storage.scratch import scratch_directory
+from oned.storage.sealed.keys import Keyring
 from oned.storage.snapshot import NUMBER_MAX
 
 DAMAGED = 1
@@ -58,9 +59,16 @@ def target_options(command: F) -> F:
 @config_option
 @click.option("-j", "--json", "as_json", is_flag=True, help="Print JSON")
 @click.option("--verify", is_flag=True, help="Read every file; exit code 1 if one is damaged")
+@recovery_key_option
 @scratch_option
 def list_archive(
-    location: str | None, config_path: Path, scratch: Path, *, as_json: bool, verify: bool
+    location: str | None,
+    config_path: Path,
+    scratch: Path,
+    *,
+    as_json: bool,
+    verify: bool,
+    recovery_key: Path | None,
 ) -> int:
     """List the periods that an archive of the log can restore, the oldest first.
 
@@ -71,7 +79,7 @@ def list_archive(
         if (configured := settings(config_path)[0].archive) is None:
             raise click.UsageError(f"{config_path} has no ARCHIVE: give the archive's location")
         location = configured.location
-    archive = Archive(location)
+    archive = Archive(location, Keyring.of(config_path, recovery_key))
     histories = archive.histories()
     windows = [_window(history, run) for history in histories for run in history.windows]
     if as_json:
@@ -89,7 +97,7 @@ def list_archive(
         faults = [it for history in histories for it in replay.faults(archive, history, Path(made))]
     if not windows:
         raise StorageError(f"{location} has nothing that could be restored")
-    echo("\n".join(faults) or "All files are whole.", err=True)
+    echo("\n".join(dict.fromkeys(faults)) or "All files are whole.", err=True)
     return DAMAGED if faults else 0
 
 

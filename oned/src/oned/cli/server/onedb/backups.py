@@ -13,10 +13,12 @@ from pathlib import Path
 from typing import Any
 
 import click
+import msgspec
 
 from oned.cli.client import client_from_environment
 from oned.cli.command import argument
 from oned.cli.credentials import find_session
+from oned.cli.server import sealer
 from oned.cli.server.backup_check import ends_in_order, examine
 from oned.cli.server.main import config_option
 from oned.cli.server.mysql import mysql_options
@@ -24,16 +26,21 @@ from oned.cli.server.onedb import freshness
 from oned.cli.server.onedb.group import (
     database_option,
     database_path,
-    fetch_backup,
     force_option,
     onedb,
+    open_backup,
+    recovery_key_option,
     scratch_option,
 )
+from oned.cli.settings import default_path
 from oned.cli.terminal import echo
 from oned.errors import OnedError, StorageError
 from oned.storage import backup, locations
+from oned.storage.export import Export
 from oned.storage.scratch import scratch_directory
-from oned.storage.snapshot import read_header
+from oned.storage.sealed import envelope
+from oned.storage.sealed.keys import Keyring
+from oned.storage.snapshot import Header, read_header
 
 FAILED = 1
 """Exit code of ``onedb backup`` with a report that tells why."""
@@ -79,6 +86,7 @@ REACH_SECONDS_MAX = 600.0
     is_flag=True,
     help="Store nothing, and exit with 3, unless the server runs and is in contact with a leader",
 )
+@click.option("--plain", is_flag=True, help="Do not seal it: only the database, unencrypted")
 @scratch_option
 def write_backup(  # noqa: PLR0917 - an option each
     location: str | None,
@@ -92,6 +100,7 @@ def write_backup(  # noqa: PLR0917 - an option each
     force: bool,
     verify: bool,
     require_current: bool,
+    plain: bool,
 ) -> int:
     """Write the content of the zone to a file.
 
@@ -103,6 +112,7 @@ def write_backup(  # noqa: PLR0917 - an option each
 
     The server may be running, and any server of the zone will do: a follower's backup contains what
     the follower has applied. The file contains password hashes; only its owner can read it.
+    After "onedb seal", the server verifies it, adds the zone's keys and settings, and seals it.
     """
     started = time.monotonic()
     try:
@@ -122,17 +132,19 @@ def write_backup(  # noqa: PLR0917 - an option each
                     doubt = freshness.wait_until_current(config_path, seconds)
                     freshness.report(doubt, is_fatal=require_current)
                 written = backup.write(Path(source), path)
-                checksum, size = written.checksum, written.size
+                if not plain and _seals(database, config_path):
+                    written = sealer.seal(config_path, path, path, start=verify)
+                for warning in written.warnings:
+                    echo(f"Warning: {warning}", err=True)
             else:
                 source, location = server, location or _asked_for_a_location()
                 place = locations.place(location)
-                client = client_from_environment(os.environ, server, find_session(os.environ))
-                client.wait_until_reachable(_reach_seconds(os.environ))
-                fetched = client.fetch_backup(path)
-                if not fetched.is_current:
-                    freshness.report(freshness.CUT_OFF, is_fatal=require_current)
-                checksum, size = fetched.checksum, fetched.size
-            header = examine(path, Path(made)).header if verify else read_header(path)
+                form = "plain" if plain else "started" if verify else ""
+                written = _download(server, path, form, require_current=require_current)
+            header, checksum, size = written.header, written.checksum, written.size
+            is_sealed = envelope.is_sealed(path)
+            if verify and not is_sealed:
+                examine(path, Path(made))
             place.put(path, replace=force)
     except (OnedError, OSError, click.ClickException) as error:
         is_outdated = isinstance(error, freshness.Outdated)
@@ -156,15 +168,43 @@ def write_backup(  # noqa: PLR0917 - an option each
             "server": source,
             "seconds": round(time.monotonic() - started, 3),
             "verified": verify,
+            "sealed": is_sealed,
             "completed": f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}",
         },
     )
+    echo(f"Backup of {source} up to entry {header.index} stored in {location} ({size} bytes)")
     echo(
-        f"Backup of {source} up to entry {header.index} stored in {location} ({size} bytes)\n"
-        f"Use 'onedb restore {location}' to make a database of it."
+        f"It is sealed. Use 'onedb restore {location} --recovery-key FILE' to bring the zone back."
+        if is_sealed
+        else f"Use 'onedb restore {location}' to make a database of it."
     )
     echo(freshness.describe_age(header))
     return 0
+
+
+def _seals(database: Path | None, config_path: Path) -> bool:
+    """Whether the server has a sealing key, and the database is the one that its files are for."""
+    if not Keyring.of(config_path).seals():
+        return False
+    if database and database.resolve() != database_path(None, config_path).resolve():
+        echo(f"Warning: {database} is not this server's, so its backup is not sealed", err=True)
+        return False
+    return True
+
+
+def _download(server: str, path: Path, form: str, *, require_current: bool) -> Export:
+    client = client_from_environment(os.environ, server, find_session(os.environ))
+    client.wait_until_reachable(_reach_seconds(os.environ))
+    fetched = client.fetch_backup(path, form)
+    if not fetched.is_current:
+        freshness.report(freshness.CUT_OFF, is_fatal=require_current)
+    if not envelope.is_sealed(path):
+        return Export(read_header(path), fetched.checksum, fetched.size)
+    try:
+        header = msgspec.json.decode(fetched.sealed, type=Header)
+    except msgspec.MsgspecError:
+        raise StorageError(f"{server} sent a sealed backup without a valid X-One-Sealed") from None
+    return Export(header, fetched.checksum, fetched.size)
 
 
 def _reach_seconds(environ: Mapping[str, str]) -> float:
@@ -203,17 +243,20 @@ def _report(path: Path | None, content: dict[str, Any]) -> None:
 @onedb.command("verify")
 @argument("location")
 @click.option("--start", is_flag=True, help="Start a temporary server on it, too")
+@recovery_key_option
 @scratch_option
-def verify_backup(location: str, scratch: Path, *, start: bool) -> None:
+def verify_backup(location: str, scratch: Path, *, start: bool, recovery_key: Path | None) -> None:
     """Verify a backup by restoring it into a temporary database."""
     with ends_in_order(), scratch_directory(scratch) as made:
-        path = fetch_backup(location, made)
+        path, manifest = open_backup(location, made, Keyring.of(default_path(), recovery_key))
         header = examine(path, Path(made)).header if start else backup.verify(path)
     echo(
         f"{location} is whole{', and a server works with it' if start else ''}:"
         f" zone {header.zone_uuid or 'solo'}, entry {header.index}"
     )
     echo(freshness.describe_age(header))
+    if manifest:
+        echo(f"It was sealed by {manifest.server}, with {len(manifest.files)} files of the zone.")
 
 
 @onedb.command("backup-list")

@@ -14,7 +14,10 @@ from oned import private
 from oned.cli.command import ResourceGroup
 from oned.cli.server.mysql import refuse_dump
 from oned.cli.settings import adopt_server_variables, default_path, settings
+from oned.cli.terminal import echo
 from oned.storage import locations
+from oned.storage.sealed import backups
+from oned.storage.sealed.keys import Keyring
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -71,3 +74,22 @@ def fetch_backup(location: str, directory: str) -> Path:
     locations.place(location).fetch(path)
     refuse_dump(location, path)
     return path
+
+
+recovery_key_option = click.option(
+    "--recovery-key",
+    type=click.Path(path_type=Path, dir_okay=False),
+    metavar="FILE",
+    help="The key for a sealed backup or an encrypted archive",
+)
+
+
+def open_backup(
+    location: str, directory: str, keyring: Keyring
+) -> tuple[Path, backups.Manifest | None]:
+    """Fetch a backup and unseal it. Return the plain file, and the manifest if it was sealed."""
+    path = fetch_backup(location, directory)
+    manifest = backups.opened(path, keyring)
+    for warning in manifest.warnings() if manifest else ():
+        echo(f"Warning: {warning}", err=True)
+    return path, manifest

@@ -18,24 +18,29 @@ from oned.cli.server.backup_check import ends_in_order
 from oned.cli.server.main import config_option
 from oned.cli.server.mysql import mysql_options
 from oned.cli.server.onedb.archive import describe, target_options
+from oned.cli.server.onedb.first_server import FirstServer, has_peers
 from oned.cli.server.onedb.group import (
     database_option,
     database_path,
-    fetch_backup,
     force_option,
     onedb,
+    open_backup,
+    recovery_key_option,
 )
 from oned.cli.settings import settings
 from oned.cli.terminal import echo
-from oned.config import Config, Environment
+from oned.config import Config, Environment, load_environment
 from oned.errors import ConfigError, StorageError
 from oned.model.tables.entry import Change
 from oned.server import copy_detection, forced_bootstrap, identity, restoring
 from oned.server.forced_bootstrap import Task
 from oned.server.restoring import Rollback
+from oned.server.sealing.replacements import Replacements
 from oned.storage import backup
 from oned.storage.archive import targets
 from oned.storage.scratch import scratch_directory
+from oned.storage.sealed.backups import Manifest
+from oned.storage.sealed.keys import Keyring
 from oned.storage.snapshot import Header
 from oned.storage.store import Store
 
@@ -155,6 +160,12 @@ def _report(path: Path, outcome: restoring.Outcome) -> None:
 @click.option(
     "--dry-run", is_flag=True, help="Restore into a temporary database, and say what it would lack"
 )
+@recovery_key_option
+@click.option(
+    "--replace-files",
+    is_flag=True,
+    help="Take a sealed backup's keys and settings even on a server of its zone",
+)
 def restore_backup(
     location: str,
     database: Path | None,
@@ -166,6 +177,8 @@ def restore_backup(
     standby: bool,
     dry_run: bool,
     roll_back_accounts: bool,
+    recovery_key: Path | None,
+    replace_files: bool,
     **point: Any,
 ) -> None:
     """Create a database from a backup or an archive; the server must be stopped.
@@ -180,6 +193,10 @@ def restore_backup(
     of the original answers, or a host is still connected to a leader. Then, or with --inactive, it
     waits for "onezone activate".
 
+    With --recovery-key, a sealed backup turns an empty machine into the zone's first server, with
+    its keys, certificates, settings and hook scripts. That implies --first-server, unless the
+    database here lists other servers. A server of that zone keeps the files that it has.
+
     With --time, --index or --latest, LOCATION is an archive of the log: see "onedb archive-list".
     That needs --first-server, or --sqlite for a copy to look at. The restore lists the VMs on the
     hosts that the zone will not know. --dry-run does only that, and the server may be running.
@@ -188,7 +205,13 @@ def restore_backup(
     again, including oneadmin's password. To give all zones those of the backup, restore the master
     with --first-server and --roll-back-accounts.
     """
-    place, target = database_path(database, config_path), targets.parse(**point)
+    keyring, target = Keyring.of(config_path, recovery_key), targets.parse(**point)
+    if keyring.given and not (database or target):  # The backup will bring oned.conf.
+        place = load_environment(Config()).var / "one.db"
+        first_server = first_server or not has_peers(place)
+        scratch = next(filter(os.path.isdir, place.parents))
+    else:
+        place, scratch = database_path(database, config_path), None
     if target and not (first_server or dry_run or database):
         raise click.UsageError(
             "A restore from an archive rebuilds the zone: stop all servers and give --first-server,"
@@ -200,25 +223,23 @@ def restore_backup(
     rollback = _rollback(
         is_asked=roll_back_accounts, leads=(first_server or dry_run) and not standby
     )
-    rebuild: restoring.Rebuild | None = _nothing if dry_run else None
-    environment: Environment | None
-    if first_server and not dry_run:
-        config, environment = settings(config_path)
-        rebuild = partial(_rebuild, config, environment, inactive=inactive or standby)
-    else:
-        config, environment = _settings_if_any(config_path)
+    rebuilds = first_server and not dry_run
     with (
         ends_in_order(),
-        scratch_directory(_parent(place)) as made,
+        scratch_directory(scratch or _parent(place)) as made,
+        Replacements() as changes,
     ):
-        if target is not None:
-            source = restoring.from_archive(location, target, Path(made))
-        elif Path(location).is_dir():
-            raise StorageError(
-                f"{location} is a directory: for an archive, give --time, --index or --latest"
-            )
-        else:
-            source = restoring.Source(fetch_backup(location, made))
+        source, manifest = _fetch(location, target, made, keyring)
+        if replace_files and not (manifest and first_server and database is None):
+            raise click.UsageError("--replace-files needs a sealed backup and --first-server")
+        server = FirstServer(config_path, changes, inactive=inactive or standby)
+        if rebuilds and manifest and database is None:
+            server.install(manifest, force=force, replace_files=replace_files)
+            place = database_path(None, config_path)
+        if standby and keyring.given:
+            server.keep_recovery_key(keyring)
+        rebuild = server.rebuild if rebuilds else _nothing if dry_run else None
+        config, environment = settings(config_path) if rebuilds else _settings_if_any(config_path)
         new = Path(made) / "dry-run" / place.name if dry_run else place
         try:
             outcome = restoring.restore(
@@ -228,7 +249,7 @@ def restore_backup(
                 config=config,
                 former=place,
                 replace=force,
-                environment=environment,
+                environment=None if dry_run and manifest else environment,
                 as_standby=standby,
                 rollback=rollback,
             )
@@ -236,10 +257,11 @@ def restore_backup(
                 copy_detection.note_restored(place)
         finally:
             private.give_back(new)
-    for line in describe(outcome):
+    notes = server.finish(place, outcome.zone_id) if rebuilds else []
+    for line in (*notes, *describe(outcome)):
         echo(line)
     echo(f"{place} {'would be ' if dry_run else ''}restored up to entry {outcome.index}.")
-    if first_server and not dry_run:
+    if rebuilds:
         echo("Start oned; add the other servers with 'onezone server-add'.")
         echo(_how_it_starts(outcome.zone_id, standby=standby, inactive=inactive))
     elif target is None and not dry_run:
@@ -259,14 +281,17 @@ def _rollback(*, is_asked: bool, leads: bool) -> Rollback:
     return Rollback.REQUIRED if is_asked else Rollback.NO
 
 
-def _rebuild(
-    config: Config, environment: Environment, store: Store, also: Change, *, inactive: bool
-) -> None:
-    known = environment.auth_file.exists()
-    oneadmin = forced_bootstrap.read_credentials(environment.auth_file) if known else None
-    forced_bootstrap.rebuild(
-        store, config, environment, oneadmin=oneadmin, also=also, inactive=inactive
-    )
+def _fetch(
+    location: str, target: targets.Target | None, directory: str, keyring: Keyring
+) -> tuple[restoring.Source, Manifest | None]:
+    if target is not None:
+        return restoring.from_archive(location, target, Path(directory), keyring), None
+    if Path(location).is_dir():
+        raise StorageError(
+            f"{location} is a directory: for an archive, give --time, --index or --latest"
+        )
+    path, manifest = open_backup(location, directory, keyring)
+    return restoring.Source(path), manifest
 
 
 def _settings_if_any(config_path: Path) -> tuple[Config, Environment | None]:

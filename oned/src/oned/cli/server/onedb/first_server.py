@@ -1,0 +1,141 @@
+"""Turns this machine into the first server of a restored zone."""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+
+from oned import private
+from oned.cli.settings import adopt_server_variables, settings
+from oned.errors import OnedError, StorageError
+from oned.model.tables.entry import Change
+from oned.server import forced_bootstrap, identity
+from oned.server.enrolment import renewal
+from oned.server.enrolment.zone import Zone
+from oned.server.sealing import credentials, deposits, installing
+from oned.server.sealing.layout import Layout
+from oned.server.sealing.replacements import Replacements
+from oned.storage import backup
+from oned.storage.sealed import keys
+from oned.storage.sealed.backups import File, Manifest
+from oned.storage.sealed.keys import Keyring
+from oned.storage.store import Store
+
+
+def has_peers(database: Path) -> bool:
+    """Whether a database belongs to a zone with further servers."""
+    try:
+        owner = identity.read(database)
+    except StorageError:
+        return Store.others_vote(database)
+    return owner is not None and len(owner.configuration.members) > 1
+
+
+class FirstServer:
+    """The steps around the database's restore. ``changes`` undoes them if that fails."""
+
+    def __init__(self, config_path: Path, changes: Replacements, *, inactive: bool) -> None:
+        self._config_path = config_path.absolute()
+        self._changes = changes
+        self._inactive = inactive
+        self._notes: list[str] = []
+        self._author = ""
+        self._is_new = False
+        self._lost_hosts: set[str] = set()
+
+    def machine(self) -> Layout:
+        return Layout(*settings(self._config_path))
+
+    def install(self, manifest: Manifest, *, force: bool, replace_files: bool) -> None:
+        """Install a sealed backup's files; raises OnedError."""
+        self._author = manifest.server
+        current = None
+        with suppress(OnedError):  # An empty machine has no settings.
+            current = self.machine()
+        environ, install = dict(os.environ), installing.replace_files
+        if current and installing.is_server_of(current, manifest):
+            environ["ONED_SERVER_NAME"] = current.environment.server_name
+            install = install if replace_files else installing.add_missing_files
+        if install is installing.add_missing_files:
+            machine = self.machine()
+        else:
+            machine = installing.adapt(manifest, self._config_path, environ, self._notes)
+        _check_replaceable(machine.environment.var / "one.db", force=force)
+        self._notes += install(manifest, machine, self._changes)
+        os.environ.update(environ)
+        adopt_server_variables(self._config_path)
+
+    def keep_recovery_key(self, keyring: Keyring) -> None:
+        """Store the key that the user has named where a standby's server reads it."""
+        path = Path(keyring.folder, keys.RECOVERY_KEY)
+        key = File(keyring.recovery_key("the archive").text().encode(), deposits.MODE, True)
+        self._changes.put(path, key, self.machine().owner())
+        self._notes.append(f"The standby keeps the recovery key in {path}.")
+
+    def rebuild(self, store: Store, also: Change) -> None:
+        """Make this server the only member: see ``restoring.Rebuild``."""
+        machine = self.machine()
+        machine = replace(machine, environment=credentials.locate(machine, store, self._author))
+        config, environment = machine.config, machine.environment
+        members = store.configurations()[-1][1].members
+        self._lost_hosts = {credentials.host_of(member.endpoint) for member in members}
+        self._lost_hosts.discard(credentials.host_of(environment.server_endpoint))
+        self._is_new = credentials.needs_certificate(machine)
+        if self._is_new:
+            self._notes += credentials.create_login(machine, store, self._changes)
+            self._notes += credentials.create_certificate(machine, self._changes)
+        oneadmin = None
+        if environment.auth_file.exists():
+            oneadmin = forced_bootstrap.read_credentials(environment.auth_file)
+        else:
+            self._notes.append(
+                f"There is no {environment.auth_file}: write oneadmin:PASSWORD into it. If that"
+                " password is lost, write a new one, and repeat the restore with --force."
+            )
+        forced_bootstrap.rebuild(
+            store, config, environment, oneadmin=oneadmin, also=also, inactive=self._inactive
+        )
+
+    def finish(self, database: Path, zone_id: int) -> list[str]:
+        """Do what needs the database in its place, and return the lines for the user."""
+        machine, notes = self.machine(), self._notes
+        config, environment, authority = machine.config, machine.environment, machine.folders["ca"]
+        if self._is_new or self._author:
+            try:
+                if not config.federation.solo and os.access(authority / "ca.key", os.R_OK):
+                    source = renewal.Here(Zone(config, environment, authority))
+                    renewal.renew(config, environment, source)
+                deposits.refresh(machine, authority)
+                if hosts := renewal.unnamed_hosts(config, environment):
+                    notes.append(f"The HTTPS certificate does not name {', '.join(hosts)}.")
+            except OnedError as error:
+                notes.append(f"Warning: {error}. Run 'oned pki renew'.")
+        endpoint = identity.zone_endpoint(database) if self._is_new else ""
+        if credentials.host_of(endpoint) in self._lost_hosts:
+            notes.append(
+                f"The zone's ENDPOINT, {endpoint}, is a former server's: change it with"
+                f" 'onezone update {zone_id}'."
+            )
+        if self._is_new and not self._author:
+            notes.append(
+                "Only a sealed backup has oned.conf, HTTPS certificates, hook scripts, one_key and"
+                " the SSH files. Put your copies in place before you start the server."
+            )
+        if self._author:
+            count = len(self._changes.written)
+            notes.insert(0, f"The backup was sealed by {self._author}. Files written: {count}.")
+        private.give_back(database)
+        return [*notes, *(f"Kept: {path}" for path in self._changes.kept)]
+
+
+def _check_replaceable(database: Path, *, force: bool) -> None:
+    """Fail before any file changes if the server runs, or its database must stay."""
+    try:
+        with backup.claimed(database):
+            if database.exists() and not force:
+                raise StorageError(f"the database {database} exists: -f puts it aside")
+    finally:
+        with suppress(OSError):
+            private.give_back(database)

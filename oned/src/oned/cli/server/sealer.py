@@ -1,0 +1,65 @@
+"""Verifies and seals a backup, for ``onedb backup`` and as a subprocess of a server."""
+
+from __future__ import annotations
+
+import os
+import sys
+from pathlib import Path
+
+import msgspec
+
+from oned.cli.server.backup_check import ends_in_order, examine
+from oned.cli.settings import settings
+from oned.errors import OnedError
+from oned.model.tables import zone_history
+from oned.server.sealing import deposits
+from oned.server.sealing.layout import Layout
+from oned.storage import backup, export, snapshot
+from oned.storage.archive.catalog import Name
+from oned.storage.scratch import scratch_directory
+from oned.storage.sealed import backups
+from oned.storage.sealed.keys import Keyring
+from oned.storage.store import Store
+
+_WARNINGS_MAX = 10
+
+
+def seal(config_path: Path, plain: Path, target: Path, *, start: bool) -> export.Export:
+    """Restore ``plain`` on trial, and write it to ``target`` with this server's files, sealed.
+
+    With ``start``, a temporary server must also work on it. Raises OnedError.
+    """
+    key = Keyring.of(config_path).sealing_key()
+    manifest = deposits.build_manifest(Layout(*settings(config_path)))
+
+    def describe(store: Store) -> None:
+        manifest.zone_uuid, manifest.index = store.state.zone_uuid, store.state.applied
+        manifest.origin = Name.of(manifest.zone_uuid, zone_history.read(store)).origin
+
+    with scratch_directory(target.parent) as made:
+        header = backup.restore(plain, Path(made) / "one.db", finish=describe)
+    if start:
+        examine(plain, target.parent)
+    backups.seal(plain, target, manifest, key)
+    warnings = manifest.warnings()
+    if (further := len(warnings) - _WARNINGS_MAX) > 0:
+        warnings[_WARNINGS_MAX:] = [f"the backup lacks {further} more files"]
+    return export.Export(header, snapshot.checksum(target), target.stat().st_size, tuple(warnings))
+
+
+def main() -> int:
+    """Seal for ``export.run``. The arguments are oned.conf, both files, and perhaps "started"."""
+    config_path, plain, target = map(Path, sys.argv[1:4])
+    os.nice(export.NICE)
+    try:
+        with ends_in_order():
+            sealed = seal(config_path, plain, target, start="started" in sys.argv[4:])
+    except (OnedError, OSError) as error:
+        sys.stderr.write(f"{error}\n")
+        return 1
+    sys.stdout.buffer.write(msgspec.json.encode(sealed) + b"\n")
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,138 @@
+"""Keeps a server's sealing key, and the deposits: files that root has encrypted for its backups.
+
+Backups are taken by the server's user, who must not read the CA's key, and on servers that do not
+have it. So root encrypts the CA to the recovery key, and the CA's port hands that to each member.
+"""
+
+from __future__ import annotations
+
+import os
+import stat
+from pathlib import Path
+
+import msgspec
+
+from oned.errors import StorageError
+from oned.net.pki.files import read_file
+from oned.server.sealing import layout
+from oned.server.sealing.collecting import Collector
+from oned.server.sealing.layout import Layout
+from oned.server.sealing.replacements import write_file
+from oned.storage.sealed import backups, keys
+from oned.storage.sealed.backups import File, Manifest
+from oned.storage.sealed.keys import Keyring, SealingKey
+
+AUTHORITY = f"authority{backups.DEPOSIT_SUFFIX}"
+ROOTS_FILES = f"root{backups.DEPOSIT_SUFFIX}"
+MODE = 0o640
+
+_REFRESH = "run 'oned pki renew' on this server, as root"
+
+
+class Shared(msgspec.Struct, frozen=True):
+    """The files of the sealing folder that members get from the CA's server, by name."""
+
+    files: dict[str, bytes] = {}
+
+
+def turn_on(machine: Layout, key: SealingKey, authority: Path) -> None:
+    """Store the sealing key and its deposits; raises OnedError."""
+    path = _path(machine, keys.SEALING_KEY)
+    if path.exists() and key.recipient.encode() not in read_file(path):
+        _path(machine, AUTHORITY).unlink(missing_ok=True)  # The new key cannot open it.
+    _write(machine, keys.SEALING_KEY, key.text().encode())
+    refresh(machine, authority)
+
+
+def refresh(machine: Layout, authority: Path) -> None:
+    """Deposit this machine's files anew, if it seals and this user may; raises OnedError."""
+    keyring = Keyring.of(machine.config.path)
+    if not keyring.seals() or not os.access(keyring.folder, os.W_OK):
+        return
+    key = keyring.sealing_key()
+    if deposit := _authority_deposit(machine, authority, key):
+        _write(machine, AUTHORITY, deposit)
+    collector = Collector(machine)
+    collector.add_server_files()
+    files = {
+        name: file
+        for name, file in collector.files.items()
+        if (file.is_roots and not file.mode & stat.S_IRGRP) or _is_hidden(machine, name)
+    }
+    _write(machine, ROOTS_FILES, backups.build_deposit(files, key))
+
+
+def _is_hidden(machine: Layout, name: str) -> bool:
+    """Whether a file lies in a directory that the server's user cannot enter."""
+    user, group = machine.owner()
+    path = machine.path(name)
+    if path is None or user == 0 or name.endswith(backups.DEPOSIT_SUFFIX):
+        return False
+    return any(
+        status.st_uid != user
+        and not status.st_mode & (stat.S_IXGRP if status.st_gid == group else stat.S_IXOTH)
+        for status in (parent.stat() for parent in path.parents if parent.exists())
+    )
+
+
+def share(machine: Layout, authority: Path) -> Shared:
+    """Return what a member needs to seal, and to follow an encrypted archive; raises OnedError."""
+    keyring = Keyring.of(machine.config.path)
+    files = {}
+    if keyring.seals():
+        key = keyring.sealing_key()
+        files[AUTHORITY] = _authority_deposit(machine, authority, key)
+        files[keys.SEALING_KEY] = key.text().encode()
+    if machine.config.standby and _path(machine, keys.RECOVERY_KEY).exists():
+        files[keys.RECOVERY_KEY] = read_file(_path(machine, keys.RECOVERY_KEY))
+    return Shared(files)
+
+
+def accept(machine: Layout, shared: Shared) -> list[Path]:
+    """Store what the CA's server has sent, and return the keys that changed; raises OnedError."""
+    changed = []
+    for name in (AUTHORITY, keys.SEALING_KEY, keys.RECOVERY_KEY):
+        path, content = _path(machine, name), shared.files.get(name)
+        if content and not (path.exists() and read_file(path) == content):
+            _write(machine, name, content)
+            changed += [] if name == AUTHORITY else [path]
+    return changed
+
+
+def build_manifest(machine: Layout) -> Manifest:
+    """Collect the files for a backup, and name those that neither it nor a deposit has."""
+    collector = Collector(machine)
+    collector.add_authority(machine.folders["ca"])
+    collector.add_server_files()
+    files, left_out = collector.files, collector.left_out
+    for name, path in collector.denied.items():
+        if _is_deposited(machine, path):
+            del left_out[name]
+        else:
+            left_out[name] += f"; if only root may read it, {_REFRESH}"
+    has_authority = layout.AUTHORITY_KEY in files or f"etc/{keys.FOLDER}/{AUTHORITY}" in files
+    if not (has_authority or machine.config.federation.solo or machine.environment.pod_name):
+        left_out[layout.AUTHORITY_KEY] = f"seal on the CA's server too, and then {_REFRESH}"
+    name = machine.environment.server_name
+    return Manifest(server=name, etc=str(machine.etc), files=files, named=collector.named, left_out=left_out)
+
+
+def _is_deposited(machine: Layout, path: Path) -> bool:
+    try:
+        return path.stat().st_ctime <= _path(machine, ROOTS_FILES).stat().st_mtime
+    except OSError:
+        return False
+
+
+def _authority_deposit(machine: Layout, authority: Path, key: SealingKey) -> bytes:
+    collector = Collector(machine)
+    collector.add_authority(authority)
+    return backups.build_deposit(collector.files, key) if collector.files else b""
+
+
+def _path(machine: Layout, name: str) -> Path:
+    return machine.etc / keys.FOLDER / name
+
+
+def _write(machine: Layout, name: str, content: bytes) -> None:
+    write_file(_path(machine, name), File(content, MODE, is_roots=True), machine.owner())

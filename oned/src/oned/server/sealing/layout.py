@@ -1,0 +1,96 @@
+"""Maps the names of a sealed backup's files to the paths of a machine."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+
+from oned.config import Config, Environment, ldap
+from oned.errors import ConfigError
+from oned.server.enrolment import hook_scripts
+
+SETTINGS = "etc/oned.conf"
+VARIABLES = "etc/oned.env"
+LOGIN = "credentials/one_auth"
+ZONE_KEY = "credentials/one_key"
+TRUSTED = "peers/ca.crt"
+AUTHORITY = "ca/ca.crt"
+AUTHORITY_KEY = "ca/ca.key"
+
+_FILE_VARIABLES = ("AWS_CA_BUNDLE", "SSL_CERT_FILE")
+
+
+@dataclass(frozen=True, slots=True)
+class Layout:
+    """Where one server keeps its files."""
+
+    config: Config
+    environment: Environment
+
+    @property
+    def etc(self) -> Path:
+        return self.config.path.parent
+
+    @property
+    def folders(self) -> dict[str, Path]:
+        """The directory for each first part of a name."""
+        return {
+            "ca": self.etc / "ca",
+            "peers": self.config.peer.directory,
+            "credentials": self.environment.var / ".one",
+            "ssh": self.environment.ssh_directory,
+            "hooks": hook_scripts.folder(self.environment.var),
+            "etc": self.etc,
+            "named": Path("/"),
+        }
+
+    def path(self, name: str) -> Path | None:
+        """Return where a file belongs; None if it is not for a server, as the operator's are."""
+        special = {
+            SETTINGS: self.config.path,
+            LOGIN: self.environment.auth_file,
+            ZONE_KEY: self.environment.key_file,
+        }
+        first, _, rest = name.partition("/")
+        folder = self.folders.get(first)
+        return special.get(name) or (folder / rest if folder and rest else None)
+
+    def name(self, path: Path) -> str:
+        """Return the name for a file that a setting refers to."""
+        path = Path(os.path.normpath(path.absolute()))
+        return next(
+            f"{first}/{path.relative_to(folder)}"
+            for first, folder in self.folders.items()
+            if path.is_relative_to(folder)
+        )
+
+    def named_files(self, variables: Mapping[str, str]) -> Iterator[Path]:
+        """Yield the files that oned.conf, the LDAP file and oned.env's ``variables`` refer to."""
+        config = self.config
+        tls = config.api_tls
+        names: list[Path | str | None] = [
+            *((tls.certificate, tls.key, tls.authority) if tls else ()),
+            config.oidc.client_secret_file,
+            config.oidc.ca_file,
+            config.cloud_metrics.token_file,
+            *(hook.command for hook in (config.leader_hook, config.follower_hook) if hook),
+            *map(variables.get, _FILE_VARIABLES),
+        ]
+        if config.uses_ldap():
+            names.append(config.ldap_file)
+            with suppress(ConfigError):  # The server reports an invalid file.
+                directories = ldap.load(config.ldap_file)
+                for servers in (*directories.order, *directories.by_pattern.values()):
+                    names += [server.tls.tls_options.ca_file for server in servers if server.tls]
+        return (Path(name) for name in names if name and Path(name).is_absolute())
+
+    def owner(self) -> tuple[int, int]:
+        """Return the IDs of the server's user and group: those of its state directory."""
+        try:
+            status = self.environment.var.stat()
+        except OSError:
+            return os.geteuid(), os.getegid()
+        return status.st_uid, status.st_gid
