@@ -128,7 +128,7 @@ def test_one_command_recovers_on_the_best_of_two_survivors(tmp_path):
         for server in lost:
             zone.kill(server)
         assert f"{best['name']} has a newer log" in refusal(behind)
-        assert "in use" in refusal(best)
+        assert "another oned uses" in refusal(best)
         zone.kill(best)
         course.inside.start(behind["name"])
         course.inside.save()
