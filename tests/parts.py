@@ -235,6 +235,7 @@ SLOW = (
             "tests/oned/processes/test_federation_failover.py",
             "tests/oned/processes/test_standby_zone.py",
             "tests/cloud/test_takeover.py",
+            "proof/tests/test_vm_records.py",
             *_files("tests/oned/processes", "federation_keys federation_recovery"),
             "tests/oned/processes/test_federation_restore.py",
             "tests/cloud/test_faults.py::*[disconnected]",

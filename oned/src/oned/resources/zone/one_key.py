@@ -10,9 +10,10 @@ from oned.model.calls.failures import action_error, unauthorized
 from oned.model.calls.registry import Registry, boolean, integer, string
 from oned.model.common import sealing
 from oned.model.pools.encryption import AttributeCipher
-from oned.model.tables import attributes
+from oned.model.tables import attributes, counters
 from oned.model.tables.levels import Level
 from oned.resources.federation import certificates
+from oned.resources.vms.model import Vm
 
 FORMER_MAX = 64
 """Keys that a zone can replace. Each is tried on a value that the newer ones do not decrypt."""
@@ -41,6 +42,9 @@ def _adopt(call: Call, oid: int, old_key: str, is_lost: bool) -> int:
     if (new := call.reader.observed.key_file()) is None:
         raise action_error("Nothing was changed: the leader has no usable file one_key")
     given = _parse(old_key) if old_key else None
+    if given and given.keys != new.keys and _has_only_records(call):
+        _store(call, AttributeCipher(new.keys[0], given.keys))
+        return oid
     if (present := sealing.completed(call.reader, new)) is not None:
         is_repeated = given is None or given.keys[0] in present.keys[1:]
         if not (is_repeated or sealing.is_zones_key(call.reader, None)):
@@ -69,6 +73,12 @@ def _adopt(call: Call, oid: int, old_key: str, is_lost: bool) -> int:
             else "The zone's federation key is lost too. Join again with a new token."
         )
     return oid
+
+
+def _has_only_records(call: Call) -> bool:
+    """Whether the key has encrypted no attribute, but may have sealed records in VMs' backups."""
+    has_had_vms = counters.last_oid(call.reader, Vm.KIND.table) >= 0
+    return has_had_vms and call.has(Level.SHARED_FAULTS) and sealing.is_zones_key(call.reader, None)
 
 
 def _parse(old_key: str) -> AttributeCipher:

@@ -8,7 +8,6 @@ from typing import NamedTuple
 from oned.agent.protocol.records import DETACHED
 from oned.model.calls.call import Call
 from oned.model.tables.orders import DUMMY, SSH, OpenOrder
-from oned.model.vm_states import State
 from oned.resources.datastores import Datastore
 from oned.resources.vms.lifecycle import compat
 from oned.resources.vms.lifecycle.placements import PLACEMENTS, Role
@@ -83,9 +82,7 @@ def of_order(call: Call, row: OpenOrder) -> Site | None:
 def live_vms(call: Call) -> list[int]:
     """Return the IDs of all VMs that are not terminated, with those of a host together."""
     placed = call.reader.rows("SELECT vm FROM placements ORDER BY hostname, vm")
-    live = call.reader.rows(
-        "SELECT oid FROM vm_pool INDEXED BY vm_pool_access WHERE state != ?", State.DONE.value[:1]
-    )
+    live = call.reader.rows(f"SELECT oid FROM {Vm.KIND.live_rows}")  # noqa: S608
     return [int(oid or 0) for (oid,) in dict.fromkeys(placed + live)]
 
 
