@@ -38,6 +38,13 @@ async def test_a_backup_is_stored_after_an_interrupted_init(secure_s3, tmp_path)
     careless = archive(secure_s3, "RESTIC_S3_INSECURE_TLS=YES")
     assert await careless.read(source, "disk.0.0") == "data"
     assert await careless.labels() == {source: "abcdef"}
+    written = int((staged / "disk.0.0").stat().st_mtime)
+    assert await careless.stat(source) == {"disk.0.0": (4, written)}
+    for vm in range(1000, 2001):  # more than a page
+        (other := secure_s3.directory / f"vault/{vm}").mkdir()
+        (other / "config").touch()
+    directories = await archive(secure_s3, "RESTIC_S3_INSECURE_TLS=YES", "").directories()
+    assert sorted(map(int, directories)) == [7, *range(1000, 2001)]
 
     (keys.parent / "config").unlink()
     with pytest.raises(Failed, match="has data, but no restic config"):

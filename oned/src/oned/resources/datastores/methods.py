@@ -22,7 +22,7 @@ from oned.model.tables import orders, rows
 from oned.model.tables.levels import Level
 from oned.model.vm_states import LIVE_VMS, State
 from oned.resources import clusters
-from oned.resources.datastores import attributes, backends, model, repositories
+from oned.resources.datastores import attributes, backends, model, repositories, unverified
 from oned.resources.datastores.attributes import BANDWIDTH, COMPATIBLE, IDS, MOVED
 from oned.resources.datastores.model import DISABLED, READY, Datastore
 from oned.template import Template
@@ -207,6 +207,7 @@ def _allocate(call: Call, given: TemplateArgument, cluster_id: int) -> int:
         RESOURCE.quota(call, datastore.uid, datastore.oid)(datastore)
         sealing.seal(draft, Datastore.KIND, template, old=Template())
         clusters.join(draft, datastore, cluster_id)
+        unverified.survey_new(draft, datastore)
     return datastore.oid
 
 

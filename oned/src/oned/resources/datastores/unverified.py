@@ -9,15 +9,11 @@ from __future__ import annotations
 import msgspec
 
 from oned.model.calls.draft import DELETED, Draft
-from oned.model.tables import attributes, rows
+from oned.model.calls.json_rows import JsonRows
+from oned.model.tables import zone_history
 from oned.model.tables.entry import Reader
+from oned.resources.datastores import repositories
 from oned.resources.datastores.model import Datastore
-
-_AWAITED, DIFFERING = "RESTORE_BACKUP_DATASTORE_", "RESTORE_BACKUP_IMAGE_"
-_BETWEEN = rows.loose(
-    attributes.TABLE,
-    "SELECT name, body FROM system_attributes WHERE name BETWEEN ? AND ? ORDER BY name",
-)
 
 
 class Awaited(msgspec.Struct, frozen=True):
@@ -38,27 +34,35 @@ class Awaited(msgspec.Struct, frozen=True):
     is_given_up: bool = False
 
 
+_AWAITED = JsonRows("RESTORE_BACKUP_DATASTORE_", Awaited)
+DIFFERING = JsonRows("RESTORE_BACKUP_IMAGE_", bool)
+
+
 def load(reader: Reader, datastore: int) -> Awaited | None:
-    body = attributes.read(reader, f"{_AWAITED}{datastore}")
-    return msgspec.json.decode(body, type=Awaited) if body else None
+    return _AWAITED.get(reader, datastore)
 
 
 def awaited(reader: Reader) -> list[Awaited]:
     """List the backup datastores that the zone waits for."""
-    bodies = rows_named(reader, _AWAITED).values()
-    surveys = (msgspec.json.decode(body, type=Awaited) for body in bodies)
-    return [survey for survey in surveys if not survey.is_given_up]
+    return [survey for survey in _AWAITED.values(reader) if not survey.is_given_up]
 
 
 def save(draft: Draft, survey: Awaited) -> None:
-    body = msgspec.json.encode(survey).decode()
-    draft.put(attributes.ROWS, attributes.Attribute(f"{_AWAITED}{survey.datastore}", body))
+    _AWAITED.put(draft, survey.datastore, survey)
+
+
+def survey_new(draft: Draft, datastore: Datastore) -> None:
+    """Survey a backup datastore that a restored zone creates: it may have existed before."""
+    if repositories.has_backup_files(datastore) and zone_history.was_rebuilt(
+        zone_history.read(draft.call.reader)
+    ):
+        save(draft, Awaited(datastore.oid, last_image=-1, is_given_up=True))
 
 
 @DELETED.of(Datastore)
 def end(draft: Draft, datastore: Datastore) -> None:
     """Stop surveying a datastore."""
-    draft.delete(attributes.ROWS, f"{_AWAITED}{datastore.oid}")
+    _AWAITED.put(draft, datastore.oid, None)
 
 
 def is_unsurveyed(reader: Reader, *, datastore: int, image: int) -> bool:
@@ -71,9 +75,4 @@ def is_unsurveyed(reader: Reader, *, datastore: int, image: int) -> bool:
 
 def differs(reader: Reader, image: int) -> bool:
     """Whether the survey has found other files than a backup image lists."""
-    return attributes.read(reader, f"{DIFFERING}{image}") is not None
-
-
-def rows_named(reader: Reader, prefix: str) -> dict[str, str]:
-    """Return the bodies of the zone's attributes whose names begin with ``prefix``."""
-    return {str(name): str(body) for name, body in reader.rows(*_BETWEEN(prefix, f"{prefix}~"))}
+    return bool(DIFFERING.get(reader, image))

@@ -12,7 +12,7 @@ from oned.resources.backups.chains.stored import Stored
 
 
 def assemble(backups: Iterable[Stored]) -> list[list[Stored]]:
-    """Return the complete chains, each with its full backup first, and the longest-lived first.
+    """Return the complete chains, each with its full backup first.
 
     No backup is in two chains, so deleting one never harms another. An increment whose parent is
     missing is in none.

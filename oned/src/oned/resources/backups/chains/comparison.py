@@ -88,7 +88,9 @@ def record(
         rows.save(draft, ChainDifference(oid, name, directory.datastore, directory.name, changes))
         last_vm = oid
     for image in images:
-        if not image.has_failed and any(link["source"] not in labels for link in backups.chain(image)):
+        if not image.has_failed and any(
+            link["source"] not in labels for link in backups.chain(image)
+        ):
             message = "Its files were merged or deleted after the zone's restored point."
             draft.edit(Image, image.oid).fail(f"{message} See 'onezone reclaim'", call.now)
     if any(write.before != write.after for write in draft.changes()):
@@ -145,11 +147,13 @@ def _compare(
 ) -> Iterator[Change]:
     """Yield the changes to the images of one VM, and then its new images, the oldest first."""
     remaining = [backup for image in images for backup in _remaining(image, labels)]
+    emptied = {image.oid for image in images} - {backup.image for backup in remaining}
     chains: dict[int, list[Stored]] = {}
     unknown = []
     for chain in assembly.assemble([*remaining, *later]):
-        named = {backup.origin.chain if backup.origin else backup.image for backup in chain}
-        if owners := named & {image.oid for image in images} - chains.keys():
+        sharing = {backup.image for backup in chain if not backup.origin}
+        named = {backup.origin.chain for backup in chain if backup.origin} & emptied
+        if owners := (sharing or named) - chains.keys():
             chains[min(owners)] = chain
         else:
             unknown.append(chain)
@@ -157,11 +161,13 @@ def _compare(
         if chain := chains.get(image.oid, []):
             if reason := _describe(image, chain):
                 yield _change(f"backup {image.oid} {reason}", image.oid, chain)
-        elif any(backup.image == image.oid for backup in remaining):
+        elif image.oid not in emptied:
             yield Change(f"backup {image.oid} has lost its full copy", image.oid)
         else:
             yield Change(f"backup {image.oid} was deleted", image.oid, has_files=False)
-    for chain in sorted(unknown, key=lambda chain: (chain[-1].increment.date, chain[-1].label[10:])):
+    for chain in sorted(
+        unknown, key=lambda chain: (chain[-1].increment.date, chain[-1].label[10:])
+    ):
         if chain[-1].origin:  # The others are what an interrupted merge was about to delete.
             date = datetime.fromtimestamp(chain[-1].increment.date, UTC)
             yield _change(f"a backup of {date:%Y-%m-%d %H:%M} UTC is new", NO_OID, chain)

@@ -58,7 +58,7 @@ def reclaim(draft: Draft, difference: ChainDifference) -> None:
             image = _add(draft, difference, change.origin, change.increments[0].date)
         else:
             continue
-        if vm and vm.backups.chain == image.oid:
+        if vm and vm.backups.chain == image.oid and image.increments[-1:] != change.increments[-1:]:
             vm.backups = vm.backups.without_chain()
         if change.increments:
             _update(draft, image, change)
@@ -101,9 +101,6 @@ def _add(draft: Draft, difference: ChainDifference, origin: Origin, date: int) -
     datastore = draft.edit(Datastore, difference.datastore)
     image = images.build(difference.vm, datastore, date)
     image.uid, image.uname, image.gid, image.gname = user.oid, user.name, group.oid, group.name
-    image.backup_disk_ids = set(origin.disk_ids)
-    for name, value in origin.template.items():
-        image.template.set(name, value)
     if not difference.directory.isdecimal():
         image.template.set("BACKUP_JOB_ID", difference.directory.removeprefix("job_"))
     usage.charge(draft, image.uid, image.gid, image.usage(), check=False)
@@ -112,6 +109,10 @@ def _add(draft: Draft, difference: ChainDifference, origin: Origin, date: int) -
 
 
 def _update(draft: Draft, image: Image, change: Change) -> None:
+    if change.origin:
+        image.backup_disk_ids = set(change.origin.disk_ids)
+        for name, value in change.origin.template.items():
+            image.template.set(name, value)
     dates = {increment.id: increment.date for increment in image.increments}
     if dates or (change.origin and change.origin.chain != NO_OID):
         image.increments = tuple(

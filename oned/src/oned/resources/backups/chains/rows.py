@@ -5,9 +5,8 @@ from __future__ import annotations
 import msgspec
 
 from oned.model.calls.draft import DELETED, Draft
+from oned.model.calls.json_rows import JsonRows
 from oned.model.pools.objects import NO_OID
-from oned.model.tables import attributes
-from oned.model.tables.attributes import Attribute
 from oned.model.tables.entry import Reader
 from oned.resources.backups.chains.stored import Origin
 from oned.resources.datastores import Datastore, unverified
@@ -49,40 +48,36 @@ class ChainDifference(msgspec.Struct, frozen=True):
         return [change.reason for change in self.changes]
 
     @property
-    def row_name(self) -> str:
-        return f"{_PREFIX}{self.vm:010}_{self.datastore}_{self.directory}"
+    def key(self) -> str:
+        return f"{self.vm:010}_{self.datastore}_{self.directory}"
+
+
+_ROWS = JsonRows(_PREFIX, ChainDifference)
 
 
 def differences(reader: Reader, vm: int | None = None) -> list[ChainDifference]:
     """List the differences that wait to be reclaimed, of one VM or of all."""
-    bodies = unverified.rows_named(reader, _PREFIX if vm is None else f"{_PREFIX}{vm:010}_")
-    return [msgspec.json.decode(body, type=ChainDifference) for body in bodies.values()]
+    chosen = _ROWS if vm is None else JsonRows(f"{_PREFIX}{vm:010}_", ChainDifference)
+    return chosen.values(reader)
 
 
 def save(draft: Draft, difference: ChainDifference) -> None:
     """Store a difference in the place of the former one, and hold its images."""
     delete(draft, difference)
     if difference.changes:
-        body = msgspec.json.encode(difference).decode()
-        draft.put(attributes.ROWS, Attribute(difference.row_name, body))
-        for name in _holds(difference):
-            draft.put(attributes.ROWS, Attribute(name, difference.row_name))
+        _ROWS.put(draft, difference.key, difference)
+    for change in difference.changes:
+        if change.image != NO_OID:
+            unverified.DIFFERING.put(draft, change.image, True)
 
 
 def delete(draft: Draft, difference: ChainDifference) -> ChainDifference | None:
     """Delete a difference and release its images. Return it as it was stored, if it still was."""
-    row = draft.get(attributes.ROWS, difference.row_name)
-    if row is None:
-        return None
-    current = msgspec.json.decode(row.body, type=ChainDifference)
-    for name in (row.name, *_holds(current)):
-        draft.delete(attributes.ROWS, name)
+    if current := _ROWS.drafted(draft, difference.key):
+        _ROWS.put(draft, current.key, None)
+        for change in current.changes:
+            unverified.DIFFERING.put(draft, change.image, None)
     return current
-
-
-def _holds(difference: ChainDifference) -> list[str]:
-    images = (change.image for change in difference.changes)
-    return [f"{unverified.DIFFERING}{image}" for image in images if image != NO_OID]
 
 
 @DELETED.of(Datastore)
