@@ -248,6 +248,8 @@ SLOW = (
         (
             "tests/oned/limits/test_turns_at_the_limits.py::test_no_turn_is_long",
             "tests/oned/limits/test_turns_at_the_limits.py::*no_room_for_its_rules",
+            "tests/oned/limits/test_terminated_vms.py",
+            "tests/oned/console/test_old_zone.py",
             "tests/oned/limits/test_long_inputs.py::test_no_input_makes_a_decision_long",
             "tests/oned/console/test_long_answers.py::test_no_answer_makes_a_form_slow",
             "tests/releases/test_accepted_input.py",

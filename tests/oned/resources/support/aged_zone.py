@@ -10,10 +10,10 @@ ADDED_VMS = 20
 """Fewer than any query reads at once, so that paging hides nothing."""
 
 
-def record_queries(monkeypatch):
+def record_queries(monkeypatch, reader=Reading):
     """Return a dict that gets each query of this process, with its first parameters."""
     queries = {}
-    for owner, name in ((Known, "rows"), (Reading, "rows"), (Reading, "scan")):
+    for owner, name in ((Known, "rows"), (reader, "rows"), (reader, "scan")):
 
         def recording(self, sql, parameters=(), original=getattr(owner, name)):  # noqa: B008
             queries.setdefault(sql, parameters)

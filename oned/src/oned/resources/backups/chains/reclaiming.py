@@ -90,10 +90,10 @@ def relink(draft: Draft, vm: Vm) -> None:
 
 def _owner(call: Call, origin: Origin) -> tuple[User, Group]:
     """Return the accounts that still have their ID and name. Another may have the ID by now."""
-    user, group = User.load(call.reader, origin.user[0]), Group.load(call.reader, origin.group[0])
-    if user is None or user.name != origin.user[1]:
+    user, group = User.load(call.reader, origin.user.oid), Group.load(call.reader, origin.group.oid)
+    if user is None or user.name != origin.user.name:
         return call.view(User, ONEADMIN), call.view(Group, ONEADMIN)
-    return user, group if group and group.name == origin.group[1] else call.view(Group, user.gid)
+    return user, group if group and group.name == origin.group.name else call.view(Group, user.gid)
 
 
 def _add(draft: Draft, difference: ChainDifference, origin: Origin, date: int) -> Image:

@@ -4,18 +4,24 @@ from __future__ import annotations
 
 import re
 from base64 import b64decode
+from contextlib import suppress
 from typing import NamedTuple
 
 import msgspec
 
 from oned.agent.protocol.repositories import BackupDetails
 from oned.errors import TemplateError
+from oned.model.accounts.groups import Group
+from oned.model.accounts.users import User
 from oned.model.calls.call import Call
+from oned.model.common import sealing
 from oned.model.tables.counters import OID_MAX
 from oned.resources.images.increments import Increment
 from oned.resources.vms.backups import images
 from oned.resources.vms.backups.transfer import MERGED
 from oned.resources.vms.model import Vm
+from oned.resources.vms.records import envelope
+from oned.resources.vms.records.model import Reference, subject_of
 
 LABEL = re.compile(rf"[0-9a-f]{{16}}({MERGED})?")
 """The labels that a zone gives. Other backups are OpenNebula's, from before an import."""
@@ -35,8 +41,8 @@ class Origin(msgspec.Struct, frozen=True):
     vm: int
     name: str
     created: int
-    user: tuple[int, str]
-    group: tuple[int, str]
+    user: Reference
+    group: Reference
     chain: int
     disk_ids: tuple[int, ...]
     template: dict[str, str]
@@ -63,6 +69,19 @@ class Stored(NamedTuple):
         return self.label.removesuffix(MERGED) if match and match[1] else ""
 
 
+def _accounts(call: Call, vm: Vm, sealed: str) -> tuple[Reference, Reference]:
+    """Return the owner and group from a backup's record, or from its ``vm`` if it has none."""
+    user = group = None
+    with suppress(envelope.Unreadable):
+        record = envelope.unseal(sealing.find_key(call), sealed, subject_of(vm))
+        vm = record.vm()
+        user, group = record.reference(User.KIND, vm.uid), record.reference(Group.KIND, vm.gid)
+    return (
+        user or Reference(User.KIND.root, vm.uid, vm.uname),
+        group or Reference(Group.KIND.root, vm.gid, vm.gname),
+    )
+
+
 def parse(call: Call, source: str, label: str, details: BackupDetails) -> Stored | None:
     """Return a backup, or None if it is too damaged to be restored."""
     files = [match for name in details["files"] if (match := _DISK.fullmatch(name))]
@@ -70,12 +89,13 @@ def parse(call: Call, source: str, label: str, details: BackupDetails) -> Stored
     try:
         (number,) = {int(match[2]) for match in files}
         vm = Vm.parse(b64decode("".join(details["description"])).decode())
+        user, group = _accounts(call, vm, "".join(details["record"]))
         origin = Origin(
             vm=vm.oid,
             name=vm.name,
             created=vm.stime,
-            user=(vm.uid, vm.uname),
-            group=(vm.gid, vm.gname),
+            user=user,
+            group=group,
             chain=vm.backups.chain,
             disk_ids=tuple(sorted(disk_ids)),
             template=images.attributes(call, vm, disk_ids),
