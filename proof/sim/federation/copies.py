@@ -65,9 +65,9 @@ class Origin:
     def _precautions(self, now: int, token: Callable[[int], str]) -> tuple[Statement, ...]:
         if self.follows:
             return attributes.put(*following.begun(self.tables, self.follows).row())
-        future = Future()
+        future = Future.after(self.tables, self.tables.index)
         if self.former:
-            future.add(self.former)
+            future.add(self.former, self.former.index)
         call = restoring._call(cast("Any", self.tables), CONFIG)
         call.now, call._fresh = now, token(32)
         precautions.take(Draft(call), future, hold=self.rolls_back)

@@ -280,6 +280,13 @@ NAMES = {
     ),
     "oned.resources.zone.unsupported:METHODS": "oned.compat.retired:LATER_METHODS",
     "oned.resources.zone.unsupported:RESOURCES": "oned.compat.retired:LATER",
+    "oned.resources.zone.restores.reservations:hold_address": (
+        "oned.compat.restored_guests:hold_address"
+    ),
+    "oned.resources.zone.restores.reservations:release_ports": (
+        "oned.compat.restored_guests:release_ports"
+    ),
+    "oned.server.restoring:HISTORIES_READ": "oned.server.later_data:HISTORIES_READ",
     "oned.server.daemon:FIRST_NEWS": "oned.server.stopping:FIRST_NEWS",
     "oned.server.daemon:OPEN_PAUSE_SECONDS": "oned.server.database:OPEN_PAUSE_SECONDS",
     "oned.server.daemon:SEED": "oned.server.database:SEED",

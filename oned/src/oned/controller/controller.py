@@ -12,6 +12,7 @@ from oned.constants import LEVEL
 from oned.controller import (
     activator,
     checker,
+    comparer,
     firewalls,
     journal_cleaner,
     leap_recorder,
@@ -39,7 +40,7 @@ from oned.controller.scheduler import Scheduler
 from oned.controller.sender import Sender
 from oned.controller.tasks import Tasks
 from oned.errors import NotLeader
-from oned.model import takeover
+from oned.model import comparison, takeover
 from oned.model.activation import SURVEY, Phase
 from oned.model.calls.data_migrations import PROGRESS
 from oned.model.federation import membership
@@ -122,6 +123,7 @@ class _Leadership:
         self.checker = checker.Checker(
             changes, links, tasks, self._monitor, is_automatic=checks_hosts
         )
+        self.comparer = comparer.Comparer(changes, links, tasks, self._scheduler.zone_changed)
         self._data_migrator = DataMigrator(changes, tasks)
         self._timetable = Timetable(changes)
         self._retain = partial(retention.run, changes)
@@ -176,6 +178,7 @@ class _Leadership:
         self._tasks.start("retention", self._retain)
         self._tasks.start("records", self._records.run)
         self._tasks.start("journals", self._clean_journals)
+        self.comparer.load()
         self.checker.load()
         self._commands.load()
         self._locks.load()
@@ -313,6 +316,7 @@ class Controller:
             self.leading(self._term)  # a copy has found its original after all
         elif self._leadership is not None:
             for change in changes:
+                self._leadership.comparer.row_changed(change)
                 if change.table != attributes.TABLE:
                     self._leadership.changed(change)
                 elif change.key == membership.NAME:
@@ -383,6 +387,8 @@ class Controller:
         if query["query"] == SURVEY:
             factor = self._services.config.timeouts.factor("ssh")
             return await activator.survey(self._shell, query, self._probe, factor)
+        if query["query"] == comparison.AWAIT_QUERY:
+            return await comparer.wait_for_rest(self._changes)
         if self._leadership is None:
             raise NotLeader("this server does not lead")
         if query["query"] == CHECK_HOST:

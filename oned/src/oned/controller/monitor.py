@@ -8,11 +8,12 @@ from dataclasses import dataclass
 from functools import partial
 
 from oned.agent.protocol import Report
+from oned.controller import comparer
 from oned.controller.drivers.interface import Silent, Unreachable
 from oned.controller.host_fencing import HostFencer
 from oned.controller.links import Links
 from oned.controller.tasks import Tasks
-from oned.controller.zombies import Zombies
+from oned.model import comparison
 from oned.model.access.callers import SERVER
 from oned.model.calls.call import Call
 from oned.model.calls.failures import Failure, not_supported
@@ -61,7 +62,6 @@ class Monitor:
         self._changes = changes
         self._links = links
         self._tasks = tasks
-        self._zombies = Zombies(changes, links, tasks)
         self._config = changes.services.config
         self._reports = changes.services.observed.hosts
         self._samples = changes.services.observed.samples
@@ -181,7 +181,6 @@ class Monitor:
                 self._samples.publish(self._changes.read(sampling.take, current, report))
                 if is_new and (found := report.get("inventory")):
                     await self._changes.decide(inventory.record, host.oid, found)
-                await self._zombies.follow(host.oid, target, report)
                 await self._record(self._watched[host.oid], report)
                 self._end_refresh(host.oid)
                 if is_new and (addresses := report.get("addresses")):
@@ -202,6 +201,11 @@ class Monitor:
         if "boot_id" not in report or report["domains"] is None:
             return
         if (vms := self._changes.read(autostart.candidates, oid, report["boot_id"])) is not None:
+            name, database = self._watched[oid].host.name, self._changes.services.database
+            if vms:  # After a restore, they may have left this host.
+                await comparer.wait_until(
+                    lambda: not comparison.holds_orders(database.reader, name)
+                )
             for vm_id in vms:
                 try:
                     await self._changes.decide(autostart.start, vm_id, oid)

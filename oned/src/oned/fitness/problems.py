@@ -328,6 +328,23 @@ BACKUP = Problem(
     runbook="OneZoneBackupStale",
 )
 
+RESTORE_WAITS = Problem(
+    "restore_waits",
+    Severity.DEGRADED,
+    Subject.ZONE,
+    "A restored zone cannot compare a host or datastore, and refuses what might collide with it",
+    "'onezone reclaim' shows why. Bring it back, or make sure that it is off and run 'onezone"
+    " reclaim --give-up NAME'.",
+)
+
+RESTORE_DIFFERS = Problem(
+    "restore_differs",
+    Severity.DEGRADED,
+    Subject.ZONE,
+    "VMs or their backups have changed since the point to which the zone was restored",
+    "Run 'onezone reclaim'. It shows the differences, and asks before it takes them in.",
+)
+
 ARCHIVE = Problem(
     "archive",
     Severity.DEGRADED,

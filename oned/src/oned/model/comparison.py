@@ -19,11 +19,14 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure, action_error
 from oned.model.calls.json_rows import JsonRows
+from oned.model.tables import attributes
 from oned.model.tables.entry import Reader
 from oned.model.tables.orders import SSH, Target
 
 PREFIX = "RESTORE_"
 """Begins the name of each row."""
+
+BASELINE = f"{PREFIX}BASELINE"
 
 AWAIT_QUERY = "await-comparison"
 """The leader answers it once the comparison has ended, or waits only for silent hosts."""
@@ -40,9 +43,15 @@ class Standing(StrEnum):
     UNSEEN = "u"
     DOUBTED = "d"
     """Its home agrees, but that does not prove that no other host runs it."""
+    RECORDED = "r"
+    """Its record on shared storage agrees, so only its home has yet to answer."""
     DIFFERS = "x"
     ENDED = "e"
     """It was terminated after the restored point."""
+
+    @property
+    def is_undecided(self) -> bool:
+        return self in (Standing.UNSEEN, Standing.DOUBTED, Standing.RECORDED)
 
 
 class Status(StrEnum):
@@ -55,13 +64,15 @@ class Status(StrEnum):
     """It was added after the restore, and nothing waits for it."""
 
 
-class Source(Struct, frozen=True):
-    """A host that is not compared yet.
+class Source(Struct, frozen=True, omit_defaults=True):
+    """A host or a shared datastore that may have VMs.
 
     Attributes:
         hypervisor: its VM_MAD; empty for a storage host, which runs no guests.
         cluster_id: -1 if it is unknown.
         is_registered: the zone has or had this host. Otherwise only later data names it.
+        is_shared: it is a datastore, and ``name`` is its directory.
+        mounted_on: the host that has reported a datastore which is not registered.
         error: why the last survey failed.
     """
 
@@ -70,6 +81,8 @@ class Source(Struct, frozen=True):
     host_id: int = -1
     cluster_id: int = -1
     is_registered: bool = True
+    is_shared: bool = False
+    mounted_on: str = ""
     status: Status = Status.AWAITED
     error: str = ""
 
@@ -102,6 +115,10 @@ def host_key(name: str) -> str:
     return sha256(name.encode()).hexdigest()[:24]
 
 
+def was_restored(reader: Reader) -> bool:
+    return attributes.read(reader, BASELINE) is not None
+
+
 def is_open(reader: Reader) -> bool:
     return OPEN.get(reader) is not None
 
@@ -124,6 +141,14 @@ def awaited(reader: Reader) -> list[Source]:
     return [host for host in sources(reader) if host.status is Status.AWAITED]
 
 
+def is_at_rest(reader: Reader) -> bool:
+    """Whether the comparison has ended, or each source that it awaits has failed to answer."""
+    if not is_open(reader):
+        return True
+    hosts = awaited(reader)
+    return bool(hosts) and all(host.error for host in hosts)
+
+
 def holds_orders(reader: Reader, name: str) -> bool:
     """Whether a host must be compared before it gets orders for VMs."""
     host = source(reader, name)
@@ -133,6 +158,12 @@ def holds_orders(reader: Reader, name: str) -> bool:
 def standing(reader: Reader, vm_id: int) -> Standing:
     key, offset = divmod(vm_id, _VMS_PER_ROW)
     letters = _STANDINGS.get(reader, key)
+    return Standing(letters[offset]) if letters else Standing.CONFIRMED
+
+
+def drafted_standing(draft: Draft, vm_id: int) -> Standing:
+    key, offset = divmod(vm_id, _VMS_PER_ROW)
+    letters = _STANDINGS.drafted(draft, key)
     return Standing(letters[offset]) if letters else Standing.CONFIRMED
 
 
@@ -158,7 +189,7 @@ def may_write_record(reader: Reader, vm_id: int, hostname: str) -> bool:
     current = standing(reader, vm_id)
     if current is Standing.CONFIRMED:
         return not holds_orders(reader, hostname)
-    is_excused = current in (Standing.UNSEEN, Standing.DOUBTED) and not is_open(reader)
+    is_excused = current.is_undecided and not is_open(reader)
     return is_excused and source(reader, hostname) is None
 
 

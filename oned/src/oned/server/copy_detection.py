@@ -14,14 +14,15 @@ from pathlib import Path
 import structlog
 
 from oned.clock_and_rng import SYSTEM
+from oned.config import Config
 from oned.errors import StorageError
 from oned.model import activation
 from oned.model.activation import Phase
 from oned.model.audit import histories as audit
 from oned.model.tables import zone_history
 from oned.model.tables.entry import Change
-from oned.resources.federation import promotion
 from oned.resources.zone.restores import copies
+from oned.server import restoring
 from oned.storage import backup
 from oned.storage.store import Store
 
@@ -35,7 +36,7 @@ def note_restored(database: Path) -> None:
     backup.write_whole(_note(database), b"")
 
 
-def settle(store: Store, *, solo: bool) -> None:
+def settle(store: Store, *, solo: bool, config: Config | None = None) -> None:
     """Mark a database that last ran elsewhere as a copy, and record that it runs here.
 
     Call this before a new zone is created in an empty database.
@@ -52,7 +53,7 @@ def settle(store: Store, *, solo: bool) -> None:
     is_waiting = activation.phase(store) in (Phase.ASKING, Phase.INACTIVE)
     if has_moved and _leads_alone(store, solo=solo) and not is_waiting:
         _log.warning("the database is a copy, or has moved: the zone looks for its original")
-        _mark(store, solo=solo)
+        _mark(store, config or Config(), solo=solo)
     with suppress(StorageError):  # on a full disk, the next start does this again
         backup.write_whole(_note(store.path), here.encode())
 
@@ -62,14 +63,17 @@ def _leads_alone(store: Store, *, solo: bool) -> bool:
     return store.state.initialised and (solo or members == [store.state.server_id])
 
 
-def _mark(store: Store, *, solo: bool) -> None:
+def _mark(store: Store, config: Config, *, solo: bool) -> None:
     store.apply_all()
     # A member keeps its history: a new one would stop the servers that have joined its zone since.
     history = [zone_history.rebuilt(store, int(time.time()), SYSTEM.token)] if solo else []
-    federation = promotion.after_restore(store, SYSTEM.token(32), {})
+    outcome = restoring.Outcome()
+    precautions = restoring.take_precautions(store, config, outcome).statements
+    for warning in outcome.warnings:
+        _log.warning("a later copy of the zone is left out", reason=warning)
     record = audit.begin(store, "copied database", int(time.time()))
     store.force_bootstrap(
-        Change((*history, *copies.marked(store), *federation, *record)),
+        Change((*history, *copies.marked(store), *precautions, *record)),
         zone_uuid=store.state.zone_uuid,
         server_id=store.state.server_id,
         configuration=store.configurations()[-1][1],

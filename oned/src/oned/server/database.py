@@ -145,4 +145,4 @@ def settle_identity(
         # The database was created solo, or is a copy that no leader has adopted under its former
         # ID.
         store.adopt(zone_uuid=zone_uuid, server_id=server_id, hard_state=state.hard_state)
-    copy_detection.settle(store, solo=config.federation.solo)
+    copy_detection.settle(store, solo=config.federation.solo, config=config)

@@ -22,7 +22,6 @@ from urllib.parse import urlsplit
 import msgspec
 
 from oned import textfiles
-from oned.clock_and_rng import SYSTEM
 from oned.config import Config, Environment
 from oned.errors import ConfigError, StorageError
 from oned.model import standby
@@ -32,7 +31,6 @@ from oned.model.tables.entry import Change
 from oned.net import pki
 from oned.net.endpoint import located
 from oned.raft.types import Configuration, Member, ServerId
-from oned.resources.federation import promotion
 from oned.resources.zone.restores import copies, federated
 from oned.server import restoring
 from oned.server.restoring import Outcome, Rollback
@@ -303,7 +301,7 @@ def _begin_with_own(
         outcome, also = Outcome(), Change()
         if standby.read(store) is None:  # A standby catches up from its archive instead.
             outcome.federation = federated.notes(membership.read(store), membership.ALONE)
-            also = Change(tuple(promotion.after_restore(store, SYSTEM.token(32), {})))
+            also = restoring.take_precautions(store, config, outcome)
             also += Change(audit.begin(store, "lost quorum", int(time.time())))
         rebuild(store, config, environment, oneadmin=oneadmin, also=also, inactive=request.inactive)
         store.sync()

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import tempfile
 import time
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from pathlib import Path
@@ -24,7 +23,7 @@ from oned.model.calls.draft import Draft
 from oned.model.federation import membership
 from oned.model.federation.membership import Membership
 from oned.model.observed import Observed
-from oned.model.tables import attributes, levels, orders, zone_history
+from oned.model.tables import attributes, levels, orders
 from oned.model.tables.entry import Change
 from oned.model.tables.levels import Level
 from oned.model.zones import LOCAL_ZONE
@@ -32,21 +31,15 @@ from oned.resources.zone.restores import federated, precautions
 from oned.resources.zone.restores.future import Future
 from oned.resources.zone.restores.precautions import Findings
 from oned.resources.zone.standby import following
-from oned.server import stored_settings
+from oned.server import later_data, stored_settings
 from oned.storage import backup
 from oned.storage.archive import local_log, replay, targets
-from oned.storage.archive.catalog import History, Name
+from oned.storage.archive.catalog import History
 from oned.storage.archive.files import Archive
 from oned.storage.archive.targets import Route, Target
 from oned.storage.sealed.keys import NO_KEYS, Keyring
 from oned.storage.snapshot import Header
 from oned.storage.store import Store
-
-HISTORIES_READ = 8
-"""How many of the latest histories a restore searches for VMs.
-
-Each costs as much as the restore.
-"""
 
 Rebuild: TypeAlias = Callable[[Store, Change], None]
 """Turns the restored content into a zone, and applies a further change."""
@@ -168,7 +161,7 @@ def restore(
             rebuild(store, Change())
         else:
             call = _call(store, config)
-            future = _future(source, store, former, outcome.warnings)
+            future = _future(source, store, former, config, outcome.warnings)
             later = _later_membership(former, future)
             hold = _may_hold(federated.why_no_rollback(own, later), rollback, outcome)
             outcome.federation = federated.notes(own, later, is_held=hold)
@@ -214,59 +207,28 @@ def _standby_change(source: Source, restored: Store, outcome: Outcome) -> Change
     return Change(attributes.put(*following.begun(restored, position).row()))
 
 
-def _future(source: Source, restored: Store, former: Path, warnings: list[str]) -> Future:
-    """Read the ends of the archive's histories, and then the former database if it is later."""
-    future, history = Future(), zone_history.read(restored)
-    own = Name.of(restored.state.zone_uuid, history)
-    ends = {own[:3]: int(restored.state.applied)}
-    for later in _later_histories(source, restored.state.applied):
-        assert source.archive is not None
-        with _optional(f"the end of history {later.name}", warnings):
-            with _at_end(source.archive, later, source.snapshot.parent) as store:
-                future.add(store)
-            ends[later.name[:3]] = store.state.applied
-    if former.exists():
-        with _optional(str(former), warnings), local_log.opened(former) as log:
-            is_ancestor = zone_history.is_older(zone_history.read(log.reader), history)
-            is_later = log.applied > ends.get(log.name[:3], 0) and not is_ancestor
-            if log.name.origin == own.origin and is_later:
-                future.add(log.reader)
-    return future
+def _future(
+    source: Source, restored: Store, former: Path, config: Config, warnings: list[str]
+) -> Future:
+    """Read the server's former databases, and then what the archives have beyond them."""
+    search, scratch = later_data.Search(restored, warnings), source.snapshot.parent
+    search.read_databases(former)
+    if source.archive:
+        search.read_archive(source.archive, list(source.histories), scratch)
+    if not (
+        source.archive and config.archive and source.archive.location == config.archive.location
+    ):
+        search.read_configured_archive(config, scratch)
+    return search.future
 
 
-def _later_histories(source: Source, index: int) -> list[History]:
-    if (route := source.route) is None:
-        return []
-    found = [
-        each
-        for each in source.histories
-        if each.windows and each.name.origin == route.history.name.origin
-        if each.until_us >= route.base.time_us
-        if each is not route.history or each.windows[-1].end.at > index
-    ]
-    return found[-HISTORIES_READ:]
-
-
-@contextmanager
-def _at_end(archive: Archive, history: History, scratch: Path) -> Iterator[Store]:
-    route = targets.choose([history], Target())
-    with tempfile.TemporaryDirectory(dir=scratch) as made:
-        store = Store(Path(made) / "one.db")
-        try:
-            store.install(archive.fetch(history.name, route.base, Path(made)))
-            replay.replay(archive, route, Target(), store, Path(made))
-            yield store
-        finally:
-            store.close()
-
-
-@contextmanager
-def _optional(what: str, warnings: list[str]) -> Iterator[None]:
-    """Turn errors into warnings. Damage after the target may be the reason for the restore."""
-    try:
-        yield
-    except StorageError as error:
-        warnings.append(f"{what} cannot be searched for later VMs: {error}")
+def take_precautions(store: Store, config: Config, outcome: Outcome) -> Change:
+    """Return the change with which a stopped server's own database begins a new history."""
+    search, call = later_data.Search(store, outcome.warnings), _call(store, config)
+    search.read_databases(store.path)
+    search.read_configured_archive(config, store.path.parent)
+    outcome.findings = precautions.take(Draft(call), search.future)
+    return Change(call.changes)
 
 
 class _Facts:

@@ -55,6 +55,9 @@ UPDATED = Reactions()
 RENAMED = Reactions()
 """An object got a new name."""
 
+UNLOCKED = Reactions()
+"""The method ``unlock`` has removed an object's lock."""
+
 DELETED = Reactions()
 """An object is being deleted."""
 
@@ -267,6 +270,13 @@ class Draft:
         """Whether this draft inserts the object, so that no stored row is about it."""
         write = self._writes[model.KIND.rows].get((oid,))
         return write is not None and write.before is None
+
+    def skip_ids(self, table: str, oid: int) -> None:
+        """Raise a counter, so that no new object gets this ID or a lower one."""
+        call = self.call
+        allocated = call.ids.get(table, call.reader.last_id(table))
+        if oid > max(counters.last_oid(call.reader, table), -1 if allocated is None else allocated):
+            self._last_ids[table] = call.ids[table] = oid
 
     def new_id(self, table: str) -> int:
         """Allocate an id from a counter."""

@@ -10,7 +10,7 @@ from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User
 from oned.model.calls.access import needs
 from oned.model.calls.call import Call
-from oned.model.calls.draft import Draft, Reactions, save
+from oned.model.calls.draft import UNLOCKED, Draft, Reactions, save
 from oned.model.calls.failures import Code, Failure, action_error, internal_error
 from oned.model.calls.registry import Parameter, Registry, Type, integer
 from oned.model.common import usage
@@ -157,7 +157,8 @@ def register_lock(registry: Registry, resource: Resource[T]) -> None:
         if found.lock.owner != call.caller.uid and not call.caller.is_admin:
             raise action_error("Cannot unlock: Lock is owned by another user")
         found.lock = None
-        save(call, found)
+        with Draft(call) as draft:
+            UNLOCKED.run(draft, draft.update(found))
         return oid
 
     assert LOCK in resource.kind.elements

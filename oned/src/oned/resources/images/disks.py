@@ -17,7 +17,7 @@ from oned.model.tables import orders
 from oned.model.tables.levels import Level
 from oned.resources.datastores import Datastore, check_space
 from oned.resources.datastores.attributes import COMPATIBLE
-from oned.resources.images import attributes, uploads
+from oned.resources.images import attributes, restore_guard, uploads
 from oned.resources.images.model import Image, State, Type
 from oned.template import types
 
@@ -57,6 +57,8 @@ def acquire(draft: Draft, vm: PoolObject, disk: Mapping[str, str]) -> dict[str, 
             attribute="IMAGE_ID",
         )
     _check_state(image)
+    if image.persistent:
+        restore_guard.require_unused(call, image)
     size = checks.optional(disk, "SIZE", attributes.SIZE, image.size)
     _check_size(image, size)
     is_cloned = not image.persistent and image.type != Type.CDROM

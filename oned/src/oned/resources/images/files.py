@@ -18,7 +18,7 @@ from oned.model.tables.levels import Level
 from oned.model.tables.orders import OpenOrder, Target
 from oned.resources import datastores
 from oned.resources.datastores import Datastore
-from oned.resources.images import backups, uploads
+from oned.resources.images import backups, restore_guard, uploads
 from oned.resources.images.disks import location
 from oned.resources.images.model import RESOURCE, SAVE_AS, SOURCE_END, Image, State
 
@@ -104,6 +104,7 @@ def delete(draft: Draft, oid: int, *, force: bool = False) -> None:
             delete_backup(draft, draft.edit(Image, oid), force=force)
         return
     _check_unused(found, force=force or uploads.waiting_order(call, found) is not None)
+    restore_guard.require_unused(call, found)
     keeps_file = found.read_only or _is_registered(call, found) or _is_shared(call, found)
     if keeps_file or (force and found.state == State.DELETE):
         drop(draft, draft.edit(Image, oid))

@@ -18,7 +18,7 @@ from oned.model.tables.levels import Level
 from oned.model.tables.orders import OpenOrder, Target
 from oned.resources import datastores
 from oned.resources.datastores import Datastore
-from oned.resources.images import disks, files
+from oned.resources.images import disks, files, restore_guard
 from oned.resources.images.model import Image, State
 from oned.resources.images.snapshot_tree import NONE
 
@@ -59,6 +59,7 @@ def _begin(purpose: str, call: Call, oid: int, snapshot_id: int) -> int:
         raise action_error(f"Cannot {verb} snapshot in state {image.state_name}")
     if snapshot_id not in image.snapshots.ids:
         raise action_error("Snapshot does not exist", attribute="SNAPSHOT_ID")
+    restore_guard.require_unused(call, image)
     target = datastores.required_target(call, call.load(Datastore, image.datastore_id))
     with Draft(call) as draft, recounted(draft, oid, check=purpose == _REVERT) as image:
         image.state, image.target_snapshot = State.LOCKED, snapshot_id

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Container, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 
+from oned.model import comparison
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure, internal_error
 from oned.model.pools import markup, objects
@@ -40,6 +41,7 @@ def take(
     Raises:
         Failure: no such address is free.
     """
+    _require_known(draft, network)
     if not draft.call.has(Level.OPERATIONS):
         _check_count(draft, network)  # they are all in the network's row
     if not any(each.has_slaac for each in network.ranges):  # these items are ignored then
@@ -53,6 +55,12 @@ def take(
     if lease is None:
         raise _no_lease(network, nic)
     return lease
+
+
+def _require_known(draft: Draft, network: Network) -> None:
+    """Refuse new leases after a restore, while a host that reaches the network is silent."""
+    risk = f"Unknown VMs may use the free addresses of virtual network {network.oid}"
+    comparison.require_compared(draft.call, network.clusters, risk)
 
 
 def _no_lease(network: Network, nic: Mapping[str, str]) -> Failure:
@@ -86,6 +94,7 @@ def reserve(
     draft: Draft, network: Network, holder: int, size: int, windows: Iterable[tuple[Range, range]]
 ) -> Lease | None:
     """Lease consecutive addresses within one of these spans of indexes, and return the first."""
+    _require_known(draft, network)
     _check_count(draft, network, size)
     search = _Search.of(draft, network)
     for each, window in windows:
@@ -99,7 +108,11 @@ def reserve(
 
 
 def free(draft: Draft, network: Network, among: Iterable[Lease], holder: int) -> None:
-    """Free those of the addresses that ``holder`` has."""
+    """Free those of the addresses that ``holder`` has.
+
+    After a restore, an address that another guest uses by now is put on hold instead.
+    """
+    may_be_claimed = holder != HELD and comparison.was_restored(draft.call.reader)
     _Spent.of(draft).filled.pop(network.oid, None)
     for each, index in among:
         editor = LeaseEditor.of(draft, network.oid, each)
@@ -107,6 +120,9 @@ def free(draft: Draft, network: Network, among: Iterable[Lease], holder: int) ->
             shared_leases.free(draft, network.oid, Lease(each, index), holder)
         elif editor.holder(index) == holder:
             editor.free(index)
+            key = comparison.address_key(network.oid, each.id, index)
+            if may_be_claimed and comparison.CLAIMS.drafted(draft, key):
+                editor.take(index, HELD)
 
 
 def free_span(draft: Draft, network: Network, first: Lease, size: int, holder: int) -> None:

@@ -18,6 +18,7 @@ from oned.server.probes.descriptors import Descriptors
 from oned.server.probes.keys import Keys
 from oned.server.probes.mysql import MySQLCopy
 from oned.server.probes.network import Network, roles_of
+from oned.server.probes.restore import Restore
 from oned.server.probes.scheme import Scheme
 from oned.server.probes.scripts import Scripts
 from oned.server.probes.settings import Settings
@@ -58,5 +59,6 @@ def build(
             environment.server_name, environment.var, lambda: node.reader if is_readable() else None
         ),
         VmRecords(api.changes.services.observed),
+        Restore(lambda: node.reader if is_readable() else None),
         MySQLCopy(node.store.mirror),
     ]

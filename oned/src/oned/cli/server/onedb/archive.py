@@ -139,9 +139,12 @@ def _findings(found: Findings) -> Iterator[str]:
         found.moved,
     )
     yield from _vms("These VMs were terminated later, and their disks are gone:", found.ended)
+    if found.changed:
+        yield "These VMs have changed in other ways, and are locked:"
+    for vm in found.changed:
+        yield f"{vm.vm:>8} {vm.name:<20} {'; '.join(vm.reasons)}"
     for heading, ids in (
         ("The operations of these VMs were under way, and wait for 'onevm recover'", found.held),
-        ("These VMs were leaving a host or had a fenced one, and are locked", found.locked),
         ("These images are locked, because unknown VMs depend on them", found.images),
         ("Overdue scheduled actions of these VMs are skipped", found.skipped),
     ):
@@ -150,6 +153,7 @@ def _findings(found: Findings) -> Iterator[str]:
     if not found.unknown:
         yield "No later VM is on record."
     yield "'onehost show' will list the VMs that the zone does not know as ZOMBIES and ORPHANS."
+    yield "Once it runs, the zone compares itself with its hosts. Then run 'onezone reclaim'."
 
 
 def _vms(heading: str, vms: Sequence[Footprint]) -> Iterator[str]:

@@ -12,7 +12,7 @@ reclaiming  takes a difference in
 
 from oned.resources.backups.chains.opening import begin, give_up
 from oned.resources.backups.chains.reclaiming import preview, reclaim, relink
-from oned.resources.backups.chains.rows import ChainDifference, differences
+from oned.resources.backups.chains.rows import ChainDifference, differences, differing_vms
 from oned.resources.datastores.unverified import Awaited, awaited
 
 __all__ = [
@@ -21,6 +21,7 @@ __all__ = [
     "awaited",
     "begin",
     "differences",
+    "differing_vms",
     "give_up",
     "preview",
     "reclaim",

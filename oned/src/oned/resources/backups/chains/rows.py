@@ -61,6 +61,11 @@ def differences(reader: Reader, vm: int | None = None) -> list[ChainDifference]:
     return chosen.values(reader)
 
 
+def differing_vms(reader: Reader) -> set[int]:
+    """Return the IDs of the VMs whose backups differ, without reading the differences."""
+    return {int(key.partition("_")[0]) for key in JsonRows(_PREFIX, ChainDifference).keys(reader)}
+
+
 def save(draft: Draft, difference: ChainDifference) -> None:
     """Store a difference in the place of the former one, and hold its images."""
     delete(draft, difference)

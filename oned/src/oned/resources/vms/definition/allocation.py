@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from oned.model import comparison
 from oned.model.calls.access import create
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
@@ -38,6 +39,7 @@ def allocate(draft: Draft, template: Template, *, hold: bool, origin: Origin | N
     """
     call, origin = draft.call, origin or Origin()
     call.authorize(create(Vm.KIND))
+    comparison.wait_for_answers(call)  # They may show that the next ID is in use.
     usage.wait_for_quotas(call)
     vm = draft.insert(call.own(Vm(name="", stime=call.now, template=template)))
     vm.name = template.get("NAME") or f"{template.get('TEMPLATE_NAME')[:100] or 'one'}-{vm.oid}"

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from oned.model import comparison
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
+from oned.model.comparison import Standing
 from oned.model.vm_states import State
 from oned.resources.hosts.model import Host
 from oned.resources.hosts.records import BOOTS, Boot
@@ -33,6 +35,9 @@ def start(call: Call, oid: int, host_id: int) -> None:
     """
     vm, draft = call.load(Vm, oid), Draft(call)
     if not vm.lifecycle_state.is_on_host or vm.current_history.hid != host_id:
+        return
+    # After a restore, a VM that is merely in doubt goes on: its boot is held until that ends.
+    if comparison.standing(call.reader, oid) in (Standing.DIFFERS, Standing.ENDED):
         return
     default = "NO" if policy.of(call, vm) == policy.NONE else "YES"
     if (mode := AUTOSTART.read(vm.template.get("AUTOSTART"), default)) == "NO":

@@ -14,7 +14,7 @@ from oned.resources.vms import affinity, lifecycle
 from oned.resources.vms.capacity import demand
 from oned.resources.vms.ha import policy
 from oned.resources.vms.history import transitions
-from oned.resources.vms.lifecycle import Role, Run, engine, store, takeover
+from oned.resources.vms.lifecycle import Role, Run, engine, restore_guard, store, takeover
 from oned.resources.vms.lifecycle.declaration import is_idle
 from oned.resources.vms.model import Vm
 from oned.resources.vms.steps.migration import checks
@@ -36,7 +36,7 @@ def settle(call: Call, oid: int) -> None:
     vm, draft = call.load(Vm, oid), Draft(call)
     run = store.load(draft, vm)
     lost = [each for each in run.placements if policy.is_fenced(call, vm, each.host_id)]
-    if not lost or is_reported(call.reader):
+    if not lost or is_reported(call.reader) or restore_guard.objection(call, vm, "restart"):
         return
     cause = f"host {lost[0].hostname} is fenced"
     if retired := [each for each in lost if each.role == Role.RETIRED]:
@@ -69,6 +69,7 @@ def is_due(call: Call, oid: int) -> bool:
     if not policy.needs_host(run) or run.spans_hosts or not has_fenced_home(call, vm):
         return False
     policy.check_no_takeover(call)
+    restore_guard.check(call, vm, "restart")
     _check_portable(run)
     return True
 
@@ -90,6 +91,7 @@ def move(draft: Draft, vm: Vm, host: Host, *, enforce: bool, by: str) -> None:
         Failure: the VM cannot move, or the host cannot take it.
     """
     call, found = draft.call, store.load(draft, vm)
+    restore_guard.check(call, vm, "restart")
     _check_portable(found)
     datastore = call.view(Datastore, vm.current_history.ds_id)
     checks.check_target(call, vm, host, datastore)

@@ -19,7 +19,7 @@ from oned.model.pools import xml
 from oned.model.tables.orders import OpenOrder
 from oned.model.vm_states import State
 from oned.resources.vms.capacity import demand
-from oned.resources.vms.lifecycle import store
+from oned.resources.vms.lifecycle import restore_guard, store
 from oned.resources.vms.lifecycle.declaration import (
     KINDS,
     Next,
@@ -89,6 +89,7 @@ def start(draft: Draft, vm: Vm, operation: Operation, *, cause: str = "") -> Non
     call.require(kind.level, f'Action "{kind.name}"')
     if vm.read_only and kind.name != "delete-db":
         raise action_error(f"VM [{vm.oid}] was imported read-only: {vm.read_only}")
+    restore_guard.check(call, vm, kind.name)
     cause = cause or f"{kind.name} by {caller.uname}"
     with store.editing(draft, vm) as run, transition(run, cause, check=kind.checks_quota):
         if _displaces(run, operation):
@@ -142,6 +143,8 @@ def finish(draft: Draft, sent: OpenOrder, result: Result) -> None:
             return
         del run.orders[row.host_id]
         action, outcome = row.order["work"]["action"], result["outcome"]
+        if action != "inspect":
+            restore_guard.note_action(draft, sent.oid)
         with transition(run, f"{action} on {row.target.host}: order {outcome}"):
             if outcome != "done":
                 run.problem = f"{action.upper()}: {result['message']}"

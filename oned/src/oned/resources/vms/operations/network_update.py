@@ -5,8 +5,10 @@ from __future__ import annotations
 from oned.agent.protocol import Result, Work
 from oned.agent.protocol.devices import Relink
 from oned.agent.protocol.links import Uplink
+from oned.model import comparison
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
+from oned.model.comparison import Standing
 from oned.model.vm_states import State
 from oned.resources.networks import Network, bandwidth, updates
 from oned.resources.networks.updates import ERROR, MARKS, UPDATED, UPDATING
@@ -114,6 +116,8 @@ def visit(call: Call, network_id: int, oid: int) -> None:
             updates.set_status(draft, network_id, oid, UPDATED)
         elif mark.status == ERROR and vm.lifecycle_state is State.RUNNING:
             return
+        elif comparison.standing(call.reader, oid) in (Standing.DIFFERS, Standing.ENDED):
+            return  # It is visited again when it is reclaimed.
         elif lifecycle.accepts(draft, vm, operation):
             cause, resched = f"update of virtual network {network_id}", vm.resched
             lifecycle.start(draft, draft.update(vm), operation, cause=cause)

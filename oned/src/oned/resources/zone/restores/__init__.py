@@ -1,7 +1,15 @@
 """Keeps a restored zone from harming what its hosts did after the restored point.
 
-``future`` reads that from the archive and from the replaced database, and ``precautions`` is the
-change that the restore makes of it, with ``reservations`` of addresses and ports. On the leader,
-``holds`` keeps back outdated orders, and ``guests`` protects the domains that only the hosts know
-about. ``copies`` keeps the zone inactive while ``original`` finds the zone that it was copied from.
+precautions   the change with which every new history begins; it opens the comparison
+future        what later copies of the database say
+baseline      which records are newer than the database
+sources       the hosts and shared datastores to survey
+sightings     what they have of each VM
+judging       collects that evidence for ``verdicts``, which ``contrast`` puts into words
+differences   stores a verdict, with ``reservations`` and ``holds``
+progress      the decisions of ``controller.comparer``
+methods       ``one.zone.differences`` and ``one.zone.giveup``
+copies        keeps the zone inactive while ``original`` finds the zone that it was copied from
+
+``oned.model.comparison`` has what other resources must refuse meanwhile.
 """

@@ -82,6 +82,11 @@ def is_unasked(call: Call, host: str) -> bool:
     return attributes.read(call.reader, _unasked(host)) is not None
 
 
+def ask_first(draft: Draft, host: str) -> None:
+    """Have a host asked whether the original is connected to it, before the zone connects."""
+    draft.put(attributes.ROWS, attributes.Attribute(_unasked(host), host))
+
+
 def is_unasked_row(name: str) -> bool:
     return name.startswith(_unasked(""))
 
@@ -102,7 +107,7 @@ def put_active(draft: Draft, copy: Copy, unasked: list[str]) -> None:
     draft.put(attributes.ROWS, replace(copy, phase=Phase.ACTIVE, reason="").row())
     for host in original.hosts(draft.call):
         if host in unasked:
-            draft.put(attributes.ROWS, attributes.Attribute(_unasked(host), host))
+            ask_first(draft, host)
         elif is_unasked(draft.call, host):
             draft.delete(attributes.ROWS, _unasked(host))
 

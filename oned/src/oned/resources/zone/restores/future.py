@@ -3,16 +3,27 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import NamedTuple, Self
+from typing import Any, NamedTuple, Self, cast
 
+from oned.agent.protocol.records import Stamp
+from oned.model import comparison, standby
+from oned.model.access.callers import SERVER
+from oned.model.calls.call import Call, Facts
+from oned.model.comparison import Source
 from oned.model.federation import membership
-from oned.model.tables import counters
+from oned.model.tables import counters, levels, zone_history
 from oned.model.tables.entry import Reader
+from oned.model.tables.levels import Level
 from oned.model.vm_states import State
 from oned.resources.vms.capacity import vnc_ports
 from oned.resources.vms.model import Vm
+from oned.resources.vms.records.building import Builder
+from oned.resources.zone.restores import baseline, differences, holds, sources
+from oned.resources.zone.restores.differences import Difference, Kind
 
 _DONE = State.DONE.value[0]
+_END = 2**62
+"""Stands for the last entry that a history ever had."""
 
 
 class Address(NamedTuple):
@@ -60,13 +71,18 @@ class Footprint(NamedTuple):
 
 @dataclass(slots=True)
 class Future:
-    """The last that is known of each VM.
+    """The last that is known of each VM. Copies may be added in any order.
 
     Attributes:
         counters: the highest ID that was given, by table.
+        vms: a summary of each VM that has a record in ``evidence``.
         ended: the VMs that were terminated.
         block: the last block of shared IDs that the zone began.
         federation: its later members and expulsions.
+        point: that of the restored database, if it is known.
+        known: the last entry of each history that the restored database or a copy has.
+        evidence: by VM, its newest record or termination, and where a comparison has seen it.
+        hosts: the hypervisors of the newest copy, and those that its comparison had added.
     """
 
     counters: dict[str, int] = field(default_factory=dict)
@@ -74,20 +90,80 @@ class Future:
     ended: set[int] = field(default_factory=set)
     block: int = 0
     federation: membership.Later | None = None
+    point: Stamp | None = None
+    known: dict[str, int] = field(default_factory=dict)
+    evidence: dict[int, Difference] = field(default_factory=dict)
+    hosts: list[Source] = field(default_factory=list)
+    _newest: Stamp | None = None
 
-    def add(self, reader: Reader) -> None:
-        """Read a copy of the zone that is later than those before."""
+    @classmethod
+    def after(cls, restored: Reader, applied: int) -> Self:
+        """Begin with a restored database, and the index of its last entry."""
+        point = baseline.stamp_of(restored, applied)
+        return cls(point=point, known={baseline.short_name(point.history): applied})
+
+    def add(self, reader: Reader, applied: int = _END) -> None:
+        """Read a copy of the zone whose last entry is ``applied``, unless it is an earlier one."""
+        stamp = baseline.stamp_of(reader, applied)
+        if self.point and zone_history.is_older(stamp.history, self.point.history):
+            return
         self.block = max(self.block, membership.read(reader).block)
-        self.federation = membership.Later.read(reader) or self.federation
         for table, oid in reader.rows("SELECT tablename, last_oid FROM pool_control"):
             if table != counters.ZONE_SERVER:
                 self.counters[str(table)] = max(int(oid or 0), self.counters.get(str(table), -1))
-        if Vm.KIND.table not in self.counters:
-            return  # the zone is of a level without VMs
+        if self.point and stamp <= self.point:
+            return
+        is_newest = self._newest is None or stamp >= self._newest
+        if is_newest or self.federation is None:
+            self.federation = membership.Later.read(reader) or self.federation
+        if is_newest:
+            self._newest = stamp
+        # A standby's stamp does not tell how old its content is.
+        if levels.of(reader) < Level.VMS or standby.read(reader) is not None:
+            return
+        self._add_vms(reader, stamp)
+        if is_newest:
+            hosts = sources.Sites(reader).sources.values()
+            self.hosts = [
+                host for host in (*hosts, *sources.unregistered(reader)) if host.hypervisor
+            ]
+        name = baseline.short_name(stamp.history)
+        self.known[name] = max(applied, self.known.get(name, 0))
+
+    def _add_vms(self, reader: Reader, stamp: Stamp) -> None:
+        """A copy that was restored itself speaks only for the VMs that its hosts have confirmed."""
+        for difference in differences.ROWS.values(reader):
+            self._offer(difference, difference.record.vm() if difference.record else None)
         for (oid,) in reader.scan("SELECT oid FROM vm_pool WHERE state = ?", (_DONE,)):
-            self.ended.add(int(oid or 0))
-            self.vms.pop(int(oid or 0), None)
+            self._offer(
+                Difference(vm=int(oid or 0), kind=Kind.ENDED, newest=stamp, is_terminated=True)
+            )
+        unconfirmed = {oid for oid, _ in comparison.unconfirmed(reader)}
+        builder = Builder(_reading(reader), stamp.applied)
         for (body,) in reader.scan("SELECT body FROM vm_pool WHERE state != ?", (_DONE,)):
-            found = Footprint.of(Vm.parse(str(body)))
-            self.ended.discard(found.oid)
-            self.vms[found.oid] = found
+            vm = Vm.parse(str(body))
+            if vm.oid not in unconfirmed and not holds.is_locked(vm):
+                record = builder.build(vm)
+                self._offer(
+                    Difference(vm=vm.oid, kind=Kind.CHANGED, record=record, newest=stamp), vm
+                )
+
+    def _offer(self, new: Difference, vm: Vm | None = None) -> None:
+        """Keep the newer evidence about a VM. ``vm`` is that of the new record."""
+        old = self.evidence.get(new.vm)
+        if old and old.newest and (new.newest is None or new.newest < old.newest):
+            return
+        if old and old.newest == new.newest and old.sightings:
+            return
+        self.evidence[new.vm] = new
+        (self.ended.add if new.is_terminated else self.ended.discard)(new.vm)
+        self.vms.pop(new.vm, None)
+        if vm:
+            self.vms[new.vm] = Footprint.of(vm)
+
+
+def _reading(reader: Reader) -> Call:
+    """Return a call that can only read tables."""
+    absent = cast("Any", None)
+    facts = cast("Facts", reader)
+    return Call(method="", caller=SERVER, facts=facts, servers=absent, config=absent, now=0)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from oned.model import comparison
 from oned.model.access.callers import ONEADMIN
 from oned.model.access.permissions import Lock
 from oned.model.calls.call import Call
@@ -9,7 +10,10 @@ from oned.model.calls.draft import Draft
 from oned.model.tables import attributes
 from oned.model.tables.entry import Reader
 from oned.model.tables.orders import OpenOrder
+from oned.model.vm_states import State
 from oned.resources.images import Image
+from oned.resources.vms import lifecycle
+from oned.resources.vms.lifecycle import restore_guard, store
 from oned.resources.vms.model import Vm
 
 RESTORED = "RESTORED"
@@ -28,8 +32,28 @@ def last_restored_id(reader: Reader) -> int | None:
 
 
 def hold_order(draft: Draft, row: OpenOrder) -> None:
-    """Never send this order. ``onevm recover`` replaces it with a new one."""
+    """Keep an order back until its VM's record vouches for it, or ``onevm recover`` replaces it."""
     draft.put(attributes.ROWS, attributes.Attribute(_name(row), str(row.oid)))
+
+
+def is_held(draft: Draft, row: OpenOrder) -> bool:
+    return draft.get(attributes.ROWS, _name(row)) is not None
+
+
+def release_orders(draft: Draft, vm: Vm) -> None:
+    for row in store.load(draft, vm).orders.values():
+        draft.delete(attributes.ROWS, _name(row))
+
+
+def is_locked(vm: Vm) -> bool:
+    """Whether a restore has locked the VM."""
+    return vm.lock is not None and vm.lock.request == _BY_RESTORE
+
+
+def keep_from_scheduler(draft: Draft, vm: Vm) -> None:
+    """Put a pending VM on hold: it may be running already."""
+    if vm.lifecycle_state is State.PENDING:
+        lifecycle.start(draft, vm, lifecycle.create("hold"), cause="the zone was restored")
 
 
 def hold_vm(draft: Draft, vm: Vm) -> None:
@@ -49,13 +73,18 @@ def reason(call: Call, row: OpenOrder) -> str:
         return ""
     if attributes.read(call.reader, _name(row)) is not None:
         return (
-            "Held back: this order is older than the zone's restore. Check the VM on its hosts,"
-            " then use 'onevm recover'"
+            "Held back: this order is older than the zone's restore. If 'onezone reclaim' does not"
+            " list the VM, check it on its hosts, then use 'onevm recover'"
         )
     vm = Vm.load(call.reader, row.oid)
-    is_locked = vm is not None and vm.lock is not None and vm.lock.request == _BY_RESTORE
-    if is_locked and row.order["work"]["action"] != "inspect":
+    if vm is None or row.order["work"]["action"] == "inspect":
+        return ""
+    if objection := restore_guard.objection(call, vm, row.purpose):
+        return f"Held back: {objection}"
+    if is_locked(vm):
         return "Held back until 'onevm unlock': the VM may have moved after the restored point"
+    if comparison.holds_orders(call.reader, row.target.host):
+        return f"Held back: {comparison.describe_wait([comparison.Source(row.target.host)])}"
     return ""
 
 

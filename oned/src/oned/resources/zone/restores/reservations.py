@@ -1,51 +1,193 @@
-"""Keeps other VMs from the addresses and console ports of guests that the zone does not manage."""
+"""Keeps other VMs from the addresses, console ports and images of the VMs that differ."""
 
 from __future__ import annotations
 
-from collections.abc import Collection
+import re
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 
+from msgspec import Struct
+
+from oned.model import comparison
+from oned.model.access.permissions import Lock
+from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure
+from oned.model.calls.json_rows import JsonRows
+from oned.model.pools import objects
 from oned.model.tables import attributes, rows
-from oned.resources.networks import leases, ranges
+from oned.resources.hosts.model import Host
+from oned.resources.images import Image
+from oned.resources.networks import ranges
+from oned.resources.networks.holders import HELD
 from oned.resources.networks.lease_rows import LeaseEditor
 from oned.resources.networks.model import Network
 from oned.resources.vms.capacity import vnc_ports
 from oned.resources.vms.capacity.vnc_ports import UNKNOWN
+from oned.resources.vms.model import Vm
+from oned.resources.vms.records.model import VmRecord
+from oned.resources.zone.restores import contrast, holds
+from oned.resources.zone.restores.sightings import Sighting
 
-_PORTS = rows.loose(
-    attributes.TABLE, "SELECT name, body FROM system_attributes WHERE name BETWEEN ? AND ?"
+_CANDIDATES = rows.loose(
+    Network.KIND.table, "SELECT oid FROM network_pool WHERE name = ? OR instr(body, ?)"
 )
+_VOLUME = re.compile(r"[^/]+/one-([0-9]{1,9})\b.*")
+"""The name of an image's volume in a pool, or of a clone of it."""
 
 
-def hold_address(draft: Draft, network_id: int, mac: str, ended: Collection[int] = ()) -> None:
-    """Put an address on hold if it is free, or is leased to one of the VMs that have ``ended``."""
-    with suppress(Failure):  # the network or its range is newer too, or the address is in use
-        found = ranges.matching(draft.call.view(Network, network_id).ranges, {"MAC": mac})
-        for each, index in found:
-            if each.is_shared:
-                continue
-            network = draft.edit(Network, network_id)
-            own = network.find_range(each.id)
-            assert own is not None
-            editor = LeaseEditor.of(draft, network_id, own)
-            if editor.holder(index) in ended:
-                editor.free(index)
-            leases.hold(draft, network, [ranges.Lease(own, index)])
+class Held(Struct, frozen=True, omit_defaults=True):
+    """What is held for one VM.
+
+    Attributes:
+        addresses: each as network ID, range ID and index.
+        ports: each as host ID and port.
+    """
+
+    addresses: tuple[tuple[int, int, int], ...] = ()
+    ports: tuple[tuple[int, int], ...] = ()
+    images: tuple[int, ...] = ()
+
+
+class _ImageHold(Struct):
+    vms: int
+    former_lock: Lock | None
+    lock: Lock | None
+
+
+_IMAGES = JsonRows(f"{comparison.PREFIX}IMAGE_", _ImageHold)
+
+
+def needed(
+    call: Call, record: VmRecord | None, sightings: Sequence[Sighting], booked: Vm | None
+) -> Held:
+    """Return what a VM uses by its record and its domains, beyond what it has ``booked``."""
+    nics: list[Mapping[str, str]] = [*contrast.leased_nics(record.vm())] if record else []
+    ports = {(place.host_id, place.port) for place in record.placements} if record else set()
+    images = list(_recorded_images(call, record)) if record else []
+    own = contrast.leased_nics(booked) if booked else []
+    macs = {nic["MAC"] for nic in (*nics, *own)}
+    for sighting in sightings:
+        if domain := sighting.domain:
+            unnamed = (nic for nic in domain["nics"] if nic["mac"] not in macs)
+            nics += [{"MAC": nic["mac"], "BRIDGE": nic["bridge"]} for nic in unnamed]
+            ports.update((sighting.source.host_id, port) for port in domain["ports"])
+            for disk in domain["disks"]:
+                images += _image_of_volume(call, disk["source"])
+    leased = {(nic["NETWORK_ID"], nic["MAC"]) for nic in own}
+    nics = [nic for nic in nics if (nic.get("NETWORK_ID"), nic["MAC"]) not in leased]
+    ports = {(host, port) for host, port in ports if objects.exists(call.reader, Host.KIND, host)}
+    disks = booked.spec.vectors("DISK") if booked else []
+    used = {disk.get("IMAGE_ID") for disk in disks}
+    return Held(
+        tuple(sorted({address for nic in nics for address in _addresses(call, nic)})),
+        tuple(sorted((host, port) for host, port in ports if port)),
+        tuple(sorted({oid for oid in images if str(oid) not in used})),
+    )
+
+
+def _recorded_images(call: Call, record: VmRecord) -> Iterator[int]:
+    for oid in record.images:
+        image, reference = call.peek(Image, oid), record.reference(Image.KIND, oid)
+        if image and reference and reference.facts["REGTIME"] == str(image.regtime):
+            yield oid
+
+
+def _image_of_volume(call: Call, volume: str) -> Iterator[int]:
+    image = (match := _VOLUME.fullmatch(volume)) and call.peek(Image, int(match[1]))
+    if image and image.source and volume.startswith(image.source):
+        yield image.oid
+
+
+def _addresses(call: Call, nic: Mapping[str, str]) -> Iterator[tuple[int, int, int]]:
+    for network in _networks(call, nic):
+        for key in ("MAC", "IP", "IP6"):
+            with suppress(Failure):  # A host may report anything as a MAC.
+                matches = ranges.matching(network.ranges, {key: nic[key]}) if key in nic else []
+                # One hold covers all ranges that overlap, so prefer the NIC's own.
+                own = [lease for lease in matches if str(lease.range.id) == nic.get("AR_ID")]
+                for lease in (own or matches)[:1]:
+                    if not lease.range.is_shared:
+                        yield network.oid, lease.range.id, lease.offset
+
+
+def _networks(call: Call, nic: Mapping[str, str]) -> list[Network]:
+    """Return a NIC's network. If the zone lacks it, return those with its name or bridge."""
+    name, bridge = nic.get("NETWORK", ""), nic.get("BRIDGE", "")
+    own = call.peek(Network, int(nic.get("NETWORK_ID", -1)))
+    if own and own.name == name:
+        return [own]
+    candidates = call.reader.rows(*_CANDIDATES(name, bridge))
+    networks = (call.view(Network, int(oid or 0)) for (oid,) in candidates)
+    return [network for network in networks if network.name == name or network.bridge == bridge]
+
+
+def change(
+    draft: Draft, vm_id: int, before: Held, after: Held, *, keeps_holds: bool = False
+) -> None:
+    """Take and release holds. What several VMs use stays held until the last one releases it.
+
+    With ``keeps_holds``, released addresses and images stay as if an administrator had held them.
+    """
+    for address in sorted({*before.addresses} ^ {*after.addresses}):
+        key, is_needed = comparison.address_key(*address), address in after.addresses
+        others = [oid for oid in comparison.CLAIMS.drafted(draft, key) or () if oid != vm_id]
+        comparison.CLAIMS.put(draft, key, [*others, vm_id] if is_needed else others or None)
+        if is_needed or not (others or keeps_holds):
+            _set_address(draft, *address, is_held=is_needed)
+    for host, port in sorted({*before.ports} - {*after.ports}):
+        row = draft.get(attributes.ROWS, vnc_ports.row_name(host, port))
+        if row and row.body == f"{vm_id}{UNKNOWN}":
+            draft.delete(attributes.ROWS, row.name)
+    for host, port in after.ports:
+        hold_port(draft, host, port, vm_id)
+    for oid in sorted({*after.images} - {*before.images}):
+        _hold_image(draft, oid)
+    for oid in sorted({*before.images} - {*after.images}):
+        _release_image(draft, oid, keeps_lock=keeps_holds)
+
+
+def _set_address(
+    draft: Draft, network_id: int, range_id: int, index: int, *, is_held: bool
+) -> None:
+    """Hold a free address, or free a held one. A leased one is held when its lease ends."""
+    if draft.call.peek(Network, network_id) is None:
+        return
+    if address_range := draft.edit(Network, network_id).find_range(range_id):
+        editor = LeaseEditor.of(draft, network_id, address_range)
+        if is_held and editor.holder(index) is None:
+            editor.take(index, HELD)
+        elif not is_held and editor.holder(index) == HELD:
+            editor.free(index)
 
 
 def hold_port(draft: Draft, host: int, port: int, vm: int, ended: Collection[int] = ()) -> None:
-    """The same for a console port."""
+    """Hold a console port if it is free, or belongs to one of the VMs that have ``ended``."""
     name = vnc_ports.row_name(host, port)
     row = draft.get(attributes.ROWS, name)
     if row is None or int(row.body.split()[0]) in ended:
         draft.put(attributes.ROWS, attributes.Attribute(name, f"{vm}{UNKNOWN}"))
 
 
-def release_ports(draft: Draft, host: int, running: Collection[int]) -> None:
-    """Free the ports of such guests that no longer run."""
-    first, last = (vnc_ports.row_name(host, port) for port in (0, 99999))
-    for name, body in draft.call.reader.rows(*_PORTS(first, last)):
-        if str(body).endswith(UNKNOWN) and int(str(body).split()[0]) not in running:
-            draft.delete(attributes.ROWS, name)
+def _hold_image(draft: Draft, oid: int) -> None:
+    hold = _IMAGES.drafted(draft, oid)
+    if hold is None:
+        image = draft.edit(Image, oid)
+        former_lock = image.lock
+        holds.hold_image(draft, image)
+        hold = _ImageHold(0, former_lock, image.lock)
+    hold.vms += 1
+    _IMAGES.put(draft, oid, hold)
+
+
+def _release_image(draft: Draft, oid: int, *, keeps_lock: bool) -> None:
+    if (hold := _IMAGES.drafted(draft, oid)) is None:
+        return
+    hold.vms -= 1
+    if keeps_lock:
+        hold.former_lock = hold.lock
+    _IMAGES.put(draft, oid, hold if hold.vms else None)
+    if not hold.vms and draft.call.peek(Image, oid):
+        image = draft.edit(Image, oid)
+        if image.lock == hold.lock:
+            image.lock = hold.former_lock

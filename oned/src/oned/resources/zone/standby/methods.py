@@ -146,10 +146,16 @@ def _promote(call: Call, oid: int, given: str) -> str:
         first.commit()
         notes.append("The primary has handed over: nothing is lost")
     else:
-        notes += _precautions(precautions.take(first, Future()))
+        notes += _precautions(precautions.take(first, _future(position)))
     record = audit.begin_in(call, "handover" if is_planned else "standby")
     draft.commit(*nested.changes, *succession.take_place(draft, position), *record)
     return _answer([*notes, *succession.notes(call, position, is_planned=is_planned)])
+
+
+def _future(position: Standby) -> Future:
+    """Say how much of the primary's history the standby has. Its name is that in the archive."""
+    rebuilds = position.history.partition(".")[0].split("-")[2:]
+    return Future(known=dict.fromkeys(rebuilds, position.index))
 
 
 def _replace_key(draft: Draft) -> list[str]:
@@ -186,7 +192,7 @@ def _drill(call: Call, position: Standby, copy: Copy, archive: ArchiveState) -> 
     notes += [alive or "There is no sign of the primary"]
     trial = Draft(call.again())
     notes += _replace_key(trial)
-    notes += _precautions(precautions.take(trial, Future()))
+    notes += _precautions(precautions.take(trial, _future(position)))
     notes += succession.notes(call, position, is_planned=False)
     return _answer(notes, problems)
 
@@ -206,11 +212,12 @@ def _key_problems(call: Call) -> Iterator[str]:
 def _precautions(found: precautions.Findings) -> Iterator[str]:
     for heading, ids in (
         ("After a disaster, the operations of these VMs wait for 'onevm recover'", found.held),
-        ("These VMs were leaving a host or had a fenced one, and get locked", found.locked),
         ("Overdue scheduled actions of these VMs get skipped", found.skipped),
     ):
         if ids:
             yield f"{heading}: {_listed(ids)}"
+    if found.has_hosts:
+        yield "After a disaster, the zone compares itself with its hosts: see 'onezone reclaim'"
 
 
 def _listed(names: list[str] | list[int]) -> str:

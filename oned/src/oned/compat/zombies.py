@@ -1,4 +1,4 @@
-"""In a restored zone, asks hosts what their unknown guests use, and reserves it."""
+"""The loop of earlier releases for ``restored_guests``. No server runs it."""
 
 from __future__ import annotations
 
@@ -9,11 +9,11 @@ import structlog
 
 from oned.agent.protocol import Report
 from oned.agent.protocol.footprints import Footprint, Footprints
+from oned.compat import restored_guests as guests
 from oned.controller.links import Links
 from oned.controller.tasks import Tasks
 from oned.model.access.callers import SERVER
 from oned.model.tables.orders import Target
-from oned.resources.zone.restores import guests
 from oned.transactions.changes import Changes
 
 DOMAINS_AT_ONCE = 20

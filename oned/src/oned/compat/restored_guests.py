@@ -1,20 +1,23 @@
-"""Protects the guests that a restored zone finds in its hosts' reports.
-
-A backup, and the last seconds before a disaster, leave no other trace of them.
-"""
+"""How earlier releases protected unknown guests. The comparison with hosts has replaced it."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
+from contextlib import suppress
 
 from oned.agent.protocol import Report
 from oned.agent.protocol.footprints import Footprint
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
-from oned.model.tables import counters, rows
+from oned.model.calls.failures import Failure
+from oned.model.tables import attributes, counters, rows
 from oned.resources.hosts.model import Host
+from oned.resources.networks import leases, ranges
+from oned.resources.networks.lease_rows import LeaseEditor
 from oned.resources.networks.model import Network
+from oned.resources.vms.capacity import vnc_ports
+from oned.resources.vms.capacity.vnc_ports import UNKNOWN
 from oned.resources.vms.model import Vm
 from oned.resources.zone.restores import holds, reservations
 
@@ -56,15 +59,44 @@ def protect(call: Call, host_id: int, found: Mapping[int, Footprint]) -> None:
         for (oid,) in (call.reader.rows(*_NETWORKS()) if bridges else ())
     ]
     with Draft(call) as draft:
-        reservations.release_ports(draft, host_id, found)
+        release_ports(draft, host_id, found)
         for oid, footprint in found.items():
             for port in footprint["ports"]:
                 reservations.hold_port(draft, host_id, port, oid)
             for nic in footprint["nics"]:
                 for network in networks:
                     if network.bridge == nic["bridge"]:
-                        reservations.hold_address(draft, network.oid, nic["mac"])
+                        hold_address(draft, network.oid, nic["mac"])
 
 
 def _ids(pattern: re.Pattern[str], names: Iterable[str]) -> list[int]:
     return [int(found[1]) for found in map(pattern.fullmatch, names) if found]
+
+
+_PORTS = rows.loose(
+    attributes.TABLE, "SELECT name, body FROM system_attributes WHERE name BETWEEN ? AND ?"
+)
+
+
+def hold_address(draft: Draft, network_id: int, mac: str, ended: Collection[int] = ()) -> None:
+    """Put an address on hold if it is free, or is leased to one of the VMs that have ``ended``."""
+    with suppress(Failure):  # the network or its range is newer too, or the address is in use
+        found = ranges.matching(draft.call.view(Network, network_id).ranges, {"MAC": mac})
+        for each, index in found:
+            if each.is_shared:
+                continue
+            network = draft.edit(Network, network_id)
+            own = network.find_range(each.id)
+            assert own is not None
+            editor = LeaseEditor.of(draft, network_id, own)
+            if editor.holder(index) in ended:
+                editor.free(index)
+            leases.hold(draft, network, [ranges.Lease(own, index)])
+
+
+def release_ports(draft: Draft, host: int, running: Collection[int]) -> None:
+    """Free the ports of such guests that no longer run."""
+    first, last = (vnc_ports.row_name(host, port) for port in (0, 99999))
+    for name, body in draft.call.reader.rows(*_PORTS(first, last)):
+        if str(body).endswith(UNKNOWN) and int(str(body).split()[0]) not in running:
+            draft.delete(attributes.ROWS, name)

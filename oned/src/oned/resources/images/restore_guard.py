@@ -1,0 +1,24 @@
+"""Keeps a restored zone from changing an image that a VM on a silent host may use."""
+
+from __future__ import annotations
+
+from oned.model import comparison
+from oned.model.calls.call import Call
+from oned.resources.datastores import Datastore
+from oned.resources.images.model import Image
+
+
+def require_unused(call: Call, image: Image) -> None:
+    """Raise ``Failure`` while a host that could write to the image, or read from it, is awaited."""
+    opened = comparison.OPEN.get(call.reader)
+    is_needed = image.persistent or image.backend.shares_volumes
+    if opened and is_needed and image.oid <= opened.last_image:
+        clusters = call.view(Datastore, image.datastore_id).clusters
+        # A VM that is off or undeployed still has the only current copy of a persistent image.
+        hosts = [
+            host
+            for host in comparison.awaited(call.reader)
+            if not host.hypervisor or host.may_run(clusters)
+        ]
+        if hosts:
+            raise comparison.refusal(call, f"An unknown VM may use image {image.oid}", hosts)

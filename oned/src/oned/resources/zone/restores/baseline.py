@@ -1,0 +1,68 @@
+"""Tells the records that a restored database knows from those that were written after it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from msgspec import Struct
+
+from oned.agent.protocol.records import Stamp
+from oned.model import comparison
+from oned.model.calls.draft import Draft
+from oned.model.calls.json_rows import JsonRows
+from oned.model.tables import counters, zone_history
+from oned.model.tables.entry import Reader
+from oned.resources.vms.lifecycle.store import OPERATIONS
+from oned.resources.vms.model import Vm
+
+
+class Baseline(Struct, frozen=True):
+    """What the database knew when its history began.
+
+    Attributes:
+        serial: counts the restores of this database.
+        floor: the point of its first restore. It knows all records up to this one.
+        known: the last entry that it has, or has read as later data, by ``short_name``.
+        last_vm: the last ID that it had given to a VM, like ``last_operation``.
+    """
+
+    serial: int
+    floor: Stamp | None
+    known: dict[str, int]
+    last_vm: int
+    last_operation: int
+
+    def knows(self, stamp: Stamp, own_history: str) -> bool:
+        """Whether a record can tell the database nothing new."""
+        if (index := self.known.get(short_name(stamp.history))) is not None:
+            return stamp.applied <= index
+        return stamp.history == own_history or (self.floor is not None and stamp <= self.floor)
+
+
+ROW = JsonRows(comparison.BASELINE, Baseline)
+
+
+def short_name(history: str) -> str:
+    """Return the last part of a history, by which an archive names it too."""
+    return history.rpartition(".")[2]
+
+
+def stamp_of(reader: Reader, applied: int) -> Stamp:
+    return Stamp(zone_history.began(reader), zone_history.read(reader), applied)
+
+
+def begin(draft: Draft, point: Stamp | None, known: Mapping[str, int]) -> Baseline:
+    """Store the baseline of a new history. What earlier restores lost still counts as later."""
+    reader = draft.call.reader
+    former = ROW.get(reader) or Baseline(0, point, {}, -1, -1)
+    indexes = {name: max(index, former.known.get(name, 0)) for name, index in known.items()}
+    last_vm = former.last_vm if comparison.sources(reader) else None
+    new = Baseline(
+        former.serial + 1,
+        former.floor,
+        former.known | indexes,
+        counters.last_oid(reader, Vm.KIND.table) if last_vm is None else last_vm,
+        counters.last_oid(reader, OPERATIONS.name),
+    )
+    ROW.put(draft, "", new)
+    return new

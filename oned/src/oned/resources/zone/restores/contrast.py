@@ -1,0 +1,180 @@
+"""Says in clauses how two versions of a VM differ, and how a host differs from one."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from typing import NamedTuple, Self
+
+from oned.agent.protocol.records import Directory, Domain
+from oned.model.tables.orders import DUMMY
+from oned.model.vm_states import State
+from oned.resources.datastores.backends import BY_TM_MAD
+from oned.resources.vms.lifecycle.declaration import KINDS
+from oned.resources.vms.lifecycle.placements import Placement, Role
+from oned.resources.vms.lifecycle.run import OpenOperation
+from oned.resources.vms.model import Vm
+from oned.resources.vms.records.model import VmRecord
+from oned.resources.vms.storage import disks, stored_files, volumes
+from oned.template import Vector
+
+_TRACELESS = ("poweroff", "resume", "restart", "backup")
+"""Operations that leave nothing to take in: reports correct the power state."""
+
+_DISK_KEYS = ("IMAGE_ID", "SIZE", "TARGET")
+_NIC_KEYS = ("NETWORK_ID", "MAC", "IP", "IP6", "SECURITY_GROUPS")
+_DISK_FILE = re.compile(r"disk\.([0-9]{1,9})(?:\.snap/([0-9]{1,9}))?")
+
+
+class Version(NamedTuple):
+    """A VM as the database or a record has it."""
+
+    vm: Vm
+    placements: Sequence[Placement]
+    operation: OpenOperation | None
+
+    @classmethod
+    def of(cls, record: VmRecord) -> Self:
+        return cls(record.vm(), record.placements, record.operation)
+
+    @property
+    def home(self) -> Placement | None:
+        return next((place for place in self.placements if place.role == Role.HOME), None)
+
+    @property
+    def activity(self) -> str:
+        """The kind of its open operation; empty if there is none, or only a hidden one."""
+        kind = self.operation.kind if self.operation else ""
+        return "" if kind in KINDS and KINDS[kind].KIND.is_hidden else kind
+
+    @property
+    def must_have_files(self) -> bool:
+        """Whether a survey of all hosts would find it, even without a record."""
+        home = self.home
+        if home is None or home.vm_mad == DUMMY or self.vm.read_only:
+            return False
+        if self.activity in ("deploy", "adopt", "recreate", "rebuild"):
+            return False
+        is_stored = any(place.is_stored for place in self.placements)
+        backend = BY_TM_MAD[home.tm_mad]
+        return not is_stored or backend.shares_directories or not backend.shares_volumes
+
+
+def leased_nics(vm: Vm) -> list[Vector]:
+    devices = (device for name in ("NIC", "NIC_ALIAS", "PCI") for device in vm.spec.vectors(name))
+    return [nic for nic in devices if nic.get("NETWORK_ID", "").isdecimal() and nic.get("MAC")]
+
+
+def of_place(known: Version, later: Version) -> Iterator[str]:
+    """Yield where a VM is, if its home has changed."""
+    home = later.home
+    if _site(known.home) == _site(home):
+        return
+    if home is None:
+        yield "it has left its host"
+    elif home.is_stored:
+        yield "it was stopped" if stored_files.has_memory(later.vm) else "it was undeployed"
+    else:
+        yield f"it went to {home.hostname}, datastore {home.ds_id}"
+
+
+def _site(place: Placement | None) -> tuple[int, int, str] | None:
+    return place and (max(place.host_id, -1), place.ds_id, place.directory)
+
+
+def of_content(known: Version, later: Version) -> Iterator[str]:
+    """Yield the disks, snapshots and NICs that differ, and saved memory or a console that does."""
+    before, after = _parts(known.vm), _parts(later.vm)
+    for name in before | after:
+        if name not in before:
+            yield f"it has gained {name}"
+        elif name not in after:
+            yield f"it has lost {name}"
+        elif before[name] != after[name]:
+            yield f"{name} has changed"
+    old, new = known.home, later.home
+    if old and new and _site(old) == _site(new) and old.port != new.port:
+        yield "its console has another port"
+
+
+def _parts(vm: Vm) -> dict[str, object]:
+    parts: dict[str, object] = {}
+    for disk in vm.spec.vectors("DISK"):
+        parts[f"disk {disk['DISK_ID']}"] = [disk.get(key) for key in _DISK_KEYS]
+    for nic in leased_nics(vm):
+        parts[f"NIC {nic.get('NIC_ID', nic['MAC'])}"] = [nic.get(key) for key in _NIC_KEYS]
+    for device in vm.spec.vectors("PCI"):
+        parts[f"PCI device {device.get('PCI_ID')}"] = device.get("ADDRESS")
+    for system in vm.spec.vectors("SNAPSHOT"):
+        parts[f"snapshot {system['SNAPSHOT_ID']}"] = system.get("TIME")
+    for disk_id, tree in vm.snapshots.items():
+        for snapshot in tree.snapshots:
+            is_active = tree.active == snapshot.id
+            parts[f"snapshot {snapshot.id} of disk {disk_id}"] = snapshot.date, is_active
+    if vm.lifecycle_state is State.SUSPENDED or stored_files.has_memory(vm):
+        parts["saved memory"] = True
+    return parts
+
+
+def of_operation(known: Version, later: Version) -> Iterator[str]:
+    """Yield an operation that has gone on since the restored point, or that began after it."""
+    if known.activity and _progress(known) == _progress(later):
+        return
+    is_booted = later.activity == "deploy" or later.vm.lifecycle_state is State.RUNNING
+    if known.activity == "deploy" and is_booted:
+        return  # A first boot may be repeated: it destroys nothing.
+    if known.activity:
+        yield f"its operation {known.activity} has gone on"
+    elif later.activity and later.activity not in _TRACELESS:
+        yield f"it had begun the operation {later.activity}"
+
+
+def _progress(version: Version) -> tuple[int, str, str] | None:
+    operation = version.operation
+    return operation and (operation.id, operation.kind, operation.step)
+
+
+def of_domain(expected: Version, domain: Domain) -> Iterator[str]:
+    """Yield the drives and NICs in which a running guest differs."""
+    spec = expected.vm.spec
+    present = {f"drive {disk['target']}" for disk in domain["disks"]}
+    present |= {f"NIC {nic['mac']}" for nic in domain["nics"]}
+    required = {f"drive {disk.get('TARGET')}" for disk in _hard_disks(expected.vm)}
+    required |= {f"NIC {nic.get('MAC')}" for nic in spec.vectors("NIC")}
+    allowed = {f"drive {drive.get('TARGET')}" for drive in _drives(expected.vm)}
+    allowed |= {f"NIC {device.get('MAC')}" for device in spec.vectors("PCI")}
+    yield from (f"its guest has the {name}" for name in sorted(present - required - allowed))
+    if not expected.activity:
+        yield from (f"its guest lacks the {name}" for name in sorted(required - present))
+
+
+def of_directory(expected: Version, directory: Directory, *, is_imported: bool) -> Iterator[str]:
+    """Yield the files in which a VM's directory differs.
+
+    In a zone that ``is_imported``, OpenNebula's leftovers look like snapshots and saved memory.
+    """
+    vm, files = expected.vm, directory["files"]
+    disk_ids = {drive.get("DISK_ID") for drive in _drives(vm)}
+    for match in filter(None, map(_DISK_FILE.fullmatch, files)):
+        if match[2] is None:
+            is_unknown = match[1] not in disk_ids
+        else:
+            tree = vm.snapshots.get(int(match[1]))
+            is_unknown = not is_imported and int(match[2]) >= (tree.next_id if tree else 0)
+        if is_unknown:
+            yield f"its directory has {match[0]}"
+    if expected.activity or not vm.lifecycle_state.is_on_host:
+        return
+    if "checkpoint" in files and not (is_imported or stored_files.may_have_checkpoint(vm)):
+        yield "its directory has saved memory"
+    for disk in _hard_disks(vm):
+        if volumes.is_in_directory(disk) and disks.file_name(disk) not in files:
+            yield f"its directory lacks {disks.file_name(disk)}"
+
+
+def _drives(vm: Vm) -> list[Mapping[str, str]]:
+    return [*vm.spec.vectors("DISK"), *vm.spec.vectors("CONTEXT")]
+
+
+def _hard_disks(vm: Vm) -> list[Mapping[str, str]]:
+    return [disk for disk in vm.spec.vectors("DISK") if not disks.is_cdrom(disk)]

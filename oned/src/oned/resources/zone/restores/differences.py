@@ -1,0 +1,171 @@
+"""Stores how a VM differs from the restored database, with its lock and what is held for it."""
+
+from __future__ import annotations
+
+from enum import StrEnum
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from oned.agent.protocol.records import Stamp
+from oned.model import comparison
+from oned.model.access.permissions import Lock
+from oned.model.calls.draft import UNLOCKED, Draft
+from oned.model.calls.json_rows import JsonRows
+from oned.model.comparison import Standing
+from oned.model.pools import xml
+from oned.model.tables.entry import Reader
+from oned.resources.vms.history import notices
+from oned.resources.vms.model import Vm
+from oned.resources.vms.records.model import VmRecord
+from oned.resources.zone.restores import holds, reservations
+from oned.resources.zone.restores.reservations import Held
+from oned.resources.zone.restores.sightings import Sighting
+
+_MARKER = "a restore of the zone: "
+
+
+class Kind(StrEnum):
+    """The ways in which a VM can differ."""
+
+    LATER = "later"
+    """The database lacks it, and its record describes it."""
+    UNKNOWN = "unknown"
+    """A guest or directory without a usable record, of an ended VM, or with another VM's ID."""
+    MOVED = "moved"
+    """It is on another host or datastore, or was deployed or undeployed."""
+    CHANGED = "changed"
+    """It is in its place, with other disks, snapshots, NICs, or another operation."""
+    UNREADABLE = "unreadable"
+    """Its record cannot be opened."""
+    ENDED = "ended"
+    """Later data has it as terminated, or all hosts are compared and none has it."""
+    MISSING = "missing"
+    """It has left its home, and may be on a host that was fenced or given up."""
+
+
+class Difference(Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """All that is known of one VM that differs.
+
+    Attributes:
+        reasons: clauses about the VM, such as "it has disk 2".
+        conflicts: those reasons in which the hosts differ from ``record`` too.
+        record: the newest one, if the database does not know it already.
+        newest: the stamp of the newest record or termination, known or not.
+        is_terminated: that stamp is of later data in which the VM has ended.
+        sightings: one for each host or shared datastore that has something of it.
+        strangers: the same for other VMs with its ID, which a lost history has created.
+        former_lock: the user's own, which returns when the difference is released.
+        standing: what the VM's home has shown, during the restore with the number ``serial``.
+    """
+
+    vm: int
+    name: str = ""
+    kind: Kind
+    reasons: tuple[str, ...] = ()
+    conflicts: tuple[str, ...] = ()
+    record: VmRecord | None = None
+    newest: Stamp | None = None
+    is_terminated: bool = False
+    sightings: tuple[Sighting, ...] = ()
+    strangers: tuple[Sighting, ...] = ()
+    held: Held = Held()
+    former_lock: Lock | None = None
+    standing: Standing = Standing.UNSEEN
+    serial: int = 0
+
+    @property
+    def is_managed(self) -> bool:
+        """Whether it is about the live VM that has this ID in the database."""
+        return self.kind not in (Kind.LATER, Kind.UNKNOWN)
+
+    @property
+    def traces(self) -> tuple[Sighting, ...]:
+        return self.sightings + self.strangers
+
+    @property
+    def running_on(self) -> list[str]:
+        return [sighting.source.name for sighting in self.traces if sighting.domain]
+
+
+ROWS = JsonRows(f"{comparison.PREFIX}DIFFERENCE_", Difference)
+
+
+def load(reader: Reader, vm_id: int) -> Difference | None:
+    return ROWS.get(reader, vm_id)
+
+
+def ids(reader: Reader) -> list[int]:
+    """Return the IDs of all VMs that differ, in ascending order."""
+    return sorted(map(int, ROWS.keys(reader)))
+
+
+def save(draft: Draft, difference: Difference) -> None:
+    """Store a difference, lock its VM, and hold what it uses. Repeating this changes nothing."""
+    oid, former = difference.vm, ROWS.drafted(draft, difference.vm)
+    vm = draft.call.view(Vm, oid) if difference.is_managed else None
+    has_ended = difference.kind is Kind.ENDED
+    # What the database has booked for a VM needs no hold, unless the VM is about to lose it.
+    booked = None if has_ended else vm
+    held = reservations.needed(draft.call, difference.record, difference.traces, booked)
+    reservations.change(draft, oid, former.held if former else Held(), held)
+    own_lock = former.former_lock if former else None
+    if vm and not holds.is_locked(vm):
+        own_lock = vm.lock
+    if vm and (former is None or former.reasons != difference.reasons):
+        _mark(draft, draft.edit(Vm, oid), difference, own_lock)
+    if vm:
+        comparison.set_standing(draft, oid, Standing.ENDED if has_ended else Standing.DIFFERS)
+    ROWS.put(draft, oid, replace(difference, held=held, former_lock=own_lock))
+
+
+def _mark(draft: Draft, vm: Vm, difference: Difference, own_lock: Lock | None) -> None:
+    """Lock a VM, and say why. One that has ended stays unlocked, so that it can be terminated."""
+    if difference.kind is Kind.ENDED:
+        vm.lock, verb = own_lock, "Listed"
+    else:
+        holds.hold_vm(draft, vm)
+        verb = "Locked"
+    reasons = xml.printable("; ".join(difference.reasons))
+    message = f"{verb} by {_MARKER}{reasons}. See: onezone reclaim --vm {vm.oid}"
+    notices.show(draft, vm, _MARKER, message)
+
+
+def release(draft: Draft, vm_id: int) -> None:
+    """Remove a difference with its lock and holds, for a caller that books the VM as it is."""
+    difference = withdraw(draft, vm_id)
+    if difference and difference.is_managed and (vm := draft.call.peek(Vm, vm_id)):
+        holds.release_orders(draft, vm)
+
+
+def dismiss(draft: Draft, vm_id: int) -> None:
+    """Keep the database's version of a VM. Addresses and images stay held, and old orders too."""
+    difference = withdraw(draft, vm_id, keeps_holds=True)
+    if difference and difference.is_managed and draft.call.peek(Vm, vm_id):
+        holds.keep_from_scheduler(draft, draft.edit(Vm, vm_id))
+
+
+def withdraw(draft: Draft, vm_id: int, *, keeps_holds: bool = False) -> Difference | None:
+    """Remove and return a difference, if there is one. Its VM then counts as confirmed."""
+    difference = ROWS.drafted(draft, vm_id)
+    if difference is None:
+        return None
+    ROWS.put(draft, vm_id, None)
+    reservations.change(draft, vm_id, difference.held, Held(), keeps_holds=keeps_holds)
+    if difference.is_managed:
+        comparison.set_standing(draft, vm_id, Standing.CONFIRMED)
+        if draft.call.peek(Vm, vm_id):
+            vm = draft.edit(Vm, vm_id)
+            notices.remove(vm, _MARKER)
+            if holds.is_locked(vm):
+                vm.lock = difference.former_lock
+    return difference
+
+
+@UNLOCKED.of(Vm)
+def _dismiss_unlocked(draft: Draft, vm: Vm) -> None:
+    if comparison.standing(draft.call.reader, vm.oid) is Standing.DIFFERS:
+        dismiss(draft, vm.oid)
+        draft.call.warn(
+            f"VM {vm.oid} stays as the restored database has it, and can no longer be reclaimed"
+        )

@@ -1,0 +1,235 @@
+"""Decides whether a VM agrees with the database, each time that something is learned about it.
+
+Hosts answer in any order, and again after a failover. So each verdict is made from all the evidence
+that is stored for the VM, and replaces the former one.
+"""
+
+from __future__ import annotations
+
+from functools import cached_property
+from itertools import islice
+
+from msgspec.structs import replace
+
+from oned.agent.protocol.records import Stamp
+from oned.model import comparison
+from oned.model.calls.draft import Draft
+from oned.model.calls.json_rows import JsonRows
+from oned.model.common import sealing
+from oned.model.comparison import Standing
+from oned.model.pools import xml
+from oned.model.pools.encryption import AttributeCipher
+from oned.model.tables import counters, zone_history
+from oned.resources.datastores import Datastore
+from oned.resources.hosts import fences
+from oned.resources.vms.ha import policy
+from oned.resources.vms.lifecycle import restore_guard, store
+from oned.resources.vms.model import Vm
+from oned.resources.vms.records import building
+from oned.resources.vms.records.model import subject_of
+from oned.resources.vms.storage import volumes
+from oned.resources.zone.restores import baseline, differences, holds, sources
+from oned.resources.zone.restores.contrast import Version
+from oned.resources.zone.restores.differences import Difference, Kind
+from oned.resources.zone.restores.sightings import Sighting, is_detached
+from oned.resources.zone.restores.verdicts import Verdicts
+
+IDS_AHEAD_MAX = 1_000_000
+"""A guest without a record whose ID is higher by this much is a stranger, and uses up no IDs."""
+
+REASONS_MAX = 16
+REASON_LENGTH = 300
+
+AGREED = JsonRows(f"{comparison.PREFIX}AGREED_", Stamp)
+"""The stamp of a later record that agrees, while an older one on a silent host might not."""
+
+
+class Judge:
+    """Adds evidence about VMs to a draft, at most once for each VM."""
+
+    def __init__(self, draft: Draft) -> None:
+        self._draft, self._call = draft, draft.call
+        restored = baseline.ROW.drafted(draft)
+        assert restored is not None, "only a restored zone compares"
+        self._baseline = restored
+        self._history = zone_history.read(draft.call.reader)
+        self._verdicts = Verdicts(draft, restored)
+
+    @cached_property
+    def _cipher(self) -> AttributeCipher | None:
+        return sealing.find_key(self._call)
+
+    def add_later_data(self, later: Difference) -> None:
+        """Take in the record, termination or sightings that a later copy of the database has."""
+        known = self._version(later.vm)
+        if known and later.record and later.record.subject != subject_of(known.vm):
+            return
+        case = self._case(later.vm)
+        if later.newest and (case.newest is None or later.newest > case.newest):
+            case = replace(case, record=later.record, newest=later.newest)
+            case = replace(case, is_terminated=later.is_terminated)
+        sightings, strangers = later.sightings or case.sightings, later.strangers or case.strangers
+        self._decide(replace(case, sightings=sightings, strangers=strangers), known)
+
+    def add_sighting(self, oid: int, sighting: Sighting) -> None:
+        """Take in what a host or shared datastore has of a VM, which may be nothing."""
+        known, case = self._version(oid), self._case(oid)
+        foreign = Sighting(sighting.source)
+        if known:
+            sighting, foreign = sighting.split(known.vm)
+            if not foreign.domain and oid <= self._baseline.last_vm:
+                foreign.directories.clear()  # They are older than the restored point.
+            is_listed = bool(case.reasons) and case.is_managed
+            is_settled = case.standing is Standing.CONFIRMED and not is_listed
+            if known.vm.read_only or (
+                is_settled and not self._verdicts.runs_astray(known, sighting)
+            ):
+                sighting = Sighting(sighting.source)  # The zone may have changed the VM since.
+        case = replace(case, strangers=foreign.opened(oid, None)[0].replacing(case.strangers))
+        sighting, record = sighting.opened(oid, self._cipher)
+        # A guest that is known to run at its home is newer than any record elsewhere.
+        is_live = known and case.standing is Standing.CONFIRMED and _is_up(known.vm)
+        if record and not is_live and (case.newest is None or record.stamp > case.newest):
+            is_news = not self._baseline.knows(record.stamp, self._history)
+            case = replace(case, record=record if is_news else None, newest=record.stamp)
+            case = replace(case, is_terminated=False)
+        if known:
+            case = replace(case, standing=self._standing(known, case.standing, sighting))
+        agrees = self._decide(replace(case, sightings=sighting.replacing(case.sightings)), known)
+        if agrees and known and known.activity and sighting.has_record and sighting.is_explained:
+            holds.release_orders(self._draft, known.vm)  # A further step would have left a record.
+
+    def conclude(self, oid: int, *, is_complete: bool) -> None:
+        """Judge a VM by where it was not found, now that no host is awaited.
+
+        ``is_complete`` says that no host was fenced or given up either.
+        """
+        known, case = self._version(oid), self._case(oid)
+        expected = Version.of(case.record) if case.record else known
+        is_gone = expected is not None and self._is_gone(case, expected, is_known=bool(known))
+        if is_gone and known:
+            kind, reason = Kind.ENDED, "no host of the zone has it any more"
+            if not is_complete:
+                kind, reason = Kind.MISSING, "no host that has answered has it"
+            self._save(replace(case, kind=kind, reasons=(reason,), conflicts=()), known)
+        elif is_gone and is_complete:
+            differences.withdraw(self._draft, oid)
+        else:
+            agrees = not case.reasons or self._decide(case, known)
+            if known is None or (agrees and is_complete):
+                comparison.set_standing(self._draft, oid, Standing.CONFIRMED)
+        if is_complete:
+            AGREED.put(self._draft, oid, None)
+
+    def _is_gone(self, case: Difference, expected: Version, *, is_known: bool) -> bool:
+        is_unseen = case.standing is Standing.UNSEEN or not is_known
+        if case.is_terminated or not is_unseen or not expected.must_have_files:
+            return False
+        for sighting in case.sightings:
+            if sighting.domain or not all(map(is_detached, sighting.directories)):
+                return False
+        return all(sources.has_compared(self._call, place) for place in expected.placements)
+
+    def _version(self, oid: int) -> Version | None:
+        """Return the database's version of a VM; None if it has none, or the VM has ended."""
+        vm = self._call.peek(Vm, oid)
+        if vm is None or not vm.lifecycle_state.exists:
+            return None
+        run = store.load(self._draft, vm)
+        return Version(vm, run.placements, run.open)
+
+    def _case(self, oid: int) -> Difference:
+        """Return the stored evidence about a VM. It has no reasons unless the VM differs."""
+        serial = self._baseline.serial
+        standing = comparison.drafted_standing(self._draft, oid)
+        if stored := differences.ROWS.drafted(self._draft, oid):
+            if stored.is_managed:
+                standing = stored.standing if stored.serial == serial else Standing.UNSEEN
+            return replace(stored, standing=standing, serial=serial)
+        newest = AGREED.drafted(self._draft, oid)
+        return Difference(
+            vm=oid, kind=Kind.CHANGED, newest=newest, standing=standing, serial=serial
+        )
+
+    def _standing(self, known: Version, before: Standing, sighting: Sighting) -> Standing:
+        """Return how far a sighting rules out that a silent host runs the VM, if all agrees."""
+        home, reader = known.home, self._call.reader
+        if home is None or before is Standing.CONFIRMED:
+            return before
+        runs = sighting.domain is not None and sighting.is_on(home)
+        has_files = any(map(sighting.directory_of, known.placements))
+        if len(known.placements) > 1:
+            return Standing.DOUBTED if runs or has_files else before
+        if sighting.source.is_shared and has_files and sighting.has_record and not home.directory:
+            is_home_silent = not home.is_stored and comparison.source(reader, home.hostname)
+            return Standing.RECORDED if is_home_silent else Standing.CONFIRMED
+        if sighting.is_on(home):
+            if runs:
+                directory = self._call.view(Datastore, home.ds_id).base_path
+                is_proven = comparison.source(reader, directory) is None
+            else:
+                is_proven = has_files and sighting.has_record and self._is_bound(known.vm)
+            is_proven &= fences.load(reader, home.host_id) is None  # or it may have been replaced
+            if is_proven or before is Standing.RECORDED:
+                return Standing.CONFIRMED
+        return Standing.DOUBTED if (runs or has_files) and before is Standing.UNSEEN else before
+
+    def _is_bound(self, vm: Vm) -> bool:
+        """Whether a VM cannot have gone to another host without taking its directory along."""
+        backend = self._call.view(Datastore, vm.current_history.ds_id).backend
+        is_local = all(map(volumes.is_in_directory, vm.spec.vectors("DISK")))
+        is_recreated = policy.of(self._call, vm) == policy.RECREATE
+        return is_local and not (backend.shares_volumes or is_recreated)
+
+    def _decide(self, case: Difference, known: Version | None) -> bool:
+        """Store the verdict on the evidence, and return whether the VM itself agrees."""
+        was_managed = case.is_managed
+        case = self._verdicts.of_known(case, known) if known else self._verdicts.of_unknown(case)
+        others = tuple(f"{seen.source.name} has another VM with its ID" for seen in case.strangers)
+        if case.reasons:
+            self._save(replace(case, reasons=case.reasons + others), known)
+            return False
+        if was_managed or not others:
+            differences.withdraw(self._draft, case.vm)
+        if others:
+            self._save(
+                replace(case, kind=Kind.UNKNOWN, reasons=others, record=None, sightings=()), known
+            )
+        if known:
+            comparison.set_standing(self._draft, case.vm, case.standing)
+            floor = self._baseline.floor
+            is_recent = case.newest is not None and (floor is None or case.newest > floor)
+            is_needed = is_recent and case.standing in (Standing.DOUBTED, Standing.RECORDED)
+            AGREED.put(self._draft, case.vm, case.newest if is_needed else None)
+        return True
+
+    def _save(self, case: Difference, known: Version | None) -> None:
+        name = f"one-{case.vm}"
+        if known and case.is_managed:
+            name = known.vm.name
+        elif case.record:
+            name = case.record.vm().name
+        reasons, conflicts = _shortened(case.reasons), _shortened(case.conflicts)
+        differences.save(
+            self._draft, replace(case, name=name, reasons=reasons, conflicts=conflicts)
+        )
+        AGREED.put(self._draft, case.vm, None)
+        if known and case.kind is Kind.ENDED and known.activity in restore_guard.ENDINGS:
+            holds.release_orders(self._draft, known.vm)
+        if case.record or case.vm <= self._baseline.last_vm + IDS_AHEAD_MAX:
+            self._draft.skip_ids(Vm.KIND.table, min(case.vm, counters.OID_MAX - 1))
+        if case.record:
+            sources.await_hosts_of(self._draft, case.record)
+            for reference in case.record.references:
+                kind = building.kind_of(reference.kind)
+                # A datastore that is created again needs its former ID, which names its directory.
+                if not (kind.shared or kind is Datastore.KIND):
+                    self._draft.skip_ids(kind.table, reference.oid)
+
+
+def _shortened(clauses: tuple[str, ...]) -> tuple[str, ...]:
+    return tuple(xml.printable(clause[:REASON_LENGTH]) for clause in islice(clauses, REASONS_MAX))
+
+
+def _is_up(vm: Vm) -> bool:
+    return vm.lcm_state != 0

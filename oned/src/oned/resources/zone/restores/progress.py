@@ -1,0 +1,103 @@
+"""The leader's decisions in a comparison. Each may be repeated, by any leader."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+
+from oned.model import comparison
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.comparison import Source, Status
+from oned.resources.hosts import outlines
+from oned.resources.vms.model import Vm
+from oned.resources.vms.records import building
+from oned.resources.zone.restores import differences, sources
+from oned.resources.zone.restores.judging import AGREED, Judge
+from oned.resources.zone.restores.sightings import Sighting
+
+BATCH = 16
+"""The most VMs in one decision."""
+
+BATCH_CHARACTERS = 64 * 1024
+"""A batch ends early once its sealed records are this long."""
+
+
+def batches(by_vm: Mapping[int, Sighting]) -> Iterator[dict[int, Sighting]]:
+    """Split sightings into the input of ``take_in``. There is at least one batch."""
+    batch, size = dict[int, Sighting](), 0
+    for oid in sorted(by_vm):
+        if len(batch) == BATCH or size > BATCH_CHARACTERS:
+            yield batch
+            batch, size = {}, 0
+        batch[oid] = by_vm[oid]
+        size += sum(len(piece) for entry in batch[oid].directories for piece in entry["record"])
+    yield batch
+
+
+def residents(call: Call, source: Source) -> list[int]:
+    """Return the VMs that the database has on a host."""
+    host = outlines.load(call.reader, source.host_id)
+    return host.vms if host else []
+
+
+def take_in(call: Call, batch: Mapping[int, Sighting], completed: Source | None) -> None:
+    """Judge some VMs of a source's first survey. The last batch names it as ``completed``."""
+    with Draft(call) as draft:
+        judge = Judge(draft)
+        for oid, sighting in batch.items():
+            judge.add_sighting(oid, sighting)
+        if completed:
+            sources.note_compared(draft, completed)
+
+
+def refresh(call: Call, batch: Mapping[int, Sighting]) -> None:
+    """Judge VMs by a further survey, if they still differ. The others may have changed since."""
+    with Draft(call) as draft:
+        judge = Judge(draft)
+        for oid, sighting in batch.items():
+            difference = differences.load(call.reader, oid)
+            if difference and (difference.traces or not sighting.is_empty):
+                judge.add_sighting(oid, sighting)
+
+
+def places_to_watch(call: Call, oid: int) -> set[str]:
+    """Name the sources that have something of a differing VM, or that should have."""
+    difference, vm = differences.load(call.reader, oid), call.peek(Vm, oid)
+    if difference is None:
+        return set()
+    places = building.placements_of(call, vm) if vm else []
+    places += difference.record.placements if difference.record else ()
+    names = {sighting.source.name for sighting in difference.traces}
+    return names | {place.hostname for place in places}
+
+
+def hold_again(call: Call, oids: Iterable[int]) -> None:
+    """Hold the addresses of differing VMs in networks and ranges that were created since."""
+    with Draft(call) as draft:
+        for oid in oids:
+            difference = differences.load(call.reader, oid)
+            if difference and (not difference.is_managed or call.peek(Vm, oid)):
+                differences.save(draft, difference)
+
+
+def unsettled(call: Call) -> list[int]:
+    """Return the VMs to ``conclude``."""
+    oids = {oid for oid, _ in comparison.unconfirmed(call.reader)}
+    return sorted(oids.union(differences.ids(call.reader), map(int, AGREED.keys(call.reader))))
+
+
+def conclude(call: Call, oids: Iterable[int]) -> None:
+    """Judge VMs by the answers of all hosts together, unless one is awaited."""
+    statuses = {source.status for source in comparison.sources(call.reader)}
+    if Status.AWAITED not in statuses:
+        with Draft(call) as draft:
+            judge = Judge(draft)
+            for oid in oids:
+                judge.conclude(oid, is_complete=not statuses)
+
+
+def close(call: Call) -> None:
+    """End the wait, after all ``unsettled`` VMs were concluded."""
+    if not comparison.awaited(call.reader):
+        with Draft(call) as draft:
+            comparison.OPEN.put(draft, "", None)

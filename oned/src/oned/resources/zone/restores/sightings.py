@@ -1,0 +1,125 @@
+"""Groups the answer to a survey by VM."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+
+from msgspec import Struct
+
+from oned.agent.protocol.records import DETACHED, Directory, Domain, Page
+from oned.model.comparison import Source
+from oned.model.pools.encryption import AttributeCipher
+from oned.model.tables import counters
+from oned.resources.vms.lifecycle.placements import Placement
+from oned.resources.vms.machine import hardware
+from oned.resources.vms.model import Vm
+from oned.resources.vms.records import envelope
+from oned.resources.vms.records.model import VmRecord, subject_of
+
+_DOMAIN = re.compile(r"one-([0-9]{1,10})")
+_DIRECTORY = re.compile(r".*/(?:vm-)?([0-9]{1,10})(?:-[-0-9]*)?")
+
+
+class Sighting(Struct, omit_defaults=True):
+    """What one host or shared datastore has of a VM.
+
+    Attributes:
+        directories: once stored, without their sealed records.
+        domain: None unless the guest is active there.
+        unreadable: why a record there cannot be opened.
+        has_record: one could be opened.
+        is_explained: that record has the VM in this place, so it may be a mere leftover.
+    """
+
+    source: Source
+    directories: list[Directory] = []
+    domain: Domain | None = None
+    unreadable: str = ""
+    has_record: bool = False
+    is_explained: bool = False
+
+    @property
+    def is_empty(self) -> bool:
+        return not (self.directories or self.domain)
+
+    def is_on(self, place: Placement) -> bool:
+        """Whether this is the host of a placement, which may have been renamed or added again."""
+        has_id = self.source.host_id == place.host_id
+        return not place.is_stored and (has_id or self.source.name == place.hostname)
+
+    def directory_of(self, place: Placement) -> Directory | None:
+        """Return the directory of a placement, if it is here."""
+        if not (place.is_stored or self.source.is_shared or self.is_on(place)):
+            return None
+        ending = place.directory or f"/{place.ds_id}/{place.vm}"
+        for directory in self.directories:
+            if directory["path"].endswith(ending) or (place.is_stored and is_detached(directory)):
+                return directory
+        return None
+
+    def opened(self, oid: int, cipher: AttributeCipher | None) -> tuple[Sighting, VmRecord | None]:
+        """Return a copy without its sealed records, and the newest of them."""
+        records, unreadable = [], ""
+        for directory in self.directories:
+            if sealed := "".join(directory["record"]):
+                try:
+                    record = envelope.unseal(cipher, sealed, directory["subject"])
+                except envelope.Unreadable as error:
+                    unreadable = str(error)
+                    continue
+                if record.oid == oid:
+                    records.append(record)
+                else:
+                    unreadable = "its record is that of another VM"
+        newest = max(records, key=lambda record: record.stamp, default=None)
+        directories: list[Directory] = [{**entry, "record": []} for entry in self.directories]
+        is_explained = newest is not None and any(map(self.directory_of, newest.placements))
+        opened = Sighting(
+            self.source, directories, self.domain, unreadable, bool(records), is_explained
+        )
+        return opened, newest
+
+    def split(self, vm: Vm) -> tuple[Sighting, Sighting]:
+        """Separate what belongs to a VM from what belongs to another one with the same ID."""
+        own, foreign = Sighting(self.source), Sighting(self.source)
+        for directory in self.directories:
+            is_own = directory["subject"] in ("", subject_of(vm))
+            (own if is_own else foreign).directories.append(directory)
+        if domain := self.domain:
+            has_uuid = hardware.section(vm, "OS").get("UUID", "").lower() == domain["uuid"].lower()
+            (own if has_uuid or own.directories or vm.read_only else foreign).domain = domain
+        return own, foreign
+
+    def replacing(self, former: Iterable[Sighting]) -> tuple[Sighting, ...]:
+        """Return the sightings of a VM, with this one in place of its source's former one."""
+        kept = [old for old in former if old.source.name != self.source.name]
+        return tuple(
+            sorted(kept if self.is_empty else [*kept, self], key=lambda seen: seen.source.name)
+        )
+
+
+def is_detached(directory: Directory) -> bool:
+    """Whether it holds only a record, and so does not tell where the VM is."""
+    return _parent(directory) == DETACHED
+
+
+def add_page(by_vm: dict[int, Sighting], source: Source, page: Page) -> None:
+    """Add the directories and domains of a page to the sightings of their VMs."""
+    for directory in page["directories"]:
+        # A storage host may be a hypervisor under another name, which reports its VMs itself.
+        if source.hypervisor or source.is_shared or not _parent(directory).isdecimal():
+            for oid in _vm_id(_DIRECTORY, directory["path"]):
+                by_vm.setdefault(oid, Sighting(source)).directories.append(directory)
+    for domain in page["domains"]:
+        for oid in _vm_id(_DOMAIN, domain["name"]):
+            by_vm.setdefault(oid, Sighting(source)).domain = domain
+
+
+def _parent(directory: Directory) -> str:
+    return directory["path"].rpartition("/")[0].rpartition("/")[2]
+
+
+def _vm_id(pattern: re.Pattern[str], name: str) -> Iterable[int]:
+    match = pattern.fullmatch(name)
+    return [int(match[1])] if match and int(match[1]) <= counters.OID_MAX else []

@@ -1,0 +1,111 @@
+"""Derives the kind and the reasons of a difference from the evidence about a VM."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from msgspec.structs import replace
+
+from oned.model import activation
+from oned.model.calls.draft import Draft
+from oned.model.comparison import Standing
+from oned.resources.hosts.records import LEFTOVERS
+from oned.resources.vms.lifecycle import store
+from oned.resources.vms.model import Vm
+from oned.resources.zone.restores import baseline, contrast
+from oned.resources.zone.restores.contrast import Version
+from oned.resources.zone.restores.differences import Difference, Kind
+from oned.resources.zone.restores.sightings import Sighting, is_detached
+
+
+class Verdicts:
+    """Reads a draft, and changes nothing. A verdict without reasons means that the VM agrees."""
+
+    def __init__(self, draft: Draft, restored: baseline.Baseline) -> None:
+        self._draft, self._call, self._baseline = draft, draft.call, restored
+        self._is_imported = activation.read(draft.call.reader) is not None
+
+    def of_known(self, case: Difference, known: Version) -> Difference:
+        if case.is_terminated:
+            runs = tuple(f"a guest still runs on {name}" for name in case.running_on)
+            reasons = ("it was terminated", *runs)
+            return replace(case, kind=Kind.ENDED, reasons=reasons, conflicts=runs)
+        moves, changes, expected = list[str](), list[str](), known
+        if case.record:
+            expected = Version.of(case.record)
+            is_own = known.operation and known.operation.id > self._baseline.last_operation > -1
+            restored = known._replace(operation=None) if is_own else known
+            moves += contrast.of_place(known, expected)
+            changes += contrast.of_content(known, expected)
+            changes += contrast.of_operation(restored, expected)
+        is_found = not moves and case.standing is not Standing.UNSEEN
+        strays = list(self._strays(case, expected, is_found=is_found))
+        surprises = list(self._surprises(case, expected))
+        unreadable = [
+            sighting.unreadable
+            for sighting in case.sightings
+            if sighting.unreadable and any(map(sighting.directory_of, expected.placements))
+        ]
+        kind = Kind.CHANGED if changes or surprises else Kind.UNREADABLE
+        conflicts = (*strays, *surprises, *unreadable)
+        return replace(
+            case,
+            kind=Kind.MOVED if moves or strays else kind,
+            reasons=(*moves, *changes, *conflicts),
+            conflicts=conflicts,
+        )
+
+    def of_unknown(self, case: Difference) -> Difference:
+        """Judge a VM that the database lacks, or has as ended. An ended VM stays ended."""
+        ended = self._call.peek(Vm, case.vm)
+        if case.record and ended is None:
+            expected = Version.of(case.record)
+            strays = self._strays(case, expected, is_found=False)
+            conflicts = (*strays, *self._surprises(case, expected))
+            reasons = ("it was created later", *conflicts)
+            return replace(case, kind=Kind.LATER, reasons=reasons, conflicts=conflicts)
+        has_ended = ended is not None or case.newest is not None
+        places = store.load(self._draft, ended).placements if ended else []
+        clauses = []
+        for sighting in case.sightings:
+            cause = "it has ended" if has_ended else sighting.unreadable or "it has no record"
+            if self._is_leftover(case.vm, sighting) or any(map(sighting.is_on, places)):
+                continue
+            if sighting.domain:
+                clauses.append(f"a guest runs on {sighting.source.name}, but {cause}")
+            elif not has_ended and case.vm > self._baseline.last_vm:
+                clauses.append(f"{sighting.source.name} has its files, but {cause}")
+        return replace(case, kind=Kind.UNKNOWN, reasons=tuple(clauses), conflicts=(), record=None)
+
+    def _strays(self, case: Difference, expected: Version, *, is_found: bool) -> Iterator[str]:
+        """Yield the guests in other places, and the files there unless the VM's own were found."""
+        places = expected.placements
+        is_found |= any(seen.directory_of(place) for seen in case.sightings for place in places)
+        for sighting in case.sightings:
+            has_files = not all(
+                entry["is_incoming"] or is_detached(entry) for entry in sighting.directories
+            )
+            if self.runs_astray(expected, sighting):
+                yield f"a guest runs on {sighting.source.name}"
+            elif has_files and not (
+                is_found or sighting.is_explained or self._is_leftover(case.vm, sighting)
+            ):
+                yield f"{sighting.source.name} has its files"
+
+    def _surprises(self, case: Difference, expected: Version) -> Iterator[str]:
+        """Yield how the VM's home differs from the newest version."""
+        if (home := expected.home) is None:
+            return
+        for sighting in case.sightings:
+            if sighting.domain and sighting.is_on(home):
+                yield from contrast.of_domain(expected, sighting.domain)
+            if directory := sighting.directory_of(home):
+                yield from contrast.of_directory(expected, directory, is_imported=self._is_imported)
+
+    def _is_leftover(self, oid: int, sighting: Sighting) -> bool:
+        """Whether the zone is going to clean this host up, after it has fenced it."""
+        return LEFTOVERS.get(self._call.reader, sighting.source.host_id, oid) is not None
+
+    def runs_astray(self, expected: Version, sighting: Sighting) -> bool:
+        is_expected = sighting.domain is None or any(map(sighting.is_on, expected.placements))
+        return not (is_expected or self._is_leftover(expected.vm.oid, sighting))

@@ -1,0 +1,88 @@
+"""Finds the later copies of a restored zone: archives and replaced databases."""
+
+from __future__ import annotations
+
+import glob
+import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+from oned.config import Config
+from oned.errors import OnedError
+from oned.model.tables import zone_history
+from oned.resources.zone.restores.future import Future
+from oned.storage import backup
+from oned.storage.archive import local_log, replay, targets
+from oned.storage.archive.catalog import History, Name
+from oned.storage.archive.files import Archive
+from oned.storage.archive.targets import Target
+from oned.storage.engine import FILES
+from oned.storage.sealed.keys import Keyring
+from oned.storage.store import Store
+
+HISTORIES_READ = 8
+"""How many of an archive's latest histories are read. Each costs as much as the restore."""
+
+
+class Search:
+    """Reads later copies into ``future``. One that cannot be read adds to ``warnings``."""
+
+    def __init__(self, restored: Store, warnings: list[str]) -> None:
+        self._restored, self._warnings = restored, warnings
+        self._own = Name.of(restored.state.zone_uuid, zone_history.read(restored))
+        self.future = Future.after(restored, restored.state.applied)
+
+    def read_databases(self, database: Path) -> None:
+        """Read a server's database, unless it is the restored one, and all that it has replaced."""
+        pattern = backup.aside(Path(glob.escape(database.name.partition(".replaced-")[0])), "*")
+        companions = tuple(filter(None, FILES))
+        for path in sorted({database, *database.parent.glob(pattern.name)} - {self._restored.path}):
+            if path.exists() and not path.name.endswith(companions):
+                with self._optional(str(path)), local_log.opened(path) as log:
+                    if log.name.origin == self._own.origin:
+                        self.future.add(log.reader, log.applied)
+
+    def read_configured_archive(self, config: Config, scratch: Path) -> None:
+        if config.archive is not None:
+            with self._optional("the archive in oned.conf"):
+                archive = Archive(config.archive.location, Keyring.of(config.path))
+                self.read_archive(archive, archive.histories(), scratch)
+
+    def read_archive(self, archive: Archive, histories: list[History], scratch: Path) -> None:
+        """Read the ends of those histories that go beyond what is known."""
+        ancestors = zone_history.read(self._restored).split(".")[:-1]
+        later = [
+            history
+            for history in histories
+            if history.windows and history.name.origin == self._own.origin
+            if history.name.rebuild not in ancestors
+            if history.windows[-1].end.at > self.future.known.get(history.name.rebuild, 0)
+        ]
+        for history in later[-HISTORIES_READ:]:
+            with (
+                self._optional(f"the end of history {history.name}"),
+                _at_end(archive, history, scratch) as store,
+            ):
+                self.future.add(store, store.state.applied)
+
+    @contextmanager
+    def _optional(self, what: str) -> Iterator[None]:
+        """Turn errors into warnings. Damage after the target may be the reason for the restore."""
+        try:
+            yield
+        except OnedError as error:
+            self._warnings.append(f"{what} cannot be searched for later VMs: {error}")
+
+
+@contextmanager
+def _at_end(archive: Archive, history: History, scratch: Path) -> Iterator[Store]:
+    route = targets.choose([history], Target())
+    with tempfile.TemporaryDirectory(prefix=backup.SCRATCH, dir=scratch) as made:
+        store = Store(Path(made) / "one.db")
+        try:
+            store.install(archive.fetch(history.name, route.base, Path(made)))
+            replay.replay(archive, route, Target(), store, Path(made))
+            yield store
+        finally:
+            store.close()

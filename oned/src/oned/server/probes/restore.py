@@ -1,0 +1,64 @@
+"""Reports what a restored zone waits for, and the VMs that differ from its database."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Iterator, Mapping
+
+from oned.fitness import problems
+from oned.fitness.impairments import NAMES_SHOWN, Finding
+from oned.fitness.probe import Probe
+from oned.model import activation, comparison
+from oned.model.tables.entry import Reader
+from oned.resources.backups import chains
+from oned.resources.zone.restores import differences
+
+PAUSE_SECONDS = 2.0
+
+
+class Restore(Probe[None]):
+    """``reader`` returns None while the database cannot be read."""
+
+    name = "restore"
+
+    def __init__(self, reader: Callable[[], Reader | None]) -> None:
+        self._reader = reader
+        self._findings: list[Finding] = []
+
+    async def run(self) -> None:
+        while True:
+            if (reader := self._reader()) is not None:
+                self._findings = list(find(reader))
+            await asyncio.sleep(PAUSE_SECONDS)
+
+    def judge(self, peers: Mapping[str, None]) -> Iterator[Finding]:  # noqa: ARG002
+        yield from self._findings
+
+
+def find(reader: Reader) -> Iterator[Finding]:
+    """Yield the problems of an active zone. They are public, so they name objects only by ID."""
+    if activation.phase(reader) is not activation.Phase.ACTIVE:
+        return
+    names = [_describe(source) for source in comparison.awaited(reader) if source.error]
+    surveys = [survey for survey in chains.awaited(reader) if not survey.is_given_up]
+    names += [f"backup datastore {survey.datastore}" for survey in surveys if survey.error]
+    if names:
+        yield problems.RESTORE_WAITS.found(f"The restored zone waits for {_listed(names)}")
+    if vms := sorted({*differences.ids(reader), *chains.differing_vms(reader)}):
+        text = (
+            f"These VMs or their backups differ from the restored zone: {_listed([*map(str, vms)])}"
+        )
+        yield problems.RESTORE_DIFFERS.found(text)
+
+
+def _describe(source: comparison.Source) -> str:
+    if source.is_shared:
+        return "a shared datastore"
+    if source.host_id >= 0:
+        return f"host {source.host_id}"
+    return "a host that was added later" if source.hypervisor else "a storage host"
+
+
+def _listed(names: list[str]) -> str:
+    more = len(names) - NAMES_SHOWN
+    return ", ".join(names[:NAMES_SHOWN]) + (f" and {more:,} more" if more > 0 else "")
