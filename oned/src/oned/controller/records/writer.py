@@ -27,7 +27,6 @@ from oned.model.tables.orders import SSH, OpenOrder, Target
 from oned.resources.hosts import outlines
 from oned.resources.hosts.model import ERROR, OFFLINE, Host
 from oned.resources.vms.lifecycle.store import OPERATIONS
-from oned.resources.vms.model import Vm
 from oned.resources.vms.records import envelope, sites
 from oned.resources.vms.records.building import Builder
 from oned.resources.vms.records.sites import Site
@@ -65,6 +64,7 @@ class RecordWriter:
         self._detached: dict[int, set[Site]] = {}
         self._listed: set[str] = set()
         """The hosts that have listed their detached records."""
+        self._builder = Builder(self._call())
         self._serials = count()
         self._has_work = asyncio.Event()
 
@@ -72,7 +72,8 @@ class RecordWriter:
         """Return the order with its VM's present record, or as it is if it gets none."""
         if sites.may_carry(row) and (call := self._call()).has(LEVEL):
             site = sites.of_order(call, row)
-            if site and (deposit := self._deposit(call, Builder(call), row.oid, site)):
+            self._builder.advance(call)
+            if site and (deposit := self._deposit(call, row.oid, site)):
                 return {**order, "record": deposit}
         return order
 
@@ -175,13 +176,13 @@ class RecordWriter:
     def _build_batch(self, host: str, queue: _Queue) -> tuple[WriteRecords, dict[int, Site]]:
         """Take the next batch from a queue. Return its query, and the site of each VM in it."""
         call, sent = self._call(), {}
-        builder = Builder(call)
+        self._builder.advance(call)
         unlisted = [] if host in self._listed else sites.detaching_datastores(call)
         query = WriteRecords(query="write-records", deposits=[], obsolete=[], datastores=unlisted)
         for oid in list(islice(queue.due, BATCH)):
             if (site := queue.due.pop(oid)) != sites.of_vm(call, oid):
                 self._agenda.add([oid])
-            elif deposit := self._deposit(call, builder, oid, site):
+            elif deposit := self._deposit(call, oid, site):
                 query["deposits"].append(deposit)
                 sent[oid] = site
         for path in list(islice(queue.obsolete, BATCH)):
@@ -200,12 +201,12 @@ class RecordWriter:
             self._unwritten.discard(oid)
         return is_allowed
 
-    def _deposit(self, call: Call, builder: Builder, oid: int, site: Site) -> Deposit | None:
+    def _deposit(self, call: Call, oid: int, site: Site) -> Deposit | None:
         """Build and seal a record. If that is not possible now, the VM is queued for later."""
         if not self._may_write(call, oid, site.host):
             return None
         try:
-            record = builder.build(call.view(Vm, oid))
+            record = self._builder.load(oid)
             sealed = envelope.seal(sealing.zones_key(call), record)
         except (Failure, envelope.TooLarge) as error:
             self._retry(oid, error.text if isinstance(error, Failure) else str(error))

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from functools import cache
+from functools import cache, lru_cache
 
 from oned.agent.protocol.records import Stamp
 from oned.model.calls.call import Call
+from oned.model.calls.failures import not_found
 from oned.model.pools.objects import MODELS, Kind
 from oned.model.pools.paths import BodyFields
 from oned.model.tables import attributes, series, zone_history
@@ -27,6 +28,7 @@ FACTS = ("REGTIME", "AUTH_DRIVER", "TM_MAD", "BASE_PATH", "VM_MAD", "VN_MAD")
 """The elements that a reference keeps, besides name and owner."""
 
 _ID_DIGITS = 10
+_CACHED_LENGTH_MAX = 8 * 1024
 _OF_IMAGE = BodyFields(Image.KIND, "UID", "GID", "DATASTORE_ID")
 
 Key = tuple[str, int]
@@ -48,11 +50,30 @@ class Builder:
         self._call = call
         if applied is None:
             applied = call.servers.status().applied_index
-        self._stamp = Stamp(zone_history.began(call.reader), zone_history.read(call.reader), applied)
+        self._stamp = Stamp(
+            zone_history.began(call.reader), zone_history.read(call.reader), applied
+        )
         self._references: dict[Key, Reference | None] = {}
         self._images: dict[int, str] = {}
 
+    def advance(self, call: Call) -> None:
+        """Move on to the running server's present, within the same history."""
+        self._call = call
+        self._stamp = self._stamp._replace(applied=call.servers.status().applied_index)
+        self._references.clear()
+        self._images.clear()
+
+    def load(self, oid: int) -> VmRecord:
+        """Build a stored VM's record without rendering its body again, or raise ``Failure``."""
+        row = Vm.KIND.rows.read(self._call.reader, (oid,))
+        if row is None:
+            raise not_found(Vm.KIND.word, oid)
+        return self._build(Vm.parse(body := str(row[2])), body)
+
     def build(self, vm: Vm) -> VmRecord:
+        return self._build(vm, vm.body())
+
+    def _build(self, vm: Vm, stored: str) -> VmRecord:
         call, reader = self._call, self._call.reader
         has_rows = call.has(Level.OPERATIONS)
         placements = placements_of(call, vm)
@@ -61,7 +82,11 @@ class Builder:
         keys = {*_named_by(vm), *(("USER", action.uid) for action in schedules)}
         keys.update(("GROUP", action.egid) for action in schedules)
         for place in placements:
-            keys |= {("HOST", place.host_id), ("CLUSTER", place.cluster_id), ("DATASTORE", place.ds_id)}
+            keys |= {
+                ("HOST", place.host_id),
+                ("CLUSTER", place.cluster_id),
+                ("DATASTORE", place.ds_id),
+            }
         images = {
             key[1]: self._images[key[1]]
             for key in sorted(keys)
@@ -70,13 +95,15 @@ class Builder:
         for body in images.values():
             keys.update(zip(("USER", "GROUP", "DATASTORE"), _OF_IMAGE.read(body), strict=True))
         port = vnc_ports.port_of(vm)
-        holder = vm.record and port and attributes.read(reader, vnc_ports.row_name(vm.record.hid, port))
+        holder = (
+            vm.record and port and attributes.read(reader, vnc_ports.row_name(vm.record.hid, port))
+        )
         has_former = operation and vm.record and vm.record.seq
         return VmRecord(
             oid=vm.oid,
             subject=subject_of(vm),
             stamp=self._stamp,
-            body=vm.body(),
+            body=stored,
             placements=tuple(placements),
             operation=operation,
             former_history=self._former_history(vm) if has_former else "",
@@ -106,10 +133,16 @@ class Builder:
 
 def reference_to(kind: Kind, body: str) -> Reference:
     """Describe the object that has this stored XML."""
-    tags, fields = _identifying(kind.root)
+    parse = _parse_reference if len(body) <= _CACHED_LENGTH_MAX else _parse_reference.__wrapped__
+    return parse(kind.root, body)
+
+
+@lru_cache(maxsize=128)
+def _parse_reference(root: str, body: str) -> Reference:
+    tags, fields = _identifying(root)
     values = dict(zip(tags, fields.read(body), strict=True))
     return Reference(
-        kind.root,
+        root,
         values.pop("ID"),
         values.pop("NAME"),
         values.pop("UID", -1),
@@ -151,4 +184,6 @@ def _named_by(vm: Vm) -> Iterator[Key]:
     for nic in (*spec.vectors("NIC"), *spec.vectors("NIC_ALIAS"), *spec.vectors("PCI")):
         texts.append(("VNET", nic.get("NETWORK_ID", "")))
         yield from (("SECURITY_GROUP", oid) for oid in filtering.group_ids(nic))
-    yield from ((root, int(text)) for root, text in texts if text.isdecimal() and len(text) <= _ID_DIGITS)
+    yield from (
+        (root, int(text)) for root, text in texts if text.isdecimal() and len(text) <= _ID_DIGITS
+    )
