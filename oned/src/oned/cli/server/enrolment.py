@@ -10,9 +10,11 @@ import subprocess
 import sys
 import time
 from dataclasses import replace
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import click
+from cryptography import x509
 
 from oned import private
 from oned.cli.server.draining import show_command
@@ -21,10 +23,12 @@ from oned.cli.terminal import echo, read_stdin_line
 from oned.cli.toolkit.own_zone import local_status
 from oned.config import Config, Environment
 from oned.constants import CA_PORT
-from oned.errors import JoinError
+from oned.errors import JoinError, OnedError
+from oned.fitness.conditions import AUTHORITY_DAYS
 from oned.net.endpoint import located
 from oned.net.pki import AUTHORITY_KEY
-from oned.server.enrolment import first_server, issuer, joining, renewal
+from oned.net.pki.validation import ROTATE_ADVICE
+from oned.server.enrolment import first_server, issuer, joining, renewal, returning
 from oned.server.enrolment.calls import Address
 from oned.server.enrolment.first_server import Step
 from oned.server.enrolment.tokens import Token
@@ -88,7 +92,7 @@ def join(place: str, config_path: Path, *, force: bool, start: bool) -> None:
 
 
 def setup(config: Config, environment: Environment, authority: Path) -> None:
-    """Create what the first server of a zone lacks, and let any server read a copied ``.one``."""
+    """Create what the first server of a zone lacks, and prepare any server for its start."""
     private.give_back_credentials(environment.var)
     if not environment.is_located:
         environment = located(environment, config)
@@ -109,6 +113,11 @@ def setup(config: Config, environment: Environment, authority: Path) -> None:
     tls = config.api_tls
     if tls and not tls.certificate.exists() and (authority / AUTHORITY_KEY).exists():
         renew(config, environment, authority, None)
+    try:
+        for path in returning.catch_up(config, environment, authority):
+            echo(f"Renewed: {path}")
+    except OnedError as error:  # The server itself decides whether it can start.
+        echo(f"Warning: the certificates were not renewed: {error}", err=True)
 
 
 def serve_ca(config: Config, environment: Environment, authority: Path, port: int) -> None:
@@ -119,18 +128,25 @@ def serve_ca(config: Config, environment: Environment, authority: Path, port: in
         asyncio.run(issuer.serve(zone, config.peer.listen_address, port))
 
 
-def renew(config: Config, environment: Environment, authority: Path, place: str | None) -> None:
+def renew(
+    config: Config, environment: Environment, authority: Path, place: str | None, vouched: str = ""
+) -> None:
     """Renew the certificates that are due."""
     if config.federation.solo:
         echo("This server is in no zone (SERVER_ID = -1): it has no certificates to renew")
         return
+    if not re.fullmatch(r"([0-9a-f]{64})?", vouched):
+        raise JoinError("--trust takes the 64 hexadecimal digits that 'oned pki rotate' printed")
     where = address(place) if place else None
-    source = renewal.find_source(config, environment, authority, where)
+    source = renewal.find_source(config, environment, authority, where, vouched)
     renewed = renewal.renew(config, environment, source)
     for path in renewed:
         echo(f"Renewed: {path}")
     if not renewed:
         echo("No certificate is due")
+    end = x509.load_pem_x509_certificate(source.authorities()).not_valid_after_utc
+    if end - datetime.now(UTC) < timedelta(days=AUTHORITY_DAYS):
+        echo(f"Warning: the zone's CA expires on {end:%Y-%m-%d}. {ROTATE_ADVICE}", err=True)
 
 
 def systemctl(verb: str, unit: str) -> bool:

@@ -9,6 +9,7 @@ from pathlib import Path
 import click
 
 from oned.cli.command import exit_code, run, version_text
+from oned.cli.server import rotating
 from oned.cli.settings import adopt_server_variables, default_path, settings
 from oned.cli.terminal import echo
 from oned.config import (
@@ -17,8 +18,9 @@ from oned.config import (
     load_environment,
 )
 from oned.constants import CA_PORT
-from oned.errors import ConfigError
+from oned.errors import ConfigError, PeerError
 from oned.net import pki
+from oned.net.pki.latest_keys import LatestKeys
 
 EXIT_FAILURE = 1
 
@@ -185,6 +187,7 @@ def setup(config_path: Path) -> None:
     """Make this machine the first server of a new zone, unless it has one or has joined one.
 
     Credentials, the zone's CA, a certificate and the database are made where they are missing.
+    On any server, certificates that have expired or missed a rotation of the CA are renewed.
     The unit opennebula runs this before each start.
     """
     from oned.cli.server import enrolment  # noqa: PLC0415
@@ -281,6 +284,10 @@ def issue_server(name: str, ca_directory: Path, hosts: tuple[str, ...], director
     authority = pki.load_authority(ca_directory)
     path = pki.issue_server(authority, name, hosts=hosts or (name,), directory=directory)
     echo(f"Certificate of {name} in zone {authority.zone_uuid}: {path}")
+    try:
+        LatestKeys(ca_directory).note_issued(name, pki.read_authorities(path)[0])
+    except PeerError as error:  # The CA may be on read-only media.
+        echo(f"Warning: its key is not recorded as the server's latest: {error}", err=True)
 
 
 @certificates.command("serve")
@@ -310,7 +317,8 @@ def serve_ca(config_path: Path, port: int) -> None:
     metavar="ADDRESS",
     help="The server that has the zone's CA (default: this one, or the one that answers for it)",
 )
-def renew(config_path: Path, address: str | None) -> None:
+@click.option("--trust", metavar="SHA256", help="Trust this new CA, which replaces a lost one")
+def renew(config_path: Path, address: str | None, trust: str | None) -> None:
     """Renew this server's certificates if they are due. Run this once a day.
 
     They are due in the last third of their validity, and after each stage of "rotate". The API's is
@@ -319,7 +327,7 @@ def renew(config_path: Path, address: str | None) -> None:
     """
     from oned.cli.server import enrolment  # noqa: PLC0415
 
-    enrolment.renew(*settings(config_path), _default_ca(), address)
+    enrolment.renew(*settings(config_path), _default_ca(), address, trust or "")
 
 
 @certificates.command("api")
@@ -356,13 +364,6 @@ def issue_api(ca_directory: Path, hosts: tuple[str, ...], directory: Path) -> No
     echo(f"Certificate for {', '.join(hosts)}: {path}")
 
 
-_STAGES = {
-    pki.Stage.TRUSTED: "Stage 1 of 3: a new CA is trusted beside the old one.",
-    pki.Stage.ISSUING: "Stage 2 of 3: the new CA issues; the old one's key is gone.",
-    pki.Stage.ALONE: "Stage 3 of 3: the new CA alone is trusted.",
-}
-
-
 @certificates.command("rotate")
 @click.option(
     "--ca",
@@ -372,25 +373,20 @@ _STAGES = {
     show_default="/etc/one/ca",
     help="Directory of the CA",
 )
-def rotate_authority(ca_directory: Path) -> None:
+@click.option(
+    "--lost",
+    type=click.Path(path_type=Path, dir_okay=False),
+    metavar="FILE",
+    help="Begin without the CA's key. FILE is a server's ca.crt, such as /etc/one/peers/ca.crt",
+)
+def rotate_authority(ca_directory: Path, lost: Path | None) -> None:
     """Replace the zone's CA in three stages, without downtime.
 
-    Run it three times. After each stage issue all certificates again and copy them, with ca.crt, to
-    every server. A running server takes them within two seconds. After the third stage no
-    certificate of the old CA is accepted: neither a removed server's, nor one that somebody made
-    with a stolen ca.key.
+    Run it three times, and "oned pki renew" on every running server after each. After the third
+    stage no certificate of the old CA is accepted: neither a removed server's, nor one that
+    somebody made with a stolen ca.key.
     """
-    stage = pki.rotate(ca_directory)
-    echo(f"{_STAGES[stage]} Now, for every server of the zone:")
-    echo(f"  oned pki server NAME --ca {ca_directory} --out DIRECTORY")
-    echo("and copy the files to its PEER/DIRECTORY. The same with 'oned pki api', if used,")
-    echo("and ca.crt for its clients. Where 'oned pki serve' runs, 'oned pki renew' on each")
-    echo("server does all of this.")
-    if stage is not pki.Stage.ALONE:
-        echo(
-            "Once /status of every server shows the new files under 'certificates', run this"
-            " command again."
-        )
+    rotating.rotate(ca_directory, lost)
 
 
 @oned.command()

@@ -28,6 +28,9 @@ from oned.net.pki.peer import SCHEME, identities
 AUTHORITY_DAYS = 3650
 """Ten years: replacing a CA means touching every server of the zone."""
 
+WAITING = "waiting"
+"""A file beside a CA that replaces a lost one, until the servers trust it."""
+
 BACKDATED = timedelta(hours=1)
 """Certificates begin in the past, so that a server whose clock is behind accepts a new one."""
 
@@ -38,12 +41,14 @@ class Authority:
 
     Attributes:
         trusted: the certificates in ``ca.crt``: this CA, and a second one during a rotation.
+        is_waiting: it replaces a lost CA, whose certificates stay in use for now.
     """
 
     zone_uuid: str
     certificate: x509.Certificate
     key: ec.EllipticCurvePrivateKey = field(repr=False)
     trusted: tuple[x509.Certificate, ...] = ()
+    is_waiting: bool = False
 
     @property
     def certificate_pem(self) -> bytes:
@@ -57,6 +62,8 @@ class Authority:
     @property
     def issuing_first_pem(self) -> bytes:
         """Like ``trusted_pem``, with the issuing CA first."""
+        if self.is_waiting:
+            return self.trusted_pem
         others = [each for each in self.trusted if each != self.certificate]
         return self.certificate_pem + b"".join(
             each.public_bytes(serialization.Encoding.PEM) for each in others
@@ -127,7 +134,7 @@ def load_authority(directory: Path) -> Authority:
     own = [each for each in trusted if each.public_key() == key.public_key()]
     if not own:
         raise PeerError(f"{path} is not the key of {directory / AUTHORITY_CERTIFICATE}")
-    return Authority(zone_of(own[0]), own[0], key, trusted)
+    return Authority(zone_of(own[0]), own[0], key, trusted, (directory / WAITING).exists())
 
 
 def zone_of(certificate: x509.Certificate) -> str:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ipaddress
 import re
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -27,7 +28,7 @@ from oned.net.pki.files import (
 )
 from oned.net.pki.peer import ISSUER_SCHEME, PeerIdentity
 from oned.net.pki.requests import create_key
-from oned.net.pki.validation import has_issued
+from oned.net.pki.validation import ROTATE_ADVICE, clock_advice, has_issued
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -78,8 +79,11 @@ def sign_server(
     hosts: Sequence[str],
     key: ec.EllipticCurvePublicKey,
     days: int = SERVER_DAYS,
+    is_lasting: bool = False,
 ) -> bytes:
     """Return a server certificate (PEM) for a public key. See ``issue_server``.
+
+    With ``is_lasting``, it is valid from the beginning of the CA.
 
     Raises:
         PeerError: the name, a host or ``days`` is invalid.
@@ -88,7 +92,8 @@ def sign_server(
     names: list[x509.GeneralName] = [x509.UniformResourceIdentifier(uri)]
     names.extend(_general_name(host) for host in dict.fromkeys(hosts))
     usages = [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
-    return _sign(authority, name, names, usages, days=days, key=key)
+    _require_issuing(authority)
+    return _sign(authority, name, names, usages, days=days, key=key, is_lasting=is_lasting)
 
 
 def issue_api(
@@ -125,6 +130,7 @@ def sign_api(
     hosts: Sequence[str],
     key: ec.EllipticCurvePublicKey,
     days: int = API_DAYS,
+    is_lasting: bool = False,
 ) -> bytes:
     """Return an API certificate (PEM) for a public key. See ``issue_api``.
 
@@ -135,7 +141,8 @@ def sign_api(
         raise PeerError("a certificate of the API names at least one host")
     names = [_general_name(host) for host in dict.fromkeys(hosts)]
     usages = [ExtendedKeyUsageOID.SERVER_AUTH]
-    return _sign(authority, hosts[0], names, usages, days=days, key=key)
+    _require_issuing(authority)
+    return _sign(authority, hosts[0], names, usages, days=days, key=key, is_lasting=is_lasting)
 
 
 def sign_issuer(authority: Authority, key: ec.EllipticCurvePublicKey) -> bytes:
@@ -166,6 +173,21 @@ def hosts_in(certificate: x509.Certificate) -> tuple[str, ...]:
         return ()
     addresses = map(str, names.get_values_for_type(x509.IPAddress))
     return (*names.get_values_for_type(x509.DNSName), *addresses)
+
+
+def why_not_issuing(authority: Authority) -> str:
+    """Return why the CA cannot issue a usable certificate now, or an empty string."""
+    end = authority.certificate.not_valid_after_utc
+    if end <= datetime.now(UTC):
+        return f"the zone's CA expired at {end}. {ROTATE_ADVICE} {clock_advice()}"
+    if authority.is_waiting:
+        return "the new CA issues nothing before stage 2: run 'oned pki rotate' on its server"
+    return ""
+
+
+def _require_issuing(authority: Authority) -> None:
+    if reason := why_not_issuing(authority):
+        raise PeerError(reason)
 
 
 def _sign(

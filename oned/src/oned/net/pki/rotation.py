@@ -7,7 +7,8 @@ There are three stages. Every server needs the files of one stage before the nex
 3. Only the new one is trusted, so certificates from the old one are rejected.
 
 The files show the stage: ``next.key`` exists only in the first, and ``ca.crt`` has both
-certificates until the third.
+certificates until the third. If the old key is lost, the new one is ``ca.key`` from the start, and
+the file ``waiting`` marks the first stage.
 """
 
 from __future__ import annotations
@@ -18,13 +19,15 @@ from pathlib import Path
 from cryptography.hazmat.primitives import serialization
 
 from oned.errors import PeerError
-from oned.net.pki.authority import generate, load_authority
+from oned.net.pki import successions
+from oned.net.pki.authority import WAITING, generate, load_authority, zone_of
 from oned.net.pki.files import (
     AUTHORITY_CERTIFICATE,
     AUTHORITY_KEY,
     PRIVATE,
     PUBLIC,
     key_pem,
+    load_certificates,
     load_key,
     write,
 )
@@ -47,6 +50,12 @@ def rotate(directory: Path) -> Stage:
         PeerError: a file is missing, invalid or cannot be written.
     """
     authority = load_authority(directory)
+    if authority.is_waiting:
+        try:
+            (directory / WAITING).unlink()
+        except OSError as error:
+            raise PeerError(f"{directory / WAITING} cannot be deleted: {error.strerror}") from error
+        return Stage.ISSUING
     others = [each for each in authority.trusted if each != authority.certificate]
     key_path = directory / NEXT_KEY
     if key_path.exists():
@@ -64,4 +73,32 @@ def rotate(directory: Path) -> Stage:
     write(key_path, key_pem(key), PRIVATE)
     both = authority.certificate_pem + certificate.public_bytes(serialization.Encoding.PEM)
     write(directory / AUTHORITY_CERTIFICATE, both, PUBLIC)
+    return Stage.TRUSTED
+
+
+def endorse_next(directory: Path) -> None:
+    """In the first stage, sign the next CA. Call this before ``rotate`` deletes the old key."""
+    authority = load_authority(directory)
+    if (directory / NEXT_KEY).exists():
+        following = load_key(directory / NEXT_KEY).public_key()
+        for certificate in authority.trusted:
+            if certificate.public_key() == following:
+                successions.endorse(directory, authority, certificate)
+
+
+def replace_lost(directory: Path, lost: Path) -> Stage:
+    """Reach the first stage without the old key. ``lost`` has the CAs that the servers trust.
+
+    Raises:
+        PeerError: the directory has a key, or a file is invalid or cannot be written.
+    """
+    for key_path in (directory / AUTHORITY_KEY, directory / NEXT_KEY):
+        if key_path.exists():
+            raise PeerError(f"{key_path} exists: leave out --lost, or move a useless key away")
+    trusted = load_certificates(lost)
+    certificate, key = generate(zone_of(trusted[0]))
+    bundle = b"".join(ca.public_bytes(serialization.Encoding.PEM) for ca in (*trusted, certificate))
+    write(directory / WAITING, b"", PUBLIC)
+    write(directory / AUTHORITY_CERTIFICATE, bundle, PUBLIC)
+    write(directory / AUTHORITY_KEY, key_pem(key), PRIVATE)
     return Stage.TRUSTED

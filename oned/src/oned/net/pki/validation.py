@@ -20,6 +20,8 @@ JOIN_ADVICE = (
     " SERVER_ID' prints a new one."
 )
 
+ROTATE_ADVICE = "Replace the CA with 'oned pki rotate' on its server: see docs/how-to/tls.md."
+
 _DATE_CODES = (9, 10)
 """OpenSSL's X509_V_ERR_CERT_NOT_YET_VALID and X509_V_ERR_CERT_HAS_EXPIRED."""
 
@@ -63,7 +65,9 @@ def read_server(
         )
     for path, each in ((authority_path, issuer), (certificate_path, certificate)):
         if each.not_valid_after_utc <= datetime.now(UTC):
-            advice = reissue_advice(name) if each is certificate else clock_advice()
+            advice = (
+                reissue_advice(name) if each is certificate else f"{ROTATE_ADVICE} {clock_advice()}"
+            )
             raise PeerError(
                 f"{path} expired at {each.not_valid_after_utc}: issue a new one. {advice}"
             )
@@ -73,11 +77,19 @@ def read_server(
 
 
 def reissue_advice(name: str) -> str:
-    """Say how to replace a server's certificate that the CA's port no longer accepts."""
+    """Say how to replace a server's expired certificate."""
     return (
-        f"On the machine with the CA's key, run 'oned pki server {name} --out DIRECTORY'. Copy the"
+        f"Run 'oned pki renew' here. If the CA refuses: {manual_advice(name)}"
+        f" On Kubernetes, the operator does this. {clock_advice()}"
+    )
+
+
+def manual_advice(name: str) -> str:
+    """Say how to give a certificate to a server that the CA's port does not recognize."""
+    return (
+        f"on the machine with the CA's key, run 'oned pki server {name} --out DIRECTORY'. Copy the"
         " three files into this server's PEER/DIRECTORY (/etc/one/peers), readable by oneadmin, and"
-        f" run 'oned pki renew' here. On Kubernetes, the operator does this. {clock_advice()}"
+        " run 'oned pki renew' again."
     )
 
 

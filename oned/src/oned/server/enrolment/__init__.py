@@ -11,5 +11,6 @@ nor any other machine has to read it.
 - ``joining``: a new machine installs what it receives
 - ``hook_scripts``: reads and installs the copy of ``remotes/hooks``
 - ``renewal``: renews certificates before they expire, or after a CA rotation
+- ``returning``: does so at the start of a server that has missed its renewal
 - ``first_server``: sets up the first server of a zone
 """

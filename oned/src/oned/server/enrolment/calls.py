@@ -14,12 +14,17 @@ from cryptography import x509
 from oned.constants import CA_PORT
 from oned.errors import JoinError
 from oned.net import pki
+from oned.net.pki.successions import Succession
 from oned.server.enrolment import messages
 
 SECONDS = 15.0
 ANSWER_BYTES = 8 * 2**20
 
 _T = TypeVar("_T")
+
+
+class _Refused(JoinError):
+    """The port has answered with an error."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -42,10 +47,7 @@ def find_authority(address: Address, fingerprint: str) -> x509.Certificate:
     Raises:
         JoinError: the port is unreachable, or has another CA.
     """
-    anybody = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    anybody.check_hostname = False
-    anybody.verify_mode = ssl.CERT_NONE
-    text = _exchange(address, anybody, "GET", messages.AUTHORITY, None)
+    text = _exchange(address, _trusting_anybody(), "GET", messages.AUTHORITY, None)
     try:
         shown = x509.load_pem_x509_certificates(text)
     except ValueError:
@@ -54,8 +56,8 @@ def find_authority(address: Address, fingerprint: str) -> x509.Certificate:
         if hmac.compare_digest(pki.fingerprint(certificate), fingerprint):
             return certificate
     raise JoinError(
-        f"{address} has another CA than the token names: it is another zone's, its CA was replaced"
-        " since, or somebody answers in its place. Nothing was sent"
+        f"{address} has another CA than the token names, or --trust: it is another zone's, its CA"
+        " was replaced since, or somebody answers in its place. Nothing was sent"
     )
 
 
@@ -85,6 +87,26 @@ def get_authorities(address: Address, context: ssl.SSLContext) -> bytes:
     return _exchange(address, context, "GET", messages.AUTHORITY, None)
 
 
+def get_successions(address: Address) -> list[Succession]:
+    """Fetch what an unauthenticated port says of former rotations. Release 0.5 says nothing.
+
+    Raises:
+        JoinError: the port is unreachable.
+    """
+    try:
+        text = _exchange(address, _trusting_anybody(), "GET", messages.SUCCESSIONS, None)
+        return msgspec.json.decode(text, type=list[Succession])
+    except (_Refused, msgspec.MsgspecError):
+        return []
+
+
+def _trusting_anybody() -> ssl.SSLContext:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE
+    return context
+
+
 def trusting(authorities: str) -> ssl.SSLContext:
     """Build a client context that trusts only these CAs (PEM)."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
@@ -111,8 +133,14 @@ def _exchange(
         text = answer.read(ANSWER_BYTES)
     except ssl.SSLCertVerificationError as error:
         if dates := pki.date_trouble(error):
-            raise JoinError(f"the zone's CA at {address} is refused: {dates}") from None
-        raise JoinError(f"{address} is not the zone's CA: its certificate is another's") from None
+            raise JoinError(
+                f"the zone's CA at {address} is refused: {dates}. An expired CA is replaced"
+                " with 'oned pki rotate' on its server"
+            ) from None
+        raise JoinError(
+            f"{address} is not the zone's CA: its certificate is another's. If the CA was"
+            " replaced, joining needs a new token; if its key was lost, renewing needs --trust"
+        ) from None
     except (OSError, http.client.HTTPException) as error:
         reason = getattr(error, "strerror", None) or str(error) or type(error).__name__
         raise JoinError(
@@ -122,5 +150,5 @@ def _exchange(
     finally:
         connection.close()
     if answer.status != http.client.OK:
-        raise JoinError(f"{address} refuses: {text.decode(errors='replace')}")
+        raise _Refused(f"{address} refuses: {text.decode(errors='replace')}")
     return text

@@ -15,13 +15,16 @@ from typing import Any, TypeVar
 import msgspec
 import structlog
 from aiohttp import web
+from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import ec
 
 from oned.api.logins.throttle import Guesses, network_of
 from oned.errors import ConfigError, OnedError, PeerError
 from oned.net import pki, tls
 from oned.net.listener import Listener
-from oned.net.pki import ssh
+from oned.net.pki import ssh, successions
+from oned.net.pki.issuing import why_not_issuing
+from oned.net.pki.latest_keys import LatestKeys
 from oned.server.enrolment import hook_scripts, messages
 from oned.server.enrolment.invitations import Invitations
 from oned.server.enrolment.tokens import digest
@@ -39,7 +42,14 @@ _T = TypeVar("_T")
 class Issuer:
     """Handles requests. Its state is in files, except for the count of wrong tokens."""
 
-    def __init__(self, zone: Zone, clock: Callable[[], float] = time.time) -> None:
+    def __init__(
+        self,
+        zone: Zone,
+        clock: Callable[[], float] = time.time,
+        reload: Callable[[], None] = lambda: None,
+    ) -> None:
+        self._reload = reload
+        self._keys = LatestKeys(zone.authority)
         self._zone = zone
         self._clock = clock
         self._invitations = Invitations(zone.authority)
@@ -52,12 +62,42 @@ class Issuer:
                 web.get(messages.AUTHORITY, self._get_authority),
                 web.post(messages.JOIN, self._join),
                 web.post(messages.CERTIFICATE, self._certify),
+                web.get(messages.SUCCESSIONS, self._get_successions),
+                web.post(messages.RETURN, self._readmit),
             ]
         )
         return application
 
-    async def _get_authority(self, _request: web.Request) -> web.Response:
-        return web.Response(body=pki.load_authority(self._zone.authority).issuing_first_pem)
+    async def _get_authority(self, request: web.Request) -> web.Response:
+        """Return the CAs. Every member asks daily, which keeps the record of its key current."""
+        authority = pki.load_authority(self._zone.authority)
+        if presented := _presented(request):
+            try:
+                name = pki.verify(
+                    request.get_extra_info("peercert"), zone_uuid=authority.zone_uuid
+                ).name
+                if (server_id := self._zone.server_id(name)) is not None:
+                    self._keys.note_used(name, presented, server_id)
+            except OnedError as error:
+                _log.warning("a server's key was not recorded", error=str(error))
+        return web.Response(body=authority.issuing_first_pem)
+
+    async def _get_successions(self, _request: web.Request) -> web.Response:
+        self._reload()  # A renewal begins here, perhaps right after a rotation.
+        return _answer(successions.read(self._zone.authority))
+
+    async def _readmit(self, request: web.Request) -> web.Response:
+        asked = await _read(request, messages.ReturnRequest)
+        name, key = asked.server, _requested_key(asked.request)
+        server_id = self._zone.server_id(name)
+        if server_id is None or not self._keys.is_latest(name, key, server_id):
+            raise web.HTTPForbidden(
+                text="this server is no member of the zone, or its key is not the latest on record"
+            )
+        _log.info(
+            "a server returns without a valid certificate", returning=name, address=request.remote
+        )
+        return self._issue(name, messages.CertificateRequest(asked.request), None)
 
     async def _join(self, request: web.Request) -> web.Response:
         asked = await _read(request, messages.JoinRequest)
@@ -77,6 +117,7 @@ class Issuer:
         authority = pki.load_authority(self._zone.authority)
         name, hosts = invitation.server, invitation.hosts
         certificate = pki.sign_server(authority, name, hosts=hosts, key=key)
+        self._zone.note_issued(name, certificate)
         _log.info("a server joins", joining=name, address=request.remote)
         return _answer(
             messages.Joined(
@@ -98,7 +139,14 @@ class Issuer:
         except PeerError as error:
             raise web.HTTPForbidden(text=str(error)) from None
         _requested_key(asked.request)
-        certified = self._zone.certify(name, asked)
+        return self._issue(name, asked, _presented(request))
+
+    def _issue(
+        self, name: str, asked: messages.CertificateRequest, presented: x509.Certificate | None
+    ) -> web.Response:
+        if reason := why_not_issuing(pki.load_authority(self._zone.authority)):
+            raise web.HTTPServiceUnavailable(text=reason)
+        certified = self._zone.certify(name, asked, presented)
         if certified is None:
             raise web.HTTPForbidden(text=f"{name} is no member of this zone")
         _log.info("certificate issued", to=name, api=asked.api)
@@ -114,7 +162,7 @@ async def serve(zone: Zone, host: str, port: int) -> None:
     directory = zone.authority
     files = (directory / pki.AUTHORITY_CERTIFICATE, directory / pki.AUTHORITY_KEY)
     certificates = tls.Certificates("ca", files, lambda: tls.load_issuer(directory))
-    runner = web.AppRunner(Issuer(zone).application(), access_log=None)
+    runner = web.AppRunner(Issuer(zone, reload=certificates.look).application(), access_log=None)
     await runner.setup()
     assert runner.server is not None
     listener = Listener(
@@ -161,7 +209,14 @@ def _requested_key(text: str) -> ec.EllipticCurvePublicKey:
         raise web.HTTPBadRequest(text=str(error)) from None
 
 
-def _answer(answer: msgspec.Struct) -> web.Response:
+def _presented(request: web.Request) -> x509.Certificate | None:
+    """Return the client's certificate, which the handshake has verified."""
+    connection = request.get_extra_info("ssl_object")
+    content = connection and connection.getpeercert(binary_form=True)
+    return x509.load_der_x509_certificate(content) if content else None
+
+
+def _answer(answer: object) -> web.Response:
     return web.Response(body=msgspec.json.encode(answer), content_type="application/json")
 
 

@@ -9,6 +9,8 @@ from oned.server.enrolment.hook_scripts import Scripts
 JOIN = "/join"
 CERTIFICATE = "/certificate"
 AUTHORITY = "/ca.crt"
+SUCCESSIONS = "/successions"
+RETURN = "/return"
 
 
 class JoinRequest(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -35,6 +37,20 @@ class CertificateRequest(msgspec.Struct, frozen=True, forbid_unknown_fields=True
     request: str
     api: bool = False
     replaces: str = ""
+
+
+class ReturnRequest(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """A server without a valid certificate asks for one for its latest key.
+
+    A replay gains nothing, since the answer is useless without that key.
+
+    Attributes:
+        server: its name in the zone.
+        request: a certificate signing request (PEM), signed with that key.
+    """
+
+    server: str
+    request: str
 
 
 class Certified(msgspec.Struct, frozen=True):

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import ssl
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
@@ -15,13 +16,15 @@ from typing import Protocol
 from urllib.parse import urlsplit
 
 from cryptography import x509
+from cryptography.hazmat.primitives.serialization import Encoding
 
 from oned.config import Config, Environment
-from oned.errors import JoinError
+from oned.errors import JoinError, PeerError
 from oned.net import pki
+from oned.net.pki import successions
 from oned.net.pki.files import PRIVATE, PUBLIC, key_pem, load_certificates, load_key, write
 from oned.net.pki.issuing import hosts_in
-from oned.net.pki.validation import reissue_advice
+from oned.net.pki.validation import manual_advice
 from oned.server import identity
 from oned.server.enrolment import calls, messages
 from oned.server.enrolment.calls import Address
@@ -62,25 +65,92 @@ class Here:
 
 @dataclass(frozen=True, slots=True)
 class There:
-    """The CA is on another server, which authenticates this one by its current certificate."""
+    """The CA is on another server, which authenticates this one by its certificate or latest key.
+
+    Attributes:
+        vouched: SHA-256 of a new CA that the administrator vouches for, or an empty string.
+    """
 
     address: Address
     directory: Path
     name: str
+    vouched: str = ""
 
     def authorities(self) -> bytes:
-        return calls.get_authorities(self.address, self._context())
+        """Return the CAs, and show the CA which key this server has."""
+        known = self._trusted()
+        if self.vouched:
+            known += (self._fetch_vouched(),)
+        descendants = successions.follow(known, calls.get_successions(self.address))
+        text = calls.get_authorities(self.address, _trusting(descendants))
+        if is_usable(self._certificate, x509.load_pem_x509_certificates(text)):
+            with suppress(JoinError):  # Its clock may differ. The next run tries again.
+                calls.get_authorities(self.address, self._context(descendants))
+        return text
 
     def certify(self, question: messages.CertificateRequest) -> messages.Certified:
-        path = messages.CERTIFICATE
-        return calls.call(self.address, self._context(), path, question, messages.Certified)
+        trusted, path = self._trusted(), messages.CERTIFICATE
+        if not is_usable(self._certificate, trusted):
+            self._return(_trusting(trusted))
+        return calls.call(self.address, self._context(trusted), path, question, messages.Certified)
 
-    def _context(self) -> ssl.SSLContext:
-        trusted = (self.directory / pki.AUTHORITY_CERTIFICATE).read_text(encoding="ascii")
-        context = calls.trusting(trusted)
-        pair = (self.directory / f"{self.name}.{kind}" for kind in ("crt", "key"))
-        context.load_cert_chain(*map(str, pair))
+    @property
+    def _certificate(self) -> Path:
+        return self.directory / f"{self.name}.crt"
+
+    def _trusted(self) -> tuple[x509.Certificate, ...]:
+        return load_certificates(self.directory / pki.AUTHORITY_CERTIFICATE)
+
+    def _fetch_vouched(self) -> x509.Certificate:
+        authority = calls.find_authority(self.address, self.vouched)
+        if pki.zone_of(authority) != pki.identity(self._certificate).zone_uuid:
+            raise JoinError(f"{self.address} has the CA of another zone than {self._certificate}")
+        return authority
+
+    def _return(self, context: ssl.SSLContext) -> None:
+        """Get a valid certificate for the present key, with which to ask for others."""
+        request = pki.create_request(load_key(self._certificate.with_suffix(".key")))
+        question = messages.ReturnRequest(self.name, request)
+        try:
+            answer = calls.call(
+                self.address, context, messages.RETURN, question, messages.Certified
+            )
+        except JoinError as error:
+            end = load_certificates(self._certificate)[0].not_valid_after_utc
+            fault = f"expired at {end}" if end <= datetime.now(UTC) else "is not valid"
+            raise JoinError(
+                f"{self._certificate} {fault}, and {error}. If this server"
+                f" is a member: {manual_advice(self.name)} {pki.clock_advice()}"
+            ) from None
+        write(self._certificate, _valid_now(answer, self._certificate), PUBLIC)
+
+    def _context(self, trusted: Sequence[x509.Certificate]) -> ssl.SSLContext:
+        context = _trusting(trusted)
+        context.load_cert_chain(self._certificate, self._certificate.with_suffix(".key"))
         return context
+
+
+def _trusting(authorities: Sequence[x509.Certificate]) -> ssl.SSLContext:
+    return calls.trusting(b"".join(ca.public_bytes(Encoding.PEM) for ca in authorities).decode())
+
+
+def is_usable(path: Path, trusted: Sequence[x509.Certificate]) -> bool:
+    """Whether a peer certificate matches its key, and is valid now under one of these CAs."""
+    certificate, now = load_certificates(path)[0], datetime.now(UTC)
+    return (
+        certificate.not_valid_before_utc <= now < certificate.not_valid_after_utc
+        and any(now < ca.not_valid_after_utc and pki.has_issued(ca, certificate) for ca in trusted)
+        and _has_key(path)
+    )
+
+
+def _has_key(path: Path) -> bool:
+    """Whether a peer certificate matches its key. A crash in a renewal can part them."""
+    try:
+        key = load_key(path.with_suffix(".key"))
+    except PeerError:
+        return False
+    return key.public_key() == load_certificates(path)[0].public_key()
 
 
 def is_due(certificate: x509.Certificate, issuing: x509.Certificate, now: datetime) -> bool:
@@ -91,7 +161,11 @@ def is_due(certificate: x509.Certificate, issuing: x509.Certificate, now: dateti
 
 
 def find_source(
-    config: Config, environment: Environment, authority: Path, address: Address | None
+    config: Config,
+    environment: Environment,
+    authority: Path,
+    address: Address | None,
+    vouched: str = "",
 ) -> Source:
     """Find the zone's CA, on this machine or on another member.
 
@@ -100,32 +174,38 @@ def find_source(
         environment: this server's identity.
         authority: the local directory that would have the CA's key.
         address: the CA's port; None to search for it.
+        vouched: see ``There``.
 
     Raises:
         OnedError: no server has it. The message quotes each server's answer.
     """
-    directory, name = config.peer.directory, environment.server_name
-    own = directory / f"{name}.crt"
-    if address is None and (authority / pki.AUTHORITY_KEY).exists():
-        if pki.load_authority(authority).zone_uuid != pki.identity(own).zone_uuid:
-            raise JoinError(f"{authority} is the CA of another zone than {own}")
-        return Here(Zone(config, environment, authority))
     refusals = []
-    for place in [address] if address else _members(environment):
-        source = There(place, directory, name)
+    for source in possible_sources(config, environment, authority, address, vouched):
         try:
             source.authorities()
         except JoinError as error:
             refusals.append(str(error))
         else:
             return source
-    # The CA's port hangs up on such a certificate, which looks like a fault of the network.
-    certificate, now = load_certificates(own)[0], datetime.now(UTC)
-    begin, end = certificate.not_valid_before_utc, certificate.not_valid_after_utc
-    if not begin <= now < end:
-        fault = f"is not valid before {begin}" if now < begin else f"expired at {end}"
-        raise JoinError(f"{own} {fault}, so the CA does not accept it. {reissue_advice(name)}")
     raise JoinError("\n".join(refusals) or "this server is in no zone yet: nobody has its CA")
+
+
+def possible_sources(
+    config: Config,
+    environment: Environment,
+    authority: Path,
+    address: Address | None = None,
+    vouched: str = "",
+) -> list[Source]:
+    """Return where the CA may be, without asking. See ``find_source``."""
+    directory, name = config.peer.directory, environment.server_name
+    own = directory / f"{name}.crt"
+    if address is None and (authority / pki.AUTHORITY_KEY).exists():
+        if pki.load_authority(authority).zone_uuid != pki.identity(own).zone_uuid:
+            raise JoinError(f"{authority} is the CA of another zone than {own}")
+        return [Here(Zone(config, environment, authority))]
+    places = [address] if address else _members(environment)
+    return [There(place, directory, name, vouched) for place in places]
 
 
 def _members(environment: Environment) -> Iterator[Address]:
@@ -146,7 +226,13 @@ def renew(
         OnedError: the CA refuses, or files cannot be written. The current files stay in use.
     """
     check_clock(environment.var / "one.db")
-    now = now or datetime.now(UTC)
+    return replace_due(config, environment, source, now or datetime.now(UTC))
+
+
+def replace_due(
+    config: Config, environment: Environment, source: Source, now: datetime
+) -> list[Path]:
+    """Like ``renew``, but also while this machine's clock is in doubt."""
     own = config.peer.directory / f"{environment.server_name}.crt"
     authority = own.with_name(pki.AUTHORITY_CERTIFICATE)
     before = load_certificates(authority)
@@ -154,15 +240,18 @@ def renew(
     trusted = tuple(x509.load_pem_x509_certificates(text))
     _trust(authority, text, trusted)
     renewed = []
-    if is_due(load_certificates(own)[0], trusted[0], now):
+    if is_due(load_certificates(own)[0], trusted[0], now) or not _has_key(own):
         _replace(source, own, own.with_suffix(".key"), api=False)
         renewed.append(own)
+        source.authorities()  # Once the CA has seen the new key, the former one counts no more.
     if config.api_tls is not None:
         files, known = config.api_tls, {*before, *trusted}
-        if files.authority and (not files.authority.exists() or _holds(files.authority, known)):
+        if files.authority and (
+            not files.authority.exists() or _is_from_zone(files.authority, known)
+        ):
             _trust(files.authority, text, trusted)
         current = load_certificates(files.certificate)[0] if files.certificate.exists() else None
-        if current and not any(pki.has_issued(issuer, current) for issuer in known):
+        if current and current.issuer not in {issuer.subject for issuer in known}:
             return renewed  # Another CA has issued it.
         if unnamed_hosts(config, environment):
             _add_hosts(source, files.certificate, files.key)
@@ -203,8 +292,10 @@ def _trust(path: Path, text: bytes, trusted: Sequence[x509.Certificate]) -> None
         write(path, text, PUBLIC)
 
 
-def _holds(path: Path, known: set[x509.Certificate]) -> bool:
-    return bool(known.intersection(load_certificates(path)))
+def _is_from_zone(path: Path, known: set[x509.Certificate]) -> bool:
+    """Whether a file has a certificate from a CA of this zone. Former ones had the same name."""
+    names = {authority.subject for authority in known}
+    return any(certificate.issuer in names for certificate in load_certificates(path))
 
 
 def _replace(source: Source, certificate: Path, key_path: Path, *, api: bool) -> None:
@@ -219,7 +310,10 @@ def _replace(source: Source, certificate: Path, key_path: Path, *, api: bool) ->
 
 def _certified(source: Source, question: messages.CertificateRequest, certificate: Path) -> bytes:
     """Return a successor of ``certificate``, or raise ``JoinError`` if its dates are off."""
-    certified = source.certify(question)
+    return _valid_now(source.certify(question), certificate)
+
+
+def _valid_now(certified: messages.Certified, certificate: Path) -> bytes:
     new = x509.load_pem_x509_certificate(certified.certificate.encode())
     begin, end = new.not_valid_before_utc, new.not_valid_after_utc
     if not begin <= datetime.now(UTC) < end:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -17,7 +17,9 @@ from oned.errors import JoinError
 from oned.fitness.clocks import JUMP_SECONDS, ZoneClock
 from oned.leader_hooks.addresses import named_addresses
 from oned.net import pki
+from oned.net.pki import successions
 from oned.net.pki.files import read_file
+from oned.net.pki.latest_keys import LatestKeys
 from oned.server import identity
 from oned.server.enrolment.messages import CertificateRequest, Certified
 from oned.storage import clock_file
@@ -32,16 +34,21 @@ def check_clock(database: Path) -> None:
     Raises:
         JoinError: with the zone's time.
     """
-    memory = clock_file.read(database)
-    if memory is None or abs(memory.own - memory.time) <= JUMP_SECONDS:
-        return
-    time = ZoneClock("", SYSTEM, memory).wall()
-    if abs(time - SYSTEM.wall()) > JUMP_SECONDS:
+    if (time := _differing_time(database)) is not None:
         raise JoinError(
             f"no certificate is issued while this machine's clock differs from the zone's time,"
             f" {datetime.fromtimestamp(time, UTC):%Y-%m-%d %H:%M} UTC: see 'onezone check'."
             f" If the clock is right and the server cannot start, delete {database}.clock"
         )
+
+
+def _differing_time(database: Path) -> float | None:
+    """Return the zone's time if this machine's server does not go by the machine's clock."""
+    memory = clock_file.read(database)
+    if memory is None or abs(memory.own - memory.time) <= JUMP_SECONDS:
+        return None
+    time = ZoneClock("", SYSTEM, memory).wall()
+    return time if abs(time - SYSTEM.wall()) > JUMP_SECONDS else None
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,31 +59,43 @@ class Zone:
         config: this server's oned.conf.
         environment: this server's identity.
         authority: the CA's directory.
+        backdates: certificates begin with the CA, so they stay valid if the clock is set back.
     """
 
     config: Config
     environment: Environment
     authority: Path
+    backdates: bool = False
 
     @property
     def database(self) -> Path:
         return self.environment.var / "one.db"
 
-    def certify(self, name: str, question: CertificateRequest) -> Certified | None:
+    def certify(
+        self, name: str, question: CertificateRequest, presented: x509.Certificate | None = None
+    ) -> Certified | None:
         """Issue a certificate for a server. Return None if it is not a member.
+
+        ``presented`` is the certificate with which the server has authenticated itself.
 
         Raises:
             PeerError: the signing request is invalid, or the CA cannot be loaded.
-            JoinError: this machine's clock is in doubt.
+            JoinError: this machine's clock is behind the zone's time.
         """
-        check_clock(self.database)
+        # After a long stop, the zone's time lags until an administrator accepts the date, which
+        # needs a quorum, and so certificates. Backdated ones are valid by either time.
+        zone_time = _differing_time(self.database)
+        is_ahead = zone_time is not None and zone_time < SYSTEM.wall()
+        if not is_ahead:
+            check_clock(self.database)
+        is_lasting = self.backdates or is_ahead
         authority = pki.load_authority(self.authority)
         hosts = self._hosts_of(name)
         if hosts is None:
             return None
         key: ec.EllipticCurvePublicKey = pki.requested_key(question.request)
         if question.api:
-            named = pki.named_hosts(authority, question.replaces)
+            named = pki.named_hosts(self._with_retired(authority), question.replaces)
             replaced = x509.load_pem_x509_certificate(question.replaces.encode()) if named else None
             if replaced and replaced.public_key() == key:  # Its owner asks for new addresses.
                 named = tuple(
@@ -85,10 +104,29 @@ class Zone:
             # Either there is no certificate, or it is another server's, which anyone can obtain.
             elif not set(named) & set(hosts):
                 named = api_hosts(self.config, self.database, hosts)
-            certificate = pki.sign_api(authority, hosts=named, key=key)
+            certificate = pki.sign_api(authority, hosts=named, key=key, is_lasting=is_lasting)
         else:
-            certificate = pki.sign_server(authority, name, hosts=hosts, key=key)
+            certificate = pki.sign_server(
+                authority, name, hosts=hosts, key=key, is_lasting=is_lasting
+            )
+            self.note_issued(name, certificate, presented)
         return Certified(certificate.decode(), authority.trusted_pem.decode())
+
+    def note_issued(self, name: str, text: bytes, replaced: x509.Certificate | None = None) -> None:
+        """Record the key of a new certificate (PEM) as the server's latest."""
+        certificate = x509.load_pem_x509_certificate(text)
+        LatestKeys(self.authority).note_issued(name, certificate, self.server_id(name), replaced)
+
+    def server_id(self, name: str) -> int | None:
+        """Return the ID of a member, or None if there is none of this name."""
+        member = identity.members(self.environment).named(name)
+        return None if member is None else member.server_id
+
+    def _with_retired(self, authority: pki.Authority) -> pki.Authority:
+        """Add the former CAs, so that a member that missed a rotation keeps its API's names."""
+        history = successions.read(self.authority)
+        retired = [x509.load_pem_x509_certificate(succession.former) for succession in history]
+        return replace(authority, trusted=(*authority.trusted, *retired))
 
     def settings(self) -> str:
         """Return oned.conf for another server: the same, except that its ID comes from the zone."""
