@@ -263,3 +263,35 @@ def test_serversync_brings_the_database(zone: dict[str, Computer]) -> None:
     said = here.shell(f"onezone serversync {FIRST} --db")
     assert "The leader sends this server its database" in said
     wait_until(lambda: "bob" in here.shell("oneuser list"), "the database is there")
+
+
+def test_a_followers_nightly_backup_brings_the_zone_back_on_a_new_machine(
+    installed_lab: InstalledLab, zone: dict[str, Computer]
+) -> None:
+    """This ends the zone, so it comes last."""
+    first, follower = zone["server-0"], zone["server-1"]
+    first.shell("oneuser create carol secret")
+    wait_until(lambda: "carol" in follower.shell("oneuser list"), "the server follows")
+    follower.shell("systemctl start opennebula-backup")
+    backup = follower.shell("base64 $(ls /var/lib/one/backups/one-*.bck | tail -n 1)")
+    key = first.shell("cat /root/recovery.key")
+    files = "/etc/one/ca/ca.key /etc/one/tls/ca.crt /var/lib/one/.one/one_key"
+    describe = f"sha256sum {files}; stat -c '%U %a' {files} /etc/one/oned.conf"
+    identity = first.shell(describe)
+    at_once(list(zone.values()), "systemctl stop opennebula")
+
+    new, second = computers = installed_lab.boot_computers("server-3", "server-4")
+    at_once(computers, "dpkg -i /mnt/1.deb")
+    new.shell(f"base64 -d > /root/zone.bck <<'END'\n{backup}END")
+    new.shell(f"cat > /root/recovery.key <<'END'\n{key}END")
+    new.shell("onedb restore /root/zone.bck --recovery-key /root/recovery.key")
+    new.shell("systemctl enable --now opennebula")
+    assert new.shell(describe) == identity
+    wait_until(lambda: installed_lab.has("server-3", FLOATING), "it has the floating IP", 60)
+    client = f"ONE_XMLRPC=https://{FLOATING}:2633/RPC2 ONE_CERT_DIR=/etc/one/tls"
+    assert "carol" in new.shell(f"{client} oneuser list")
+    address = second.shell("hostname -I").split()[0]
+    added = new.shell(
+        f"onezone server-add 0 --name server-4 --rpc https://{address}:2633/RPC2 2>&1"
+    )
+    assert "votes" in second.shell(INVITATION.findall(added)[0])

@@ -29,6 +29,11 @@ SECTIONS = {
         ("ONE_BACKUPS_DAYS", "1", "Days between those backups, if you have changed their timer."),
         ("ONE_BACKUPS_KEPT", "7", "Number of nightly backups to keep; 0 keeps all."),
         ("ONE_REACH_SECONDS", "0", "How long `onedb backup` waits for its server."),
+        (
+            "ONED_RECOVERY_KEY",
+            "",
+            "File with the [recovery key](sealed-backups.md), like `--recovery-key`.",
+        ),
         ("AWS_*", "", "[Access to S3](../how-to/back-up-a-zone.md#backups-in-s3)."),
         (
             "ONED_REBUILD",

@@ -24,6 +24,7 @@ pytestmark = [
 
 SECONDS = 45
 OF_A_BUSY_MACHINE = {"cpu", "disk_speed", "disk_space"}
+UNRELATED = OF_A_BUSY_MACHINE | {"unsealed"}
 
 
 def command(endpoint, auth_file, *words, program="onezone"):
@@ -38,7 +39,7 @@ def command(endpoint, auth_file, *words, program="onezone"):
 
 def findings(done):
     found = json.loads(done.stdout)["ZONE_CHECK"]["FINDINGS"].get("FINDING", [])
-    return {(it["SERVER"], it["NAME"]) for it in found if it["NAME"] not in OF_A_BUSY_MACHINE}
+    return {(it["SERVER"], it["NAME"]) for it in found if it["NAME"] not in UNRELATED}
 
 
 @pytest.fixture

@@ -345,6 +345,15 @@ RESTORE_DIFFERS = Problem(
     "Run 'onezone reclaim'. It shows the differences, and asks before it takes them in.",
 )
 
+UNSEALED = Problem(
+    "unsealed",
+    Severity.NOTICE,
+    Subject.ZONE,
+    "A server has no sealing key, so its backups alone cannot bring the zone back",
+    "Run 'onedb seal --new-key FILE' on the CA's server, then 'oned pki renew' on the others."
+    " On Kubernetes, run 'kubectl onezone seal'.",
+)
+
 ARCHIVE = Problem(
     "archive",
     Severity.DEGRADED,

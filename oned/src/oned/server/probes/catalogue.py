@@ -21,6 +21,7 @@ from oned.server.probes.network import Network, roles_of
 from oned.server.probes.restore import Restore
 from oned.server.probes.scheme import Scheme
 from oned.server.probes.scripts import Scripts
+from oned.server.probes.sealing import Sealing
 from oned.server.probes.settings import Settings
 from oned.server.probes.vm_records import VmRecords
 
@@ -60,5 +61,6 @@ def build(
         ),
         VmRecords(api.changes.services.observed),
         Restore(lambda: node.reader if is_readable() else None),
+        Sealing(config.path),
         MySQLCopy(node.store.mirror),
     ]

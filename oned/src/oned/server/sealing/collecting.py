@@ -50,10 +50,11 @@ class Collector:
         self._entries = 0
 
     def add_authority(self, directory: Path) -> None:
-        """Take the CA's certificates and keys, if its key is here and readable."""
+        """Take the CA, if its key is readable. Its folders are about members, which are reset."""
         if os.access(directory / "ca.key", os.R_OK):
-            for path in sorted((*directory.glob("*.crt"), *directory.glob("*.key"))):
-                self._add(f"ca/{path.name}", path)
+            for path in sorted(filter(Path.is_file, directory.glob("[!.]*"))):
+                if not _SKIPPED.search(path.name):
+                    self._add(f"ca/{path.name}", path)
 
     def add_server_files(self) -> None:
         """Take all but the CA."""

@@ -35,8 +35,7 @@ def host_of(endpoint: str) -> str:
 
 def needs_certificate(machine: Layout) -> bool:
     """Whether it has none of any name. One of another name points to a mistake in the settings."""
-    names = {path.name for path in machine.folders["peers"].glob("*.crt")}
-    return not machine.config.federation.solo and names <= {pki.AUTHORITY_CERTIFICATE}
+    return not (machine.config.federation.solo or machine.server_certificates())
 
 
 def create_login(machine: Layout, store: Store, changes: Replacements) -> Iterator[str]:

@@ -10,9 +10,6 @@ import os
 import stat
 from pathlib import Path
 
-import msgspec
-
-from oned.errors import StorageError
 from oned.net.pki.files import read_file
 from oned.server.sealing import layout
 from oned.server.sealing.collecting import Collector
@@ -27,12 +24,6 @@ ROOTS_FILES = f"root{backups.DEPOSIT_SUFFIX}"
 MODE = 0o640
 
 _REFRESH = "run 'oned pki renew' on this server, as root"
-
-
-class Shared(msgspec.Struct, frozen=True):
-    """The files of the sealing folder that members get from the CA's server, by name."""
-
-    files: dict[str, bytes] = {}
 
 
 def turn_on(machine: Layout, key: SealingKey, authority: Path) -> None:
@@ -75,7 +66,7 @@ def _is_hidden(machine: Layout, name: str) -> bool:
     )
 
 
-def share(machine: Layout, authority: Path) -> Shared:
+def share(machine: Layout, authority: Path) -> dict[str, bytes]:
     """Return what a member needs to seal, and to follow an encrypted archive; raises OnedError."""
     keyring = Keyring.of(machine.config.path)
     files = {}
@@ -85,14 +76,14 @@ def share(machine: Layout, authority: Path) -> Shared:
         files[keys.SEALING_KEY] = key.text().encode()
     if machine.config.standby and _path(machine, keys.RECOVERY_KEY).exists():
         files[keys.RECOVERY_KEY] = read_file(_path(machine, keys.RECOVERY_KEY))
-    return Shared(files)
+    return files
 
 
-def accept(machine: Layout, shared: Shared) -> list[Path]:
+def accept(machine: Layout, shared: dict[str, bytes]) -> list[Path]:
     """Store what the CA's server has sent, and return the keys that changed; raises OnedError."""
     changed = []
     for name in (AUTHORITY, keys.SEALING_KEY, keys.RECOVERY_KEY):
-        path, content = _path(machine, name), shared.files.get(name)
+        path, content = _path(machine, name), shared.get(name)
         if content and not (path.exists() and read_file(path) == content):
             _write(machine, name, content)
             changed += [] if name == AUTHORITY else [path]
@@ -114,7 +105,9 @@ def build_manifest(machine: Layout) -> Manifest:
     if not (has_authority or machine.config.federation.solo or machine.environment.pod_name):
         left_out[layout.AUTHORITY_KEY] = f"seal on the CA's server too, and then {_REFRESH}"
     name = machine.environment.server_name
-    return Manifest(server=name, etc=str(machine.etc), files=files, named=collector.named, left_out=left_out)
+    return Manifest(
+        server=name, etc=str(machine.etc), files=files, named=collector.named, left_out=left_out
+    )
 
 
 def _is_deposited(machine: Layout, path: Path) -> bool:

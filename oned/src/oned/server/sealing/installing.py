@@ -10,6 +10,7 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
+from datetime import UTC, datetime
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -102,9 +103,12 @@ def _text(file: File | None) -> str:
 def replace_files(manifest: Manifest, machine: Layout, changes: Replacements) -> Iterator[str]:
     """Give a machine the zone's files in place of its own, and yield notes for the user."""
     files = dict(manifest.files)
-    for path in sorted(machine.folders["peers"].glob("*.crt")):
-        if path.name != pki.AUTHORITY_CERTIFICATE:
-            changes.move_aside(path)
+    for path in machine.server_certificates():
+        changes.move_aside(path)
+    issuers = _certificates(files.get(layout.AUTHORITY, File(b"")).content)
+    if issuers and max(issuer.not_valid_after_utc for issuer in issuers) < datetime.now(UTC):
+        yield "The backup's CA has expired, and is not restored."
+        files = {name: file for name, file in files.items() if not name.startswith("ca/")}
     if layout.AUTHORITY_KEY in files:
         for path in sorted(machine.folders["ca"].glob("*.key")):
             if f"ca/{path.name}" not in files:

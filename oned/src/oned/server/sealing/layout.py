@@ -87,6 +87,11 @@ class Layout:
                     names += [server.tls.tls_options.ca_file for server in servers if server.tls]
         return (Path(name) for name in names if name and Path(name).is_absolute())
 
+    def server_certificates(self) -> list[Path]:
+        """Return the peer certificates on this machine, whatever server they are for."""
+        others = {self.path(TRUSTED), *self.named_files({})}
+        return sorted(set(self.folders["peers"].glob("*.crt")) - others)
+
     def owner(self) -> tuple[int, int]:
         """Return the IDs of the server's user and group: those of its state directory."""
         try:

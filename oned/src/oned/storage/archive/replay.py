@@ -14,6 +14,7 @@ from oned.storage.archive.catalog import File, History, Name, Point, Segment
 from oned.storage.archive.files import Archive
 from oned.storage.archive.segments import Timed
 from oned.storage.archive.targets import Route, Target
+from oned.storage.sealed.keys import KeyMissing
 from oned.storage.store import Store
 
 
@@ -56,6 +57,8 @@ def batches(archive: Archive, route: Route, target: Target, scratch: Path) -> It
                 break
             try:
                 previous, found = _read(archive, route.history.name, segment, scratch)
+            except KeyMissing:
+                raise
             except StorageError as error:
                 damage = error  # another server may have stored the same entries
                 continue

@@ -19,7 +19,7 @@ from oned.storage.archive.catalog import Base, History, Name, Point, Run
 from oned.storage.archive.files import Archive
 from oned.storage.archive.segments import Timed
 from oned.storage.archive.targets import Route, Target
-from oned.storage.sealed.keys import NO_KEYS, Keyring
+from oned.storage.sealed.keys import NO_KEYS, KeyMissing, Keyring
 
 BATCH_ENTRIES = 100
 BATCH_BYTES = 128 * 1024
@@ -75,7 +75,7 @@ class Tail:
             entries = self._next(Route(self._history, run, Base(after, 0, ""))) if run else ()
         except StorageError as error:
             self._history = None
-            is_damaged = not isinstance(error, NewerRelease)
+            is_damaged = not isinstance(error, NewerRelease | KeyMissing)
             return Batch(is_behind=True, error=str(error), needs_base=is_damaged)
         if run and self._end.at < run.end.at:
             return Batch(entries, max((it.time_us for it in entries), default=0), is_behind=True)

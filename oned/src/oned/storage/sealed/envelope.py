@@ -23,7 +23,7 @@ from cryptography.exceptions import InvalidSignature
 from oned.errors import NewerRelease, StorageError
 from oned.storage import snapshot
 from oned.storage.engine import replacing, translated
-from oned.storage.sealed.keys import RecoveryKey, SealingKey
+from oned.storage.sealed.keys import KeyMissing, RecoveryKey, SealingKey
 
 FORMAT = 1
 LABEL_BYTES = 64 << 20
@@ -111,7 +111,7 @@ def _decrypt(path: Path, archive: IO[bytes], key: RecoveryKey) -> None:
         try:
             pyrage.decrypt_io(file, sink, key.identities)
         except pyrage.DecryptError:
-            raise StorageError(
+            raise KeyMissing(
                 f"{path.name} was sealed for another recovery key, or its beginning is damaged"
             ) from None
         except OSError:

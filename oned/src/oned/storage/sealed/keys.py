@@ -30,6 +30,10 @@ _SIGNING_INFO = b"onezone signing key 1"
 _SEALING_LINES = re.compile(rf"(age1[0-9a-z]{{58}})\n{_SIGNING_PREFIX}([0-9A-Fa-f]{{64}})")
 
 
+class KeyMissing(StorageError):
+    """The recovery key for a file is not at hand. The file itself may be whole."""
+
+
 @dataclass(frozen=True, slots=True)
 class SealingKey:
     """What servers hold. It encrypts and signs, but cannot decrypt."""
@@ -146,10 +150,13 @@ class Keyring:
         """Read the recovery key for the file named ``needed_for``; raises StorageError."""
         path = Path(self.given or Path(self.folder, RECOVERY_KEY))
         if not self.opens():
-            raise StorageError(
+            raise KeyMissing(
                 f"{needed_for} is sealed: give --recovery-key FILE. A standby needs it in {path}"
             )
-        return RecoveryKey.read(path)
+        try:
+            return RecoveryKey.read(path)
+        except StorageError as error:
+            raise KeyMissing(str(error)) from None
 
     def _has(self, name: str) -> bool:
         try:

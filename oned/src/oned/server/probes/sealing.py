@@ -1,0 +1,37 @@
+"""Finds that this server would not seal its backups."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+
+from oned.fitness.impairments import Finding
+from oned.fitness.probe import Probe
+from oned.fitness.problems import UNSEALED
+from oned.server.probes.files import Background
+from oned.storage.sealed.keys import Keyring
+
+PAUSE_SECONDS = 2.0
+
+
+class Sealing(Probe[None]):
+    """Looks for the sealing key. A damaged one shows as a failed backup."""
+
+    name = "sealing"
+
+    def __init__(self, config_path: Path) -> None:
+        self._keyring = Keyring.of(config_path)
+        self._background: Background[bool] = Background()
+        self._seals: bool | None = None
+
+    async def run(self) -> None:
+        while True:
+            self._seals = await self._background.result(self._keyring.seals)
+            await asyncio.sleep(PAUSE_SECONDS)
+
+    def judge(self, peers: Mapping[str, None]) -> Iterator[Finding]:  # noqa: ARG002
+        if self._seals is False:
+            yield UNSEALED.found(
+                "Not every server seals its backups, so they lack the zone's keys and settings"
+            )

@@ -1,0 +1,225 @@
+"""Real programs: a zone seals its backups, loses all servers, and returns from a file and a key."""
+
+from __future__ import annotations
+
+import json
+import re
+import shutil
+import urllib.request
+
+import pytest
+
+from lab.processes import free_ports, wait_until
+from tests.oned.server.enrolment.conftest import Machine  # type: ignore[import-not-found]
+
+pytestmark = [pytest.mark.integration, pytest.mark.timeout(900)]
+
+SETTINGS = """\
+PORT = {0}
+LISTEN_ADDRESS = "127.0.0.1"
+FEDERATION = [ SERVER_ID = "AUTO" ]
+PEER = [ PORT = {1}, LISTEN_ADDRESS = "127.0.0.1" ]
+ADMIN = [ PORT = {2}, LISTEN_ADDRESS = "127.0.0.1" ]
+HM_MAD = [ ARGUMENTS = "-p 0" ]
+API_TLS = [ CERTIFICATE = "{etc}/tls/tls.crt", KEY = "{etc}/tls/tls.key", CA = "{etc}/tls/ca.crt" ]
+VM_ADMIN_OPERATIONS = "terminate"
+"""
+IDENTITY = (
+    *("etc/ca/ca.key", "etc/tls/ca.crt", "var/.one/one_auth", "var/.one/one_key"),
+    *("var/.one/sunstone_auth", "var/.ssh/id_ed25519", "var/remotes/hooks/site/dns.sh"),
+)
+
+
+class Server(Machine):
+    """A machine with a loopback address of its own."""
+
+    def __init__(self, home, number, ports):
+        super().__init__(home)
+        self.address, self.ports = f"127.0.0.{number}", ports
+        self.url = f"https://{self.address}:{ports[0]}/RPC2"
+        self.ca_port = f"{self.address}:{ports[3]}"
+        self.environment |= {
+            "ONED_SERVER_ENDPOINT": self.url,
+            "ONE_XMLRPC": self.url,
+            "ONE_CERT_DIR": str(home.parent / "trusted"),
+        }
+
+    def succeeds(self, *words, given=""):
+        code, output = self.run(*words, given=given)
+        assert code == 0, output
+        return output
+
+    def refuses(self, cause, *words):
+        before = None if self.running else self.files()
+        code, output = self.run(*words)
+        assert (code != 0, cause in output, "Traceback" in output) == (True, True, False), output
+        assert self.running or self.files() == before
+
+    def files(self):
+        paths = (path for path in self.home.rglob("*") if not path.name.startswith("one.db-"))
+        return {path: path.is_file() and path.read_bytes() for path in paths}
+
+    def edit(self, pattern, replacement):
+        path = self.etc / "oned.conf"
+        path.write_text(re.sub(pattern, replacement, path.read_text()))
+
+    def status(self):
+        try:
+            with urllib.request.urlopen(f"http://{self.address}:{self.ports[2]}/status") as answer:
+                return json.load(answer)
+        except OSError:
+            return {}
+
+    def problems(self):
+        return {problem["name"] for problem in self.status()["problems"]}
+
+    def start(self):
+        self.edit(r"127\.0\.0\.\d+", self.address)
+        self.succeeds("oned", "setup")
+        if (self.etc / "ca").exists():
+            self.serve("pki", "serve", "--port", self.ports[3])
+        self.serve("serve")
+
+        def votes():
+            status = self.status()
+            is_ready = status.get("serving") or status.get("staleness_seconds") is not None
+            members = status["members"] if is_ready else []
+            return any(member["name"] == self.home.name and member["voter"] for member in members)
+
+        wait_until(votes, f"{self.home.name} votes", 120)
+
+    def join(self, first):
+        add = ("onezone", "server-add", 0, "--name", self.home.name, "--rpc", self.url)
+        token = re.search(r"echo (\S+) \|", first.succeeds(*add))[1]
+        # On real machines, both have the same paths.
+        first.edit(str(first.etc), str(self.etc))
+        self.succeeds("oned", "join", "--no-start", first.ca_port, given=f"{token}\n")
+        first.edit(str(self.etc), str(first.etc))
+        self.start()
+
+
+@pytest.fixture
+def machine(tmp_path):
+    ports, servers = free_ports(4), []
+
+    def create(name):
+        servers.append(Server(tmp_path / name, len(servers) + 1, ports))
+        return servers[-1]
+
+    yield create
+    for server in servers:
+        server.stop()
+
+
+@pytest.fixture
+def first(machine, tmp_path):
+    server = machine("first")
+    (server.etc / "oned.conf").write_text(SETTINGS.format(*server.ports, etc=server.etc))
+    script = server.home / IDENTITY[-1]
+    script.parent.mkdir(parents=True)
+    script.write_text("#!/bin/sh\n")
+    script.chmod(0o750)
+    server.start()
+    (tmp_path / "trusted").mkdir()
+    shutil.copy(server.etc / "tls/ca.crt", tmp_path / "trusted")
+    server.succeeds("oneuser", "create", "alice", "secret")
+    return server
+
+
+def test_a_followers_backup_and_the_key_bring_the_zone_back(first, machine, tmp_path):
+    key, file = tmp_path / "recovery.key", tmp_path / "zone.bck"
+    follower = machine("follower")
+    follower.join(first)
+    first.succeeds("onedb", "seal", "--new-key", key)
+    assert "unsealed" in first.problems()
+    follower.succeeds("oned", "pki", "renew", "--from", first.ca_port)
+    wait_until(lambda: "unsealed" not in first.problems(), "both seal", 60)
+    (follower.etc / "oned.env").write_text("ONED_SERVER_PEER=127.0.0.2:1\nONE_BACKUPS_KEPT=3\n")
+    output = first.succeeds("onedb", "backup", file, "--server", follower.url, "--verify")
+    assert ("It is sealed" in output, "Warning" in output) == (True, False), output
+    assert "Total errors found: 0" in first.succeeds("onedb", "fsck", "--endpoint", first.url)
+    identity = {name: (first.home / name).read_bytes() for name in IDENTITY}
+    first.succeeds("onezone", "server-del", 0, "follower")
+    assert "no member" in follower.run("oned", "pki", "renew", "--from", first.ca_port)[1]
+    for lost in (follower, first):
+        lost.stop()
+        shutil.rmtree(lost.home)
+
+    new = machine("new")
+    restore = ("onedb", "restore", file, "--recovery-key", key)
+    assert "sealed by follower" in new.succeeds(*restore)
+    new.refuses("-f puts it aside", *restore)
+    assert "Files written: 0" in new.succeeds(*restore, "--force")
+    assert {name: (new.home / name).read_bytes() for name in IDENTITY} == identity
+    assert (new.home / IDENTITY[-1]).stat().st_mode & 0o777 == 0o750
+    assert (new.etc / "oned.env").read_text() == 'ONE_BACKUPS_KEPT="3"\n'
+    assert (new.etc / "oned.conf").read_text().endswith('"terminate"\n')
+    assert not follower.home.exists()
+    new.start()
+    second = machine("second")
+    second.join(new)
+    assert "alice" in second.succeeds("oneuser", "show", "--user", "alice", "--password", "secret")
+    assert "Warning" not in second.succeeds("onedb", "backup", file, "--force")
+    second.succeeds("onedb", "unseal", file, "--recovery-key", key, "--to", tmp_path / "opened")
+    assert (tmp_path / "opened/ca/ca.key").read_bytes() == identity["etc/ca/ca.key"]
+    assert [path.name for path in (tmp_path / "opened/peers").iterdir()] == ["ca.crt"]
+
+
+def test_a_restore_keeps_what_it_replaces_and_a_failed_one_changes_nothing(
+    first, machine, tmp_path
+):
+    key, wrong, file, plain, cut = (tmp_path / name for name in ("key", "wrong", "a", "b", "c"))
+    first.succeeds("onedb", "seal", "--new-key", wrong)
+    first.refuses("already sealed", "onedb", "seal", "--new-key", key)
+    first.succeeds("onedb", "seal", "--new-key", key, "--force")
+    first.succeeds("onedb", "backup", file)
+    first.succeeds("onedb", "backup", plain, "--plain")
+    cut.write_bytes(file.read_bytes()[:-1])
+    restore = ("onedb", "restore", "--force", "--recovery-key")
+    first.refuses("one.db", *restore, key, file)
+    first.stop()
+
+    started = machine("started")
+    (started.etc / "oned.conf").write_text('FEDERATION = [ SERVER_ID = "AUTO" ]\n')
+    started.succeeds("oned", "setup")
+    own_authority = (started.etc / "ca/ca.key").read_bytes()
+    started.refuses("another recovery key", *restore, wrong, file)
+    started.refuses("incomplete", *restore, key, cut)
+    started.refuses("not a sealed backup", *restore, key, plain)
+    started.refuses("--recovery-key", "onedb", "restore", file, "--force", "--first-server")
+    started.refuses("no federation", *restore, key, file, "--roll-back-accounts")
+    started.succeeds(*restore, key, file)
+    assert (started.etc / "ca/ca.key.before-restore-1").read_bytes() == own_authority
+    started.start()
+    assert "alice" in started.succeeds("oneuser", "list")
+    started.stop()
+
+    first.edit("terminate", "resize")
+    (first.home / IDENTITY[-1]).unlink()
+    zone_key = (first.var / ".one/one_key").read_bytes()
+    (first.var / ".one/one_key").write_text("0" * 64)
+    assert "one_key.of-backup" in first.succeeds(*restore, key, file)
+    assert (first.var / ".one/one_key.of-backup").read_bytes() == zone_key
+    assert (first.home / IDENTITY[-1]).exists()
+    assert "resize" in (first.etc / "oned.conf").read_text()
+    first.succeeds(*restore, key, file, "--replace-files")
+    assert "resize" in (first.etc / "oned.conf.before-restore-1").read_text()
+    assert (first.var / ".one/one_key").read_bytes() == zone_key
+    first.succeeds("oned", "check")
+
+
+@pytest.mark.parametrize("is_sealed", [False, True])
+def test_a_backup_without_the_ca_gives_a_server_with_a_new_one(first, machine, tmp_path, is_sealed):
+    key, file, new = tmp_path / "key", tmp_path / "zone.bck", machine("new")
+    first.stop()
+    shutil.rmtree(first.etc / "ca")
+    if is_sealed:
+        first.succeeds("onedb", "seal", "--new-key", key)
+    else:
+        (new.etc / "oned.conf").write_text(SETTINGS.format(*new.ports, etc=new.etc))
+    assert ("lacks ca/ca.key" in first.succeeds("onedb", "backup", file)) == is_sealed
+    options = ("--recovery-key", key) if is_sealed else ("--first-server",)
+    assert "a new CA" in new.succeeds("onedb", "restore", file, *options)
+    shutil.copy(new.etc / "tls/ca.crt", tmp_path / "trusted")
+    new.start()
+    assert "alice" in new.succeeds("oneuser", "list")
