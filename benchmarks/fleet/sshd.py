@@ -31,6 +31,8 @@ START_SECONDS = 0.3
 NICENESS = 10
 """Real hosts take no CPU time from the servers."""
 
+_SHELL = "exec sh -s"
+
 _events: list[tuple[str, str, float]] = []
 """Since they were last collected: the kind, the host and the monotonic time."""
 _agents: set[asyncio.Task[None]] = set()
@@ -87,10 +89,20 @@ class _Session(asyncssh.SSHServerSession[bytes]):
 
     @override
     def exec_requested(self, command: str) -> bool:
-        return command.endswith("-m oned.agent.serve")
+        return command == _SHELL or command.endswith("-m oned.agent.serve")
+
+    @override
+    def eof_received(self) -> bool:
+        """Answer the only script, that of a restored zone: no other leader is connected."""
+        if self._channel.get_command() == _SHELL:
+            self._channel.write(b"end\n")
+            self._channel.exit(0)
+        return False
 
     @override
     def session_started(self) -> None:
+        if self._channel.get_command() == _SHELL:
+            return
         self._host.note("login")
         _agents.add(agent := asyncio.create_task(self._serve()))
         agent.add_done_callback(_agents.remove)
