@@ -122,6 +122,7 @@ VALUES: dict[str, Sequence[object]] = {
     "old_key": ("",),
     "is_lost": (False,),
     "mark": ("",),
+    "zone.reclaim mode": ("", "force", "dismiss"),
     "zone.activate options": ("",),
     "zone.promote mode": ("drill",),
     **dict.fromkeys(("code", "secret", "recovery_digests"), ("123456",)),

@@ -120,6 +120,7 @@ _METHODS = {
     "zone.acceptclock": "Accept the leader's clock",
     "zone.adoptkey": "Change the zone's key",
     "zone.bodies": "Read stored objects",
+    "zone.reclaim": "Reclaim a VM",
     "zone.giveup": "Stop waiting for a host",
     "zone.handover": "Hand over to a standby",
     "zone.holdlevel": "Hold or release the level",

@@ -56,6 +56,8 @@ class _Firewall:
         sent_over: the connection over which the host answered. After a reconnect, it may have
             rebooted.
         error: the error in that answer, if any.
+        left_out: the VMs whose filters the host keeps after a restore. No change of ``TABLES``
+            tells when that ends, so the rule set stays outdated meanwhile.
     """
 
     wanted: Wanted | None = None
@@ -64,6 +66,7 @@ class _Firewall:
     serial: int = 0
     sent_over: Connection | None = None
     error: str = ""
+    left_out: set[int] = field(default_factory=set)
     changed: asyncio.Event = field(default_factory=asyncio.Event)
     lock: asyncio.Lock = field(default_factory=asyncio.Lock)
 
@@ -128,6 +131,7 @@ class Firewalls:
             if firewall.is_outdated or (wanted := firewall.wanted) is None:
                 firewall.wanted, firewall.is_outdated = None, False
                 wanted = firewall.wanted = await self._build(host_id, firewall)
+                firewall.is_outdated |= bool(firewall.left_out)
                 firewall.serial, firewall.sent_over = next(self._serials), None
             if firewall.sent_over is not connection:
                 query = Enforce(query="enforce", serial=firewall.serial, ruleset=wanted.ruleset)
@@ -144,7 +148,8 @@ class Firewalls:
         """Compile only what has changed. A change during the pauses causes another build."""
         call, former = self._changes.read(lambda it: it), firewall.compiler
         firewall.compiler = Compiler(call, self._compiled)
-        paced = Paced(enforcement.build(call, host_id, firewall.compiler))
+        firewall.left_out = set()
+        paced = Paced(enforcement.build(call, host_id, firewall.compiler, firewall.left_out))
         for _ in paced:
             async with self._next_slice:  # one slice per loop iteration, however many hosts wait
                 await pause()
@@ -163,8 +168,9 @@ class Firewalls:
                 del self._hosts[host_id]
                 return
             await asyncio.sleep(PAUSE_SECONDS)
+            is_incomplete = firewall.error or firewall.left_out
             with suppress(TimeoutError):
-                async with asyncio.timeout(RETRY_SECONDS if firewall.error else CHECK_SECONDS):
+                async with asyncio.timeout(RETRY_SECONDS if is_incomplete else CHECK_SECONDS):
                     await firewall.changed.wait()
             if not firewall.changed.is_set():
                 firewall.sent_over = None
@@ -193,7 +199,7 @@ class Firewalls:
             del unconfirmed[:PORTS_PER_ENTRY]
         if withholds and firewall.wanted is not wanted:  # That build did not see these rows.
             self._outdate(host_id)
-        return bool(ruleset["ports"])
+        return bool(ruleset["ports"] or firewall.left_out)
 
     async def _confirm_ports(self, loaded: list[Ports]) -> None:
         for row in self._changes.read(closed_nics.changing, loaded):

@@ -105,6 +105,9 @@ _STANDINGS = JsonRows(f"{PREFIX}VMS_", str)
 CLAIMS = JsonRows(f"{PREFIX}ADDRESS_", list[int])
 """The differing VMs that use an address, by ``address_key``."""
 
+LOST_DATASTORES = JsonRows(f"{PREFIX}LOST_DATASTORE_", int)
+"""The IDs of datastores that only records name, by the ``host_key`` of their names."""
+
 
 def address_key(network_id: int, range_id: int, index: int) -> str:
     return f"{network_id}_{range_id}_{index}"

@@ -80,6 +80,20 @@ async def release(kube: KubeReader, facts: Facts) -> None:
         await _call(kube, facts, diagnosis.leader, "one.zone.releaseleader")
 
 
+async def call_leader(kube: KubeReader, facts: Facts, method: str, *parameters: Parameter) -> Any:
+    """Call a method whose first parameter is the zone's ID, and return its answer.
+
+    Raises:
+        OperatorError: the call failed, or its outcome is unknown.
+    """
+    diagnosis = _diagnose(facts)
+    if diagnosis.leader is None and facts.unread:
+        raise Forbidden(f"this needs what you may not read: {', '.join(sorted(facts.unread))}")
+    if diagnosis.leader is None:
+        raise ZoneUnreachable(f"the zone is {diagnosis.health}, and has no leader")
+    return await _call(kube, facts, diagnosis.leader, method, *parameters)
+
+
 def _diagnose(facts: Facts) -> Diagnosis:
     return diagnose(facts.observed, zone_uuid=zone_uuid(facts.zone, facts.observed))
 
@@ -98,5 +112,7 @@ async def _session(kube: KubeReader, facts: Facts) -> str:
     try:
         secret = await kube.get("Secret", facts.zone.namespace, name)
     except NotFound as error:
-        raise Forbidden(f"Secret {name} cannot be read: --direct needs its credentials") from error
+        raise Forbidden(
+            f"Secret {name} cannot be read: this command needs its credentials"
+        ) from error
     return secret_data(secret).get(naming.AUTH_KEY, b"").decode(errors="replace").strip()

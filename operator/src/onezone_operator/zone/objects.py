@@ -78,23 +78,25 @@ class ZoneObjects:
         except ZoneRefused as error:
             if error.code != _AUTHORIZATION:
                 raise
-            found = ZoneObject(_parse(f"<VM><ID>{oid}</ID></VM>"))
+            found = ZoneObject(parse_document(f"<VM><ID>{oid}</ID></VM>"))
         return [found] if found is not None and found.number("STATE") != _DONE else []
 
     async def read_caller(self) -> ZoneObject:
         """Read the session's user."""
-        return ZoneObject(_parse(await self.call(call("user.info", _CALLER))))
+        return ZoneObject(parse_document(await self.call(call("user.info", _CALLER))))
 
     async def _info(self, noun: str, oid: int) -> ZoneObject | None:
         try:
-            return ZoneObject(_parse(await self.call(call(f"{noun}.info", oid))), self.scope)
+            return ZoneObject(
+                parse_document(await self.call(call(f"{noun}.info", oid))), self.scope
+            )
         except ZoneRefused as error:
             if error.code == _NO_EXISTS:
                 return None
             raise
 
     async def _list(self, made: Call) -> list[ZoneObject]:
-        root = _parse(await self.call(made))
+        root = parse_document(await self.call(made))
         objects = [
             ZoneObject(each, self.scope) for each in root.findall(root.tag.removesuffix("_POOL"))
         ]
@@ -105,7 +107,7 @@ class ZoneObjects:
         return objects
 
 
-def _parse(answer: Any) -> ET.Element:
+def parse_document(answer: Any) -> ET.Element:
     try:
         return ET.fromstring(answer)  # noqa: S314 - the zone's own XML, of limited size
     except (ET.ParseError, TypeError) as error:

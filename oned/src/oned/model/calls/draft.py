@@ -185,6 +185,14 @@ class Draft:
         self._set(new.KIND.rows, (new.oid,), None, is_new=True)
         return new
 
+    def reinstate(self, recorded: T) -> T:
+        """Add an object under the id that it has, in place of any version in the zone or draft."""
+        kind, oid = recorded.KIND, recorded.oid
+        self._objects[type(recorded), oid] = recorded
+        self._set(kind.rows, (oid,), None)
+        self.skip_ids(kind.table, oid)
+        return recorded
+
     def remove(self, found: PoolObject) -> None:
         """Delete an object and its derived rows."""
         self._objects.pop((type(found), found.oid), None)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
-from oned.model import activation
+from oned.model import activation, comparison
 from oned.model.access.acl import ObjectType
 from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
@@ -200,7 +200,7 @@ def _allocate(call: Call, given: TemplateArgument, cluster_id: int) -> int:
     verbs.check_restricted(call, RESOURCE, template)
     verbs.check_free_name(call, RESOURCE, template.get("NAME"))
     with Draft(call) as draft:
-        datastore = draft.insert(call.own(Datastore(name=template.get("NAME"))))
+        datastore = _insert(draft, call.own(Datastore(name=template.get("NAME"))))
         attributes.initialize(datastore, template, call.config, call.has)
         _check_level(call, datastore)
         _check_place_rights(call, datastore, {})
@@ -209,6 +209,16 @@ def _allocate(call: Call, given: TemplateArgument, cluster_id: int) -> int:
         clusters.join(draft, datastore, cluster_id)
         unverified.survey_new(draft, datastore)
     return datastore.oid
+
+
+def _insert(draft: Draft, new: Datastore) -> Datastore:
+    """Add a datastore. One that a restore has lost gets its ID back, which names its directory."""
+    call = draft.call
+    former_id = comparison.LOST_DATASTORES.get(call.reader, comparison.host_key(new.name))
+    if former_id is None or not call.caller.is_admin or call.peek(Datastore, former_id):
+        return draft.insert(new)
+    new.oid = former_id
+    return draft.reinstate(new)
 
 
 def _enable(call: Call, oid: int, enable: bool) -> int:

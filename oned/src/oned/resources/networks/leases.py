@@ -98,7 +98,13 @@ def reserve(
     _check_count(draft, network, size)
     search = _Search.of(draft, network)
     for each, window in windows:
-        if not each.is_shared and (first := search.find_block(each, window, size)) is not None:
+        if each.is_shared:
+            continue
+        first = search.find_block(each, window, size)
+        is_named = len(window) == size and draft.call.author.is_admin
+        if first is None and is_named and search.is_lost_block(each, window):
+            first = window.start
+        if first is not None:
             editor = LeaseEditor.of(draft, network.oid, each)
             editor.read_span(first, first + size)
             for index in range(first, first + size):
@@ -219,6 +225,21 @@ class _Search:
                 return first
             start = max(in_the_way)
         return None
+
+    def is_lost_block(self, within: Range, block: range) -> bool:
+        """Whether only the holds of a restore are in the way of a reservation that it has lost."""
+        if block.stop > within.capacity or not comparison.was_restored(self._draft.call.reader):
+            return False
+        for other, shift in self._probe(within, block.start, len(block)):
+            editor = self._editor(other)
+            editor.read_span(block.start + shift, block.stop + shift)
+            for index in range(block.start + shift, block.stop + shift):
+                key = comparison.address_key(self._network.oid, other.id, index)
+                holder = editor.holder(index)
+                is_claimed = holder == HELD and comparison.CLAIMS.drafted(self._draft, key)
+                if holder is not None and not is_claimed:
+                    return False
+        return True
 
     def _first_free(
         self, within: Range, index: int, end: int, skipped: Container[int] = ()

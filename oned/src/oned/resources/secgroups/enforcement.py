@@ -7,10 +7,11 @@ either therefore writes one row, however many VMs have the group.
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple
 
 from oned.agent.protocol.rulesets import Port, Ruleset
+from oned.model import comparison
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.slices import QUERY, Steps
@@ -76,10 +77,21 @@ def hosts(reader: Reader) -> list[int]:
     return [int(oid or 0) for (oid,) in reader.rows(*_HOSTS())]
 
 
-def build(call: Call, host_id: int, compiler: Compiler) -> Steps[Wanted]:
-    """Build a host's rule set. The NICs of the VMs that exceed the host's budget are closed."""
+def build(
+    call: Call, host_id: int, compiler: Compiler, left_out: set[int] | None = None
+) -> Steps[Wanted]:
+    """Build a host's rule set. The NICs of the VMs that exceed the host's budget are closed.
+
+    After a restore, a host may have newer filters for a VM than the database. It keeps those of
+    the guests that its rule set does not name. Such VMs are added to ``left_out``.
+    """
+    may_differ = _may_differ(call, host_id)
     found, by_user = [], dict[int, dict[int, dict[str, Port]]]()
     for uid, row in _on_host(call, host_id):
+        if may_differ(row.vm):
+            if left_out is not None:
+                left_out.add(row.vm)
+            continue
         found.append(row)
         by_user.setdefault(uid, {})[row.vm] = ports_of(row)
         yield len(row.body) // 4
@@ -105,6 +117,21 @@ def build(call: Call, host_id: int, compiler: Compiler) -> Steps[Wanted]:
         if row.vm not in admitted or row.is_confirmed != LOADED
     ]
     return Wanted(ruleset, generations, unconfirmed)
+
+
+def _may_differ(call: Call, host_id: int) -> Callable[[int], bool]:
+    """Build the test whether a VM differs, or its record on this host's storage is still unread."""
+    reader = call.reader
+    if not comparison.was_restored(reader):
+        return lambda _vm_id: False
+    awaited = comparison.awaited(reader) if comparison.is_open(reader) else []
+    is_unread = any(source.is_shared or source.host_id == host_id for source in awaited)
+
+    def may_differ(vm_id: int) -> bool:
+        standing = comparison.standing(reader, vm_id)
+        return standing is comparison.Standing.DIFFERS or (is_unread and standing.is_undecided)
+
+    return may_differ
 
 
 def _on_host(call: Call, host_id: int) -> Iterator[tuple[int, Ports]]:

@@ -21,6 +21,7 @@ from oned.cli.programs.onezone.check import check
 from oned.cli.programs.onezone.clock import clock_accept
 from oned.cli.programs.onezone.federation import federation
 from oned.cli.programs.onezone.keys import adopt_key
+from oned.cli.programs.onezone.reclaim import reclaim
 from oned.cli.programs.onezone.serversync import serversync
 from oned.cli.programs.onezone.standby import handover, promote
 from oned.cli.programs.onezone.survey import STATUS_TIMEOUT_SECONDS
@@ -369,6 +370,7 @@ onezone.add_command(adopt_key)
 onezone.add_command(check)
 onezone.add_command(federation)
 onezone.add_command(clock_accept)
+onezone.add_command(reclaim)
 onezone.add_command(audit)
 onezone.add_command(handover)
 onezone.add_command(promote)

@@ -85,7 +85,8 @@ def close(draft: Draft, record: HistoryRecord) -> None:
     row = draft.get(LEDGER, series.key(record.oid, record.seq))
     if row is None or not row.etime:
         counters = traffic(call, record) or (row.traffic if row else "")
-        draft.put(LEDGER, closed(call.view(Vm, record.oid), record, counters))
+        vm = call.peek(Vm, record.oid) or draft.edit(Vm, record.oid)  # A reclaimed VM may be new.
+        draft.put(LEDGER, closed(vm, record, counters))
 
 
 def closed(vm: Vm, record: HistoryRecord, counters: str) -> Account:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 
 from oned.model.calls.draft import Draft
 from oned.model.tables import orders
@@ -35,10 +35,15 @@ def load(draft: Draft, vm: Vm) -> Run:
     return run
 
 
-@contextmanager
-def editing(draft: Draft, vm: Vm) -> Iterator[Run]:
+def editing(draft: Draft, vm: Vm) -> AbstractContextManager[Run]:
     """Load a VM's rows, and save them in the format of the zone's level when the block ends."""
-    run = load(draft, vm)
+    return saving(load(draft, vm))
+
+
+@contextmanager
+def saving(run: Run) -> Iterator[Run]:
+    """Save the changes that the block makes to a VM's operation, placements and orders."""
+    draft, vm = run.draft, run.vm
     had_operation, placements, before = run.open is not None, run.placements, _named_orders(run)
     yield run
     has_rows, after = draft.call.has(Level.OPERATIONS), _named_orders(run)

@@ -3,6 +3,7 @@
 precautions   the change with which every new history begins; it opens the comparison
 future        what later copies of the database say
 baseline      which records are newer than the database
+former_ids    which IDs in such records mean the same as in the database
 sources       the hosts and shared datastores to survey
 sightings     what they have of each VM
 judging       collects that evidence for ``verdicts``, which ``contrast`` puts into words

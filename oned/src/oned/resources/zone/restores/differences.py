@@ -131,9 +131,13 @@ def _mark(draft: Draft, vm: Vm, difference: Difference, own_lock: Lock | None) -
     notices.show(draft, vm, _MARKER, message)
 
 
-def release(draft: Draft, vm_id: int) -> None:
+def remove_notice(vm: Vm) -> None:
+    notices.remove(vm, _MARKER)
+
+
+def release(draft: Draft, vm_id: int, *, keeps_holds: bool = False) -> None:
     """Remove a difference with its lock and holds, for a caller that books the VM as it is."""
-    difference = withdraw(draft, vm_id)
+    difference = withdraw(draft, vm_id, keeps_holds=keeps_holds)
     if difference and difference.is_managed and (vm := draft.call.peek(Vm, vm_id)):
         holds.release_orders(draft, vm)
 
@@ -156,7 +160,7 @@ def withdraw(draft: Draft, vm_id: int, *, keeps_holds: bool = False) -> Differen
         comparison.set_standing(draft, vm_id, Standing.CONFIRMED)
         if draft.call.peek(Vm, vm_id):
             vm = draft.edit(Vm, vm_id)
-            notices.remove(vm, _MARKER)
+            remove_notice(vm)
             if holds.is_locked(vm):
                 vm.lock = difference.former_lock
     return difference

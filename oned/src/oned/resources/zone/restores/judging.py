@@ -28,7 +28,7 @@ from oned.resources.vms.model import Vm
 from oned.resources.vms.records import building
 from oned.resources.vms.records.model import subject_of
 from oned.resources.vms.storage import volumes
-from oned.resources.zone.restores import baseline, differences, holds, sources
+from oned.resources.zone.restores import baseline, differences, former_ids, holds, sources
 from oned.resources.zone.restores.contrast import Version
 from oned.resources.zone.restores.differences import Difference, Kind
 from oned.resources.zone.restores.sightings import Sighting, is_detached
@@ -222,8 +222,9 @@ class Judge:
             sources.await_hosts_of(self._draft, case.record)
             for reference in case.record.references:
                 kind = building.kind_of(reference.kind)
-                # A datastore that is created again needs its former ID, which names its directory.
-                if not (kind.shared or kind is Datastore.KIND):
+                if kind is Datastore.KIND:
+                    former_ids.keep_for_datastore(self._draft, reference)
+                if not kind.shared:
                     self._draft.skip_ids(kind.table, reference.oid)
 
 

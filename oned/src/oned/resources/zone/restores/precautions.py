@@ -25,7 +25,14 @@ from oned.resources.vms.lifecycle.run import INTERPOSED, RETIRE
 from oned.resources.vms.model import Vm
 from oned.resources.vms.schedules import recurrence
 from oned.resources.vms.schedules.model import SCHEDULES
-from oned.resources.zone.restores import baseline, differences, holds, reservations, sources
+from oned.resources.zone.restores import (
+    baseline,
+    differences,
+    former_ids,
+    holds,
+    reservations,
+    sources,
+)
 from oned.resources.zone.restores.differences import Difference, Kind
 from oned.resources.zone.restores.future import Footprint, Future
 from oned.resources.zone.restores.judging import Judge
@@ -82,6 +89,7 @@ def take(draft: Draft, future: Future, *, hold: bool = False) -> Findings:
         has_evidence = bool(future.vms or future.hosts or comparison.was_restored(reader))
         found.has_hosts = has_evidence or bool(_ids(reader, Host.KIND.table))
     if found.has_hosts:
+        former_ids.remember(draft)
         held = _hold_orders(draft)
         _open_comparison(draft, future)
         _take_later_data(draft, future, found)

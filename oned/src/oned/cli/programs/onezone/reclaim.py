@@ -1,0 +1,141 @@
+"""``onezone reclaim``."""
+
+from __future__ import annotations
+
+import sys
+import time
+from collections.abc import Callable, Iterable
+from functools import partial
+from typing import TYPE_CHECKING
+
+import click
+
+from oned.cli.terminal import echo
+from oned.cli.toolkit import outages
+from oned.cli.toolkit.connection import connected
+from oned.cli.toolkit.resource import CommandError
+from oned.cli.toolkit.session import Session
+
+if TYPE_CHECKING:
+    from lxml.etree import _Element
+
+_ID_MAX = 2**31 - 1
+
+
+@click.command("reclaim")
+@click.option("--vm", metavar="id", type=click.IntRange(0, _ID_MAX), help="Only this VM")
+@click.option("--confirm", is_flag=True, help="Do not ask")
+@click.option(
+    "--give-up",
+    metavar="host",
+    multiple=True,
+    help="Stop waiting for a host or datastore, at once. Make sure that it runs no guest",
+)
+@click.option("--force", is_flag=True, help="With --vm: take its record, although its host differs")
+@click.option("--dismiss", is_flag=True, help="With --vm: keep the database as it is, and unlock")
+@click.option(
+    "--wait",
+    metavar="seconds",
+    type=click.IntRange(0, _ID_MAX),
+    default=300,
+    help="How long to wait for a comparison that is running (default: 300)",
+)
+@connected
+def reclaim(
+    session: Session,
+    *,
+    vm: int | None,
+    confirm: bool,
+    give_up: tuple[str, ...],
+    force: bool,
+    dismiss: bool,
+    wait: int,
+) -> None:
+    """After a restore, take in the VMs and backups that differ from the database.
+
+    It shows a preview, and asks on a terminal. No guest is stopped. It is safe to repeat. After a
+    confirmation, it fails if something still differs, or if the zone still waits for a host.
+    """
+    if (force or dismiss) and (vm is None or (force and dismiss)):
+        raise CommandError("--force and --dismiss need --vm, and exclude each other")
+    mode = "force" if force else "dismiss" if dismiss else ""
+    zone = outages.through_outages(session.zone_id)
+
+    def ask(vm_id: int, *, check_only: bool) -> _Element:
+        call = partial(session.document, "one.zone.reclaim", zone, vm_id, check_only, mode)
+        return outages.through_outages(call)
+
+    for name in give_up:
+        outages.through_outages(partial(session.call, "one.zone.giveup", zone, name))
+    listing = _wait_for_comparison(session, zone, wait)
+    listed = (*listing.iterfind("VM/ID"), *listing.iterfind("BACKUPS/VM_ID"))
+    ids = sorted({int(element.text or 0) for element in listed}) if vm is None else [vm]
+    results = {vm_id: _show(ask(vm_id, check_only=True)) for vm_id in ids}
+    ids = [vm_id for vm_id in ids if results[vm_id] != "none"]
+    is_compared = _show_sources(listing)
+    if not ids:
+        subject = "Nothing differs" if vm is None else f"VM {vm} does not differ"
+        echo(f"{subject}{'' if is_compared else ' so far'}.")
+    elif "ready" in results.values():
+        confirm = confirm or (sys.stdin.isatty() and click.confirm("Go on?", err=True))
+        if not confirm:
+            echo("This was a preview. To carry it out, add --confirm.")
+            return
+        blocked = _carry_out(ids, partial(ask, check_only=False))
+        for vm_id, answer in blocked.items():
+            if results[vm_id] == "ready":
+                _show(answer)
+        echo(
+            f"{'Dismissed' if dismiss else 'Reclaimed'} {len(ids) - len(blocked)} of {len(ids)} VMs."
+        )
+        ids = list(blocked)
+    if confirm and ids:
+        raise CommandError(f"Not reclaimed: VM {', '.join(map(str, ids))}. See 'To do' above")
+    if confirm and vm is None and not is_compared:
+        raise CommandError("The comparison is incomplete. Repeat this command once it has ended")
+
+
+def _wait_for_comparison(session: Session, zone: int, seconds: int) -> _Element:
+    """Return the list of differences once every host has answered or failed, or the time is up."""
+    deadline, has_said = time.monotonic() + seconds, False
+    while True:
+        listing = outages.through_outages(partial(session.document, "one.zone.differences", zone))
+        if listing.findtext("STATE") != "COMPARING" or time.monotonic() >= deadline:
+            return listing
+        if not has_said:
+            echo("The zone is comparing its database with its hosts.", err=True)
+            has_said = True
+        time.sleep(outages.POLL_SECONDS)
+
+
+def _show(answer: _Element) -> str:
+    """Print what differs about a VM and what follows, and return the answer's RESULT."""
+    if reasons := "; ".join(reason.text or "" for reason in answer.iterfind("REASON")):
+        echo(f"VM {answer.findtext('VM_ID')} ({answer.findtext('NAME')}): {reasons}")
+    for tag, label in (("EFFECT", ""), ("OBSTACLE", "To do: ")):
+        for line in answer.iterfind(tag):
+            echo(f"  {label}{line.text}")
+    return answer.findtext("RESULT", "")
+
+
+def _show_sources(listing: _Element) -> bool:
+    """Print what is not compared, and return whether the zone waits for none of it."""
+    for source in listing.iterfind("SOURCE"):
+        kind, name, status, error = map(source.findtext, ("KIND", "NAME", "STATUS", "ERROR"))
+        echo(f"Not compared: {kind} {name} ({status}){f': {error}' if error else ''}")
+        if status == "awaited":
+            echo(f"  If it is off for good: onezone reclaim --give-up {name}")
+    return listing.findtext("STATE") == "COMPARED"
+
+
+def _carry_out(ids: Iterable[int], take_in: Callable[[int], _Element]) -> dict[int, _Element]:
+    """Reclaim VMs until no call makes progress, and return the answers for those that remain.
+
+    A VM may be blocked only until another one is reclaimed.
+    """
+    while True:
+        answers = {vm_id: take_in(vm_id) for vm_id in ids}
+        results = {vm_id: answer.findtext("RESULT") for vm_id, answer in answers.items()}
+        if all(result == "blocked" for result in results.values()):
+            return answers
+        ids = [vm_id for vm_id, result in results.items() if result in ("blocked", "partly")]

@@ -1,0 +1,138 @@
+"""Decides the one log entry that reclaims a VM.
+
+An address, port or persistent image may have passed from one differing VM to another, even in a
+circle. Such VMs are reclaimed together: all release first, and then all book.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import Failure
+from oned.model.common import usage
+from oned.resources.vms.capacity import demand
+from oned.resources.vms.definition import spec
+from oned.resources.vms.history import transitions
+from oned.resources.vms.lifecycle import engine, store
+from oned.resources.vms.lifecycle.run import Run
+from oned.resources.vms.machine import uuids
+from oned.resources.vms.model import Vm
+from oned.resources.vms.steps import teardown
+from oned.resources.zone.reclaiming import addresses, definition, disks, evidence, places
+from oned.resources.zone.reclaiming.intake import Blocked, Intake
+from oned.resources.zone.restores import differences
+from oned.resources.zone.restores.differences import Difference
+
+TOGETHER_MAX = 16
+"""The most VMs in one entry. A longer chain is reclaimed from its other end."""
+
+
+class Decision(NamedTuple):
+    """The result for one VM.
+
+    Attributes:
+        lines: what happens, or what is in the way.
+        trial: a copy of the call that has the change; None if the VM cannot be reclaimed.
+    """
+
+    lines: list[str]
+    trial: Call | None = None
+
+
+def decide(call: Call, difference: Difference, *, is_forced: bool = False) -> Decision:
+    """Work out the change that reclaims a VM. The given call stays without changes."""
+    group = {difference.vm: difference}
+    while True:
+        trial = call.again()
+        try:
+            with Draft(trial) as draft:
+                lines = _reclaim(draft, list(group.values()), is_forced=is_forced)
+        except Failure as failure:
+            return Decision([failure.text])
+        except Blocked as blocked:
+            holders = {oid for obstacle in blocked.obstacles for oid in obstacle.holders}
+            loaded = (differences.load(call.reader, oid) for oid in sorted(holders - group.keys()))
+            others = {other.vm: other for other in loaded if other}
+            if not others:
+                is_own = blocked.vm_id == difference.vm
+                prefix = "" if is_own else f"it depends on VM {blocked.vm_id}: "
+                return Decision([prefix + obstacle.text for obstacle in blocked.obstacles])
+            if len(group) + len(others) > TOGETHER_MAX:
+                return Decision([f"reclaim VM {min(others)} first"])
+            group |= others
+        else:
+            return Decision(lines, trial)
+
+
+def _reclaim(draft: Draft, group: Sequence[Difference], *, is_forced: bool) -> list[str]:
+    """Reclaim the first VM of a group, and the others with it. Return what happens to them."""
+    records = [
+        evidence.choose_record(draft.call, member, is_forced=is_forced and member is group[0])
+        for member in group
+    ]
+    for member in group:
+        # A guest that differs from its record may use more than is booked for it.
+        differences.release(draft, member.vm, keeps_holds=bool(member.record and member.conflicts))
+    formers = [
+        _release(draft, member.vm, has_ended=record is None)
+        for member, record in zip(group, records, strict=True)
+    ]
+    lines = []
+    for member, record, former in zip(group, records, formers, strict=True):
+        if record:
+            own = _book(Intake(draft, record), member, former)
+        else:
+            own = ["it ends in the database; nothing is deleted on any host"]
+        prefix = "" if member is group[0] else f"together with VM {member.vm}: "
+        lines += [prefix + line for line in own]
+    return lines
+
+
+def _release(draft: Draft, oid: int, *, has_ended: bool) -> Vm | None:
+    """Give back all that the database's version of a VM books, and return it. No host is told."""
+    stored = draft.call.peek(Vm, oid)
+    if stored is None or not stored.lifecycle_state.exists:
+        return None
+    vm = draft.edit(Vm, oid)
+    usage.refund(draft, vm.uid, vm.gid, demand.usage(vm))
+    with store.editing(draft, vm) as run:
+        if run.open:
+            engine.abandon_interrupted(run)
+            engine.operation_of(run).abandon(run)
+        run.open = None
+        if has_ended:
+            _end(run)
+        else:
+            spec.release(draft, vm, damaged=False)
+        run.book([])
+        run.orders.clear()
+    if draft.call.has(uuids.UUIDS.level):
+        draft.delete(uuids.UUIDS, oid)
+    return vm
+
+
+def _end(run: Run) -> None:
+    vm = run.vm
+    teardown.set_saving(vm, "NO")  # Its termination has saved the persistent disks.
+    vm.state, vm.lcm_state = teardown.end_vm(run).value
+    run.log("I", f"reclaimed by {run.call.caller.uname} as terminated; new state is DONE")
+
+
+def _book(intake: Intake, difference: Difference, former: Vm | None) -> list[str]:
+    vm = intake.vm
+    differences.remove_notice(vm)
+    placements = places.locate(intake)
+    disks.book(intake)
+    addresses.book(intake)
+    intake.check()
+    definition.book(intake, former)
+    places.book(intake, placements, difference.sightings)
+    intake.check()
+    for note in intake.notes:
+        transitions.log(intake.draft, vm, "W", f"reclaimed: {note}")
+    state = vm.lifecycle_state
+    where = f" on {vm.current_history.hostname}" if state.is_on_host else ""
+    return [f"it becomes {state.name}{where}, owned by {vm.uname}", *intake.notes]

@@ -1,0 +1,150 @@
+"""The state of one VM's reclaiming, and the zone's objects for those that its record names.
+
+After a restore, an ID may belong to another object, and a name to another tenant. So an ID counts
+only if it was given out before the restored point, and a name only together with its owner.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from typing import NamedTuple, TypeVar
+
+from oned.model import comparison
+from oned.model.access.callers import ONEADMIN
+from oned.model.access.permissions import Lock, Permissions
+from oned.model.accounts.groups import Group
+from oned.model.accounts.users import User
+from oned.model.calls.draft import Draft
+from oned.model.pools import objects
+from oned.model.pools.objects import PoolObject
+from oned.resources.datastores import Datastore
+from oned.resources.vms.records.model import Reference, VmRecord
+from oned.resources.zone.restores import former_ids
+
+T = TypeVar("T", bound=PoolObject)
+
+_OWNER_BITS, _GROUP_BITS = 0o700, 0o070
+
+
+class Obstacle(NamedTuple):
+    """Why a VM cannot be reclaimed, and what to do. ``holders`` are VMs that have what it needs."""
+
+    text: str
+    holders: tuple[int, ...] = ()
+
+
+class Blocked(Exception):
+    """A VM cannot be reclaimed now. The draft must be discarded."""
+
+    def __init__(self, vm_id: int, *obstacles: Obstacle) -> None:
+        super().__init__(vm_id, *obstacles)
+        self.vm_id = vm_id
+        self.obstacles = obstacles
+
+
+class Intake:
+    """A record that is being taken into a draft.
+
+    Attributes:
+        vm: the record's version, whose references are rewritten to this zone's IDs.
+        notes: how the reclaimed VM will differ from its record.
+    """
+
+    def __init__(self, draft: Draft, record: VmRecord) -> None:
+        self.draft = draft
+        self.call = draft.call
+        self.record = record
+        self.vm = record.vm()
+        self.notes: list[str] = []
+        self._obstacles: list[Obstacle] = []
+        self._common_ids = former_ids.common_with(self.call.reader, record.stamp.history)
+
+    def note(self, text: str) -> None:
+        if text not in self.notes:
+            self.notes.append(text)
+
+    def block(self, text: str, holders: Collection[int] = ()) -> None:
+        """Add an obstacle and continue, so that the administrator learns of all at once."""
+        self._obstacles.append(Obstacle(text, tuple(sorted(holders))))
+
+    def check(self) -> None:
+        """Raise ``Blocked`` if there are obstacles."""
+        if self._obstacles:
+            raise Blocked(self.vm.oid, *dict.fromkeys(self._obstacles))
+
+    def reference(self, model: type[PoolObject], oid: int) -> Reference:
+        """Return what the record says of an object. One that was deleted by then has no name."""
+        return self.record.reference(model.KIND, oid) or Reference(model.KIND.root, oid, "")
+
+    def is_common(self, model: type[PoolObject], oid: int) -> bool:
+        """Whether an ID is known to mean the same here as in the record's history."""
+        return oid <= self._common_ids.get(model.KIND.table, -1)
+
+    def same(self, model: type[T], oid: int) -> T | None:
+        """Return the object with this ID, unless the ID now belongs to another one."""
+        current, recorded = self.call.peek(model, oid), self.reference(model, oid)
+        if current is None or self.is_common(model, oid):
+            return current
+        has_owner = not model.KIND.per_owner or current.uname == recorded.uname
+        return current if current.name == recorded.name and has_owner else None
+
+    def find(self, model: type[T], oid: int) -> T | None:
+        """Return the same object, or the one that was created again with its name and owner."""
+        if current := self.same(model, oid):
+            return current
+        return self.namesake(model, oid, self.heir(self.reference(model, oid)))
+
+    def namesake(self, model: type[T], oid: int, owner: User) -> T | None:
+        """Return the object of ``owner`` that has the name of a recorded one."""
+        recorded = self.reference(model, oid)
+        new_id = objects.named(self.call.reader, model.KIND, recorded.name, owner.oid)
+        if new_id is None:
+            return None
+        if model.KIND.per_owner and owner.name != recorded.uname and self.is_common(model, new_id):
+            return None  # It existed beside the recorded one, so it is no replacement.
+        if new_id != oid:
+            self.note(f'{model.KIND.word} "{recorded.name}" has the ID {new_id} instead of {oid}')
+        return self.call.view(model, new_id)
+
+    def heir(self, owned: Reference | PoolObject) -> User:
+        """Return an object's owner if that user still has the same ID and name, else oneadmin."""
+        user = self.call.peek(User, owned.uid)
+        return user if user and user.name == owned.uname else self.call.view(User, ONEADMIN)
+
+    def set_owner(self, owned: PoolObject, title: str) -> None:
+        """Replace an unknown owner or group. What was shared with them is not passed on."""
+        user, group = self.heir(owned), self.call.peek(Group, owned.gid)
+        if owned.lock:
+            locker = user.oid if owned.lock.owner == owned.uid else ONEADMIN
+            owned.lock = Lock(owned.lock.level, locker, owned.lock.time)
+        if user.oid != owned.uid:
+            self.note(f"{title} goes to {user.name}: its owner {owned.uname} is unknown")
+            group = self.call.view(Group, ONEADMIN)
+            owned.permissions = Permissions(owned.permissions.mode & _OWNER_BITS)
+        elif group is None or group.name != owned.gname:
+            group = self.call.view(Group, user.gid)
+            self.note(f"{title} goes to group {group.name}: its group {owned.gname} is unknown")
+            owned.permissions = Permissions(owned.permissions.mode & ~_GROUP_BITS)
+        owned.uid, owned.uname = user.oid, user.name
+        owned.gid, owned.gname = group.oid, group.name
+
+    def require_datastore(self, oid: int) -> Datastore | None:
+        """Return a datastore, or add an obstacle. It needs its former ID, which is in its paths."""
+        recorded, datastore = self.reference(Datastore, oid), self.same(Datastore, oid)
+        driver, path = (recorded.facts.get(name, "") for name in ("TM_MAD", "BASE_PATH"))
+        if datastore and (
+            self.is_common(Datastore, oid)
+            or (datastore.tm_mad, datastore.base_path) == (driver, path)
+        ):
+            comparison.LOST_DATASTORES.put(self.draft, comparison.host_key(recorded.name), None)
+            return datastore
+        text = (
+            f'create the datastore "{recorded.name}" again, with TM_MAD={driver} and its former'
+            f" settings (onedatastore create). It gets its ID {oid} and its directory {path} back"
+        )
+        namesake = objects.named(self.call.reader, Datastore.KIND, recorded.name)
+        for other in dict.fromkeys((oid, namesake)):
+            if other is not None and self.call.peek(Datastore, other):
+                text += f". First delete datastore {other}, which is a different one"
+        self.block(text)
+        return None

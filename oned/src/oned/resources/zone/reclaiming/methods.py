@@ -1,0 +1,111 @@
+"""``one.zone.reclaim``."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from enum import StrEnum
+
+from oned.model.access.permissions import Right
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.failures import wrong_parameter
+from oned.model.calls.registry import Parameter, Registry, Type, boolean, integer
+from oned.model.common import verbs
+from oned.model.pools import xml
+from oned.model.tables.levels import Level
+from oned.model.zones import Zone
+from oned.resources.backups import chains
+from oned.resources.vms.model import Vm
+from oned.resources.zone.reclaiming import decision
+from oned.resources.zone.restores import differences, holds
+from oned.resources.zone.restores.differences import Difference
+from oned.resources.zone.restores.methods import authorize
+
+_FORCE, _DISMISS = "force", "dismiss"
+
+
+class Result(StrEnum):
+    """The RESULT of an answer."""
+
+    NONE = "none"
+    """Nothing differs, perhaps because an earlier call has succeeded."""
+    READY = "ready"
+    """Without ``check_only``, the call would change something."""
+    BLOCKED = "blocked"
+    PARTLY = "partly"
+    """The call has taken in one difference, and the VM has more."""
+    DONE = "done"
+
+
+def register(registry: Registry) -> None:
+    registry.write(
+        "one.zone.reclaim",
+        _reclaim,
+        *(integer("id"), integer("vm_id"), boolean("check_only")),
+        Parameter("mode", Type.STRING, default=""),
+        rights=verbs.needed(Right.ADMIN, Zone.KIND),
+        summary="Take in how a VM differs after a restore, or preview that, as XML"
+        " (not in OpenNebula)",
+    )
+
+
+def _reclaim(call: Call, oid: int, vm_id: int, check_only: bool, mode: str) -> str:
+    """Take in a VM's own difference, or else the next one of its backups."""
+    _check(call, oid, vm_id, mode)
+    difference = differences.load(call.reader, vm_id)
+    if mode == _DISMISS:
+        return _dismiss(call, vm_id, difference, check_only=check_only)
+    backups = chains.differences(call.reader, vm_id)
+    lines, trial = [], None
+    if difference:
+        lines, trial = decision.decide(call, difference, is_forced=mode == _FORCE)
+    effects, obstacles = (lines, []) if trial else ([], lines)
+    effects += [line for chain in backups for line in chains.preview(call, chain)]
+    if not (trial or backups):
+        result = Result.BLOCKED if difference else Result.NONE
+    elif check_only:
+        result = Result.READY
+    elif trial:
+        call.ids.update(trial.ids)
+        call.change(*trial.changes)
+        result = Result.PARTLY if backups else Result.DONE
+    else:  # A VM that stays locked must still be restorable from its backups.
+        with Draft(call) as draft:
+            chains.reclaim(draft, backups[0])
+        result = Result.PARTLY if difference or backups[1:] else Result.DONE
+    name = difference.name if difference else next((chain.vm_name for chain in backups), "")
+    reasons = difference.reasons if difference else ["its backups differ"] * bool(backups)
+    return _answer(vm_id, name, result, reason=reasons, effect=effects, obstacle=obstacles)
+
+
+def _check(call: Call, oid: int, vm_id: int, mode: str) -> None:
+    authorize(call, oid)
+    if vm_id < 0:
+        raise wrong_parameter("vm_id must be the ID of a VM: see one.zone.differences")
+    if mode not in ("", _FORCE, _DISMISS):
+        raise wrong_parameter(f'mode must be empty, "{_FORCE}" or "{_DISMISS}"')
+    call.require(Level.OPERATIONS, "Reclaiming VMs")
+
+
+def _dismiss(call: Call, vm_id: int, difference: Difference | None, *, check_only: bool) -> str:
+    if difference is None:
+        return _answer(vm_id, "", Result.NONE)
+    is_stored = difference.is_managed and call.peek(Vm, vm_id) is not None
+    if not check_only:
+        with Draft(call) as draft:
+            differences.dismiss(draft, vm_id)
+            if is_stored:
+                holds.keep_from_scheduler(draft, draft.edit(Vm, vm_id))
+    effects = (
+        "it is unlocked, and stays as the database has it" if is_stored else "it stays unmanaged",
+        "it can no longer be reclaimed; addresses and images that are held for it stay held",
+    )
+    result = Result.READY if check_only else Result.DONE
+    return _answer(vm_id, difference.name, result, reason=difference.reasons, effect=effects)
+
+
+def _answer(vm_id: int, name: str, result: Result, **lines: Iterable[str]) -> str:
+    fields = [("VM_ID", str(vm_id)), ("NAME", name), ("RESULT", result.value)]
+    fields += [(tag.upper(), text) for tag, texts in lines.items() for text in texts]
+    inner = "".join(f"<{tag}>{xml.escape(xml.printable(text))}</{tag}>" for tag, text in fields)
+    return f"<RECLAIM>{inner}</RECLAIM>"

@@ -1,0 +1,163 @@
+"""Books a reclaimed VM on its hosts, and ends the operation that its record was written in."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+
+from oned.model.access.callers import ONEADMIN
+from oned.model.pools import objects
+from oned.model.tables import attributes
+from oned.model.vm_states import State
+from oned.resources.clusters import DEFAULT, Cluster
+from oned.resources.hosts.model import Host
+from oned.resources.hosts.records import LEFTOVERS
+from oned.resources.vms.capacity import vnc_ports
+from oned.resources.vms.guest import guest_commands
+from oned.resources.vms.lifecycle import engine, store
+from oned.resources.vms.lifecycle.declaration import KINDS, create
+from oned.resources.vms.lifecycle.placements import PLACEMENTS, Placement, Role
+from oned.resources.vms.lifecycle.run import OpenOperation, Run
+from oned.resources.zone.reclaiming.intake import Intake
+from oned.resources.zone.restores.sightings import Sighting
+
+_NOT_RECORDED = ("backup", "backup-restore", "disk-saveas", "exec", "exec-cancel")
+"""Operations that need an image or a row which no record has. They change no placement."""
+
+_HANDOVER_STEPS = ("send", "recall", "probe")
+"""In these steps of a live migration, the guest may already run on the target."""
+
+
+def locate(intake: Intake) -> list[Placement]:
+    """Return the record's placements with this zone's hosts and epochs, and take their ports."""
+    placements = []
+    for recorded in intake.record.placements:
+        epoch = intake.draft.new_id(PLACEMENTS.name)
+        if recorded.is_stored:
+            cluster_id = _cluster_id(intake, recorded.cluster_id)
+            place = recorded._replace(host_id=-2 - epoch, cluster_id=cluster_id)
+        elif host := _find_host(intake, recorded.host_id, recorded.hostname):
+            place = recorded._replace(
+                host_id=host.oid, hostname=host.name, cluster_id=host.cluster_id
+            )
+            _take_port(intake, place)
+        elif recorded.role == Role.RETIRED:
+            intake.note(f"its former host {recorded.hostname} is unknown, and is not cleaned up")
+            continue
+        else:
+            driver = recorded.vm_mad
+            intake.block(
+                f"add its host: onehost create {recorded.hostname} -i {driver} -v {driver}"
+            )
+            place = recorded
+        intake.require_datastore(place.ds_id)
+        placements.append(place._replace(epoch=epoch))
+    if stay := intake.vm.record:
+        if host := _find_host(intake, stay.hid, stay.hostname):
+            stay.hid, stay.hostname, stay.cid = host.oid, host.name, host.cluster_id
+        else:
+            stay.hid, stay.cid = -1, _cluster_id(intake, stay.cid)
+    return placements
+
+
+def _find_host(intake: Intake, oid: int, name: str) -> Host | None:
+    """Find a host by its name, which is its address, or else by its ID if it was renamed."""
+    named = objects.named(intake.call.reader, Host.KIND, intake.reference(Host, oid).name or name)
+    return intake.same(Host, oid) if named is None else intake.call.view(Host, named)
+
+
+def _cluster_id(intake: Intake, oid: int) -> int:
+    cluster = intake.find(Cluster, oid)
+    return cluster.oid if cluster else DEFAULT
+
+
+def _take_port(intake: Intake, place: Placement) -> None:
+    if not place.port:
+        return
+    name = vnc_ports.row_name(place.host_id, place.port)
+    row = intake.draft.get(attributes.ROWS, name)
+    if row and (holder := int(row.body.split()[0])) != place.vm:
+        intake.block(
+            f"VM {holder} has its console port {place.port} on {place.hostname}: migrate or"
+            " undeploy that VM",
+            [holder],
+        )
+    body = intake.record.port_holder.removesuffix(vnc_ports.UNKNOWN)
+    is_own = body.partition(" ")[0] == str(place.vm)
+    intake.draft.put(attributes.ROWS, attributes.Attribute(name, body if is_own else str(place.vm)))
+
+
+def book(intake: Intake, placements: list[Placement], sightings: Sequence[Sighting]) -> None:
+    """Book the placements, even beyond a host's capacity, and order what brings the VM to rest."""
+    draft, vm = intake.draft, intake.vm
+    running_on = {
+        sighting.source.name
+        for sighting in sightings
+        if sighting.domain and not sighting.domain["halted"]
+    }
+    run = Run(draft, vm)
+    with store.saving(run), engine.transition(run, f"reclaimed by {intake.call.caller.uname}"):
+        run.book(placements)
+        for place in placements:
+            draft.delete(LEFTOVERS, place.host_id, vm.oid)
+            if place.role == Role.RETIRED:
+                run.continue_retirement(place, json.loads(place.remaining or "[]"))
+        if operation := intake.record.operation:
+            _recover(intake, run, operation, running_on)
+        has_domain = any(sighting.domain for sighting in sightings)
+        inspection = create("inspect")
+        if (
+            run.open is None
+            and inspection.may_begin(run)
+            and has_domain != (run.state is State.RUNNING)
+        ):
+            engine.impose(run, inspection)
+    for place in run.placements:
+        if place.role == Role.RETIRED and not place.is_stored and place.hostname in running_on:
+            _block_stray(intake, place)
+
+
+def _recover(intake: Intake, run: Run, operation: OpenOperation, running_on: set[str]) -> None:
+    """End an operation as ``onevm recover --failure`` does: by what its host finds.
+
+    Repeating its step instead could stop a guest, or revert a disk a second time.
+    """
+    vm, kind = run.vm, operation.kind
+    if kind not in KINDS:
+        intake.block(f"upgrade the servers: they do not know its operation {kind}")
+    elif kind in _NOT_RECORDED:
+        vm.state, vm.lcm_state = State[operation.began_in].value
+        text = f"its operation {kind} was interrupted, and must be repeated"
+        intake.note(text)
+        run.error(f"Reclaimed after a restore: {text}")
+        if kind.startswith("exec"):
+            guest_commands.fail(run.draft, vm, "The zone was restored")
+    elif not KINDS[kind].KIND.is_hidden:
+        run.open = _renewed(run, operation)
+        target = run.placement(Role.TARGET) if run.has(Role.TARGET) else None
+        has_arrived = bool(target and run.spans_hosts and target.hostname in running_on)
+        if target and has_arrived and operation.step not in _HANDOVER_STEPS:
+            _block_stray(intake, target)
+        elif not run.state.is_failure:
+            intake.note(f"its interrupted operation {kind} ends as its host finds it")
+            engine.recover(run, success=has_arrived)
+
+
+def _renewed(run: Run, operation: OpenOperation) -> OpenOperation:
+    """Give an operation a new ID, and no caller whose ID may be another's by now."""
+    interrupted = operation.interrupted
+    if interrupted and OpenOperation(*json.loads(interrupted)).kind in _NOT_RECORDED:
+        interrupted = ""
+    return operation._replace(
+        id=run.draft.new_id(store.OPERATIONS.name),
+        uid=ONEADMIN,
+        gid=ONEADMIN,
+        interrupted=interrupted,
+    )
+
+
+def _block_stray(intake: Intake, place: Placement) -> None:
+    intake.block(
+        f"its guest runs on {place.hostname}, which its record would clean up. If that guest is"
+        f" a stale copy, end it there: virsh destroy one-{place.vm}"
+    )

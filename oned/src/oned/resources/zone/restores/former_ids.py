@@ -1,0 +1,35 @@
+"""Remembers which IDs mean the same in a restored database as in the history that it has left."""
+
+from __future__ import annotations
+
+from oned.model import comparison
+from oned.model.calls.draft import Draft
+from oned.model.calls.json_rows import JsonRows
+from oned.model.pools.objects import MODELS
+from oned.model.tables import counters, zone_history
+from oned.model.tables.entry import Reader
+from oned.resources.datastores import Datastore
+from oned.resources.vms.records.model import Reference
+from oned.resources.zone.restores.baseline import short_name
+
+_LAST_IDS = JsonRows(f"{comparison.PREFIX}LAST_IDS_", dict[str, int])
+
+
+def remember(draft: Draft) -> None:
+    """Store the counters at the restored point. A federation may renumber shared objects."""
+    reader = draft.call.reader
+    tables = sorted(model.KIND.table for model in MODELS.values() if not model.KIND.shared)
+    last_ids = {table: counters.last_oid(reader, table) for table in tables}
+    _LAST_IDS.put(draft, short_name(zone_history.read(reader)), last_ids)
+
+
+def keep_for_datastore(draft: Draft, recorded: Reference) -> None:
+    """Let a datastore that the database lacks get its ID back when it is created again."""
+    current = draft.call.peek(Datastore, recorded.oid)
+    if current is None or current.name != recorded.name:
+        comparison.LOST_DATASTORES.put(draft, comparison.host_key(recorded.name), recorded.oid)
+
+
+def common_with(reader: Reader, history: str) -> dict[str, int]:
+    """Return the last ID of each table that is known to mean the same in ``history``."""
+    return _LAST_IDS.get(reader, short_name(history)) or {}

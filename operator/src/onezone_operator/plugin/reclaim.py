@@ -1,0 +1,193 @@
+"""``kubectl onezone reclaim``, which does what ``onezone reclaim`` does, through the pod proxy."""
+
+from __future__ import annotations
+
+import asyncio
+import sys
+import time
+import xml.etree.ElementTree as ET
+from collections.abc import Iterable
+from typing import Any
+
+import click
+
+from onezone_operator.errors import Forbidden, OperatorError, ZoneRefused
+from onezone_operator.kube import KubeReader
+from onezone_operator.models.zone_objects import Parameter
+from onezone_operator.plugin import completion, direct, gather
+from onezone_operator.plugin.session import Seconds, login_from, login_options, run
+from onezone_operator.plugin.view import Facts
+from onezone_operator.zone.objects import parse_document
+
+POLL_SECONDS = 1.0
+_ID_MAX = 2**31 - 1
+
+
+@click.command()
+@click.argument("zone", shell_complete=completion.zones)
+@click.option("--vm", metavar="ID", type=click.IntRange(0, _ID_MAX), help="Only this VM.")
+@click.option("--confirm", is_flag=True, help="Do not ask.")
+@click.option(
+    "--give-up",
+    metavar="HOST",
+    multiple=True,
+    help="Stop waiting for a host or datastore, at once. Make sure that it runs no guest.",
+)
+@click.option(
+    "--force", is_flag=True, help="With --vm: take its record, although its host differs."
+)
+@click.option("--dismiss", is_flag=True, help="With --vm: keep the database as it is, and unlock.")
+@click.option(
+    "--timeout",
+    "seconds",
+    type=Seconds(0, 86400),
+    default=300,
+    show_default=True,
+    help="Seconds to wait for a leader, and for a comparison that is running.",
+)
+@login_options
+def reclaim(
+    zone: str,
+    *,
+    vm: int | None,
+    confirm: bool,
+    give_up: tuple[str, ...],
+    force: bool,
+    dismiss: bool,
+    seconds: float,
+    **options: Any,
+) -> None:
+    """After a restore, take in the VMs and backups that differ from the database.
+
+    It shows a preview, and asks on a terminal. No guest is stopped. It is safe to repeat. After a
+    confirmation, it fails if something still differs, or if the zone still waits for a host. You
+    must be allowed to read oneadmin's Secret, and to use the pods' proxy.
+    """
+    if (force or dismiss) and (vm is None or (force and dismiss)):
+        raise click.UsageError("--force and --dismiss need --vm, and exclude each other")
+    mode = "force" if force else "dismiss" if dismiss else ""
+    login = login_from(options)
+
+    async def call() -> int:
+        async with login.open() as (kube, namespace):
+            leader = _Leader(kube, namespace, zone, seconds)
+            try:
+                for name in give_up:
+                    await leader.call("one.zone.giveup", name)
+                return 0 if await _review(leader, vm, mode, confirm=confirm) else 1
+            except ZoneRefused as error:
+                click.echo(f"error: {error}", err=True)
+                return 1
+
+    run(call)
+
+
+class _Leader:
+    """Makes calls that are safe to repeat, and follows a failover for up to ``seconds``."""
+
+    def __init__(self, kube: KubeReader, namespace: str, zone: str, seconds: float) -> None:
+        self.zone = zone
+        self._kube = kube
+        self._namespace = namespace
+        self._seconds = seconds
+        self._facts: Facts | None = None
+
+    async def call(self, method: str, *parameters: Parameter) -> Any:
+        deadline = time.monotonic() + self._seconds
+        while True:
+            if self._facts is None:
+                manifest = await gather.read_one(self._kube, self._namespace, self.zone)
+                self._facts = await gather.gather(self._kube, manifest)
+            try:
+                return await direct.call_leader(self._kube, self._facts, method, *parameters)
+            except (ZoneRefused, Forbidden):
+                raise
+            except OperatorError:
+                if time.monotonic() >= deadline:
+                    raise
+            self._facts = None
+            await asyncio.sleep(POLL_SECONDS)
+
+    async def reclaim(self, vm_id: int, mode: str, *, check_only: bool) -> ET.Element:
+        return parse_document(await self.call("one.zone.reclaim", vm_id, check_only, mode))
+
+    async def wait_for_comparison(self) -> ET.Element:
+        """Return the differences once every host has answered or failed, or the time is up."""
+        deadline = time.monotonic() + self._seconds
+        while True:
+            listing = parse_document(await self.call("one.zone.differences"))
+            if listing.findtext("STATE") != "COMPARING" or time.monotonic() >= deadline:
+                return listing
+            await asyncio.sleep(POLL_SECONDS)
+
+
+async def _review(leader: _Leader, vm: int | None, mode: str, *, confirm: bool) -> bool:
+    """Show the preview, and carry it out if that is confirmed. Return whether all went well."""
+    listing = await leader.wait_for_comparison()
+    listed = (*listing.iterfind("VM/ID"), *listing.iterfind("BACKUPS/VM_ID"))
+    ids = sorted({int(element.text or 0) for element in listed}) if vm is None else [vm]
+    results = {
+        vm_id: _show(leader.zone, await leader.reclaim(vm_id, mode, check_only=True))
+        for vm_id in ids
+    }
+    ids = [vm_id for vm_id in ids if results[vm_id] != "none"]
+    is_compared = _show_sources(leader.zone, listing)
+    if not ids:
+        subject = "Nothing differs" if vm is None else f"VM {vm} does not differ"
+        click.echo(f"{subject}{'' if is_compared else ' so far'}.")
+    elif "ready" in results.values():
+        confirm = confirm or (sys.stdin.isatty() and click.confirm("Go on?", err=True))
+        if not confirm:
+            click.echo("This was a preview. To carry it out, add --confirm.")
+            return True
+        blocked = await _carry_out(leader, ids, mode)
+        for vm_id, answer in blocked.items():
+            if results[vm_id] == "ready":
+                _show(leader.zone, answer)
+        verb = "Dismissed" if mode == "dismiss" else "Reclaimed"
+        click.echo(f"{verb} {len(ids) - len(blocked)} of {len(ids)} VMs.")
+        ids = list(blocked)
+    problem = ""
+    if confirm and ids:
+        problem = f"not reclaimed: VM {', '.join(map(str, ids))}. See 'To do' above"
+    elif confirm and vm is None and not is_compared:
+        problem = "the comparison is incomplete. Repeat this command once it has ended"
+    if problem:
+        click.echo(f"error: {problem}", err=True)
+    return not problem
+
+
+async def _carry_out(leader: _Leader, ids: Iterable[int], mode: str) -> dict[int, ET.Element]:
+    """Reclaim VMs until no call makes progress, and return the answers for those that remain."""
+    while True:
+        answers = {vm_id: await leader.reclaim(vm_id, mode, check_only=False) for vm_id in ids}
+        results = {vm_id: answer.findtext("RESULT") for vm_id, answer in answers.items()}
+        if all(result == "blocked" for result in results.values()):
+            return answers
+        ids = [vm_id for vm_id, result in results.items() if result in ("blocked", "partly")]
+
+
+def _show(zone: str, answer: ET.Element) -> str:
+    """Print what differs about a VM and what follows, and return the answer's RESULT."""
+    if reasons := "; ".join(reason.text or "" for reason in answer.iterfind("REASON")):
+        _say(zone, f"VM {answer.findtext('VM_ID')} ({answer.findtext('NAME')}): {reasons}")
+    for tag, label in (("EFFECT", ""), ("OBSTACLE", "To do: ")):
+        for line in answer.iterfind(tag):
+            _say(zone, f"  {label}{line.text}")
+    return answer.findtext("RESULT", "")
+
+
+def _show_sources(zone: str, listing: ET.Element) -> bool:
+    """Print what is not compared, and return whether the zone waits for none of it."""
+    for source in listing.iterfind("SOURCE"):
+        kind, name, status, error = map(source.findtext, ("KIND", "NAME", "STATUS", "ERROR"))
+        _say(zone, f"Not compared: {kind} {name} ({status}){f': {error}' if error else ''}")
+        if status == "awaited":
+            _say(zone, f"  If it is off for good: onezone reclaim --give-up {name}")
+    return listing.findtext("STATE") == "COMPARED"
+
+
+def _say(zone: str, line: str) -> None:
+    """Print a line of the zone's, with this command's name, and without control characters."""
+    line = line.replace("onezone reclaim --", f"kubectl onezone reclaim {zone} --")
+    click.echo("".join(letter if letter.isprintable() else "?" for letter in line))
