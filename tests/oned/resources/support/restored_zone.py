@@ -93,7 +93,11 @@ class RestoredZone(Zone):
 
     def restore(self, backup, *later):
         self.known._connection.commit()
-        self.known._connection.deserialize(backup.content)
+        # SQLite may crash in json_each if a connection that has used it is deserialized into.
+        source = sqlite3.connect(":memory:")
+        source.deserialize(backup.content)
+        source.backup(self.known._connection)
+        source.close()
         future = Future.after(self.known, backup.index)
         for copy in later:
             future.add(copy, copy.index)

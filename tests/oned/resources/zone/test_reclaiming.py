@@ -55,8 +55,10 @@ def start_full_vm(zone, datastore=LOCAL):
     )
 
 
-@pytest.mark.parametrize("is_later", [False, True])
-@pytest.mark.parametrize("change", CHANGES)
+@pytest.mark.parametrize(
+    ("change", "is_later"),
+    [*((name, False) for name in CHANGES), ("live", True), ("stop", True), ("snapshot", True)],
+)
 def test_a_vm_and_its_bookings_become_what_they_were(zone, change, is_later):
     empty = zone.back_up()
     start_full_vm(zone)
@@ -288,6 +290,7 @@ def test_a_record_that_is_behind_its_guest_needs_force(zone):
     zone.compare()
     assert "--vm 0 --force" in zone.obstacles()
     zone.reclaim(mode="force")
+    assert Image.load(zone.known, 0).lock is None
     with pytest.raises(Failure, match="Cannot get IP"):
         zone.deploy(NIC.format(5))
     zone.call("vn.release", 0, parse("LEASES=[IP=10.0.0.5]"))

@@ -85,9 +85,8 @@ def reclaim(
         for vm_id, answer in blocked.items():
             if results[vm_id] == "ready":
                 _show(answer)
-        echo(
-            f"{'Dismissed' if dismiss else 'Reclaimed'} {len(ids) - len(blocked)} of {len(ids)} VMs."
-        )
+        verb = "Dismissed" if dismiss else "Reclaimed"
+        echo(f"{verb} {len(ids) - len(blocked)} of {len(ids)} VMs.")
         ids = list(blocked)
     if confirm and ids:
         raise CommandError(f"Not reclaimed: VM {', '.join(map(str, ids))}. See 'To do' above")

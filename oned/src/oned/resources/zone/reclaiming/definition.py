@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from oned.model.access.callers import ONEADMIN
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import NO_EGID, User
 from oned.model.common import sealing, usage
@@ -99,7 +100,7 @@ def _continue_history(intake: Intake, former: Vm | None) -> None:
             old.close(intake.call.now)
         vm.record = old
         return
-    if not (intake.same(User, new.uid) and intake.same(Group, new.gid)):
+    if new.uid != ONEADMIN and not (intake.same(User, new.uid) and intake.same(Group, new.gid)):
         new.uid = new.gid = -1
     is_same_stay = old and (old.seq, old.stime, old.hid) == (new.seq, new.stime, new.hid)
     if old and not (is_same_stay and (new.etime or not old.etime)):

@@ -136,7 +136,15 @@ def remove_notice(vm: Vm) -> None:
 
 
 def release(draft: Draft, vm_id: int, *, keeps_holds: bool = False) -> None:
-    """Remove a difference with its lock and holds, for a caller that books the VM as it is."""
+    """Remove a difference with its lock and holds, for a caller that books the VM as it is.
+
+    ``keeps_holds`` leaves all addresses on hold, and the images that its record does not name.
+    """
+    if keeps_holds and (stored := ROWS.drafted(draft, vm_id)) and stored.record:
+        unnamed = tuple(oid for oid in stored.held.images if oid not in stored.record.images)
+        held = replace(stored.held, images=unnamed)
+        reservations.change(draft, vm_id, stored.held, held)
+        ROWS.put(draft, vm_id, replace(stored, held=held))
     difference = withdraw(draft, vm_id, keeps_holds=keeps_holds)
     if difference and difference.is_managed and (vm := draft.call.peek(Vm, vm_id)):
         holds.release_orders(draft, vm)
