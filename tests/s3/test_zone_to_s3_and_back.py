@@ -47,6 +47,7 @@ def test_a_zone_goes_into_a_bucket_and_comes_back(s3, tmp_path):
         assert told.pop("seconds") > 0
         assert told.pop("completed").endswith("Z")
         assert len(told.pop("sha256")) == 64
+        assert told.pop("last_change").endswith("Z")
         size = told.pop("size")
         assert told == {
             "location": location,

@@ -3,7 +3,10 @@
 import json
 import xmlrpc.client
 
+import pytest
+
 from oned.api.steps.request import Envelope
+from oned.resources.federation import differences, shared
 from oned.transactions.fair_scheduling import Work
 from tests.oned.federation.scenarios import ALICE, add_user, scenario
 
@@ -49,3 +52,27 @@ async def test_after_a_join_no_tenant_sees_the_records_of_a_former_user_with_the
     await world.settle()
     assert (await trail(slave))[0]["parameters"]["username"] == "former"
     assert await trail(slave, session=ALICE) == []
+
+
+@scenario
+async def test_accounts_that_return_to_a_restored_master_are_recorded(world):
+    master, *slaves = await world.federate(3)
+    backup = master.backup()
+    await add_user(master, "alice")
+    await master("user.addgroup", 2, 0)
+    await world.settle()
+    master.restore(backup)
+    await world.settle()
+    records = [record for record in await trail(master) if record["call"] == "federation.recover"]
+    changes = {record["parameters"]["object"]: record["parameters"]["change"] for record in records}
+    assert changes["user 2 (alice)"] == "created"
+    assert changes["user 2 in group 0 (administrators)"] == "created"
+    assert records[0]["from_zone"] in {slave.services.zone_id for slave in slaves}
+
+
+@pytest.mark.parametrize("part", shared.PARTS)
+def test_no_shared_row_is_named_by_its_table(part):
+    row = (part.only or 1, *[1] * (len(part.table.columns) - 1))
+    name = differences.name_of(part, row)
+    assert part.table.name not in name
+    assert "/" not in name.partition("(")[0]

@@ -17,6 +17,7 @@ from onezone_operator.reconcile import build_status, plan
 from onezone_operator.reconcile.steps import (
     AnnounceAuthority,
     ApplyObjects,
+    CreateAuthority,
     DropCertificates,
     IssueApiCertificate,
     IssueCertificates,
@@ -295,3 +296,24 @@ def test_certificate_that_lives_for_a_day_is_judged_by_its_life(left, reason):
     end = NOW + timedelta(hours=left)
     found = replace(ISSUED, not_before=end - timedelta(hours=24), not_after=end)
     assert condition(SECRET, observe(SECRET, api_certificate=found)).reason == reason
+
+
+def ending_with_the_ca(days):
+    end = NOW + timedelta(days=days)
+    observed = with_authority(
+        observe(api_certificate=replace(ISSUED, not_after=end)), not_after=end
+    )
+    return replace(observed, certificates=dict.fromkeys(observed.certificates, end))
+
+
+def test_certificates_that_end_with_their_ca_do_not_delay_its_rotation():
+    assert isinstance(step_of(OWN, ending_with_the_ca(20)), AnnounceAuthority)
+
+
+def test_an_expired_ca_is_named_and_the_advice_keeps_the_zone():
+    observed = replace(ending_with_the_ca(-20), reports={})
+    step = step_of(OWN, observed)
+    assert (step.reason, "delete Secret zone-ca" in step.message) == ("AuthorityExpired", True)
+    zone = OWN.model_copy(update={"status": build_status(OWN, observed, step, NOW)})
+    step = step_of(zone, replace(observed, authority=None))
+    assert step == CreateAuthority(observed.authority.zone_uuid, bootstrapped=True)

@@ -157,8 +157,8 @@ class Surveyor:
             await changes.decide(recovery.take, {}, version, is_last=False)
         *first, last = recovery.in_entries(found.rows)
         for rows in first:
-            await changes.decide(recovery.take, rows, version, is_last=False)
-        await changes.decide(recovery.take, last, version, is_last=True)
+            await changes.decide(recovery.take, rows, version, is_last=False, source=found.source)
+        await changes.decide(recovery.take, last, version, is_last=True, source=found.source)
         self.findings = None
 
 

@@ -7,18 +7,30 @@ from typing import NamedTuple
 
 from oned.model.access import rules
 from oned.model.access.acl import Rule
+from oned.model.access.callers import ONEADMIN
 from oned.model.accounts import second_factors
 from oned.model.accounts.disclosure import TOKEN_PASSWORD
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import User
+from oned.model.common.authorship import AUTHORS
 from oned.model.federation.app_jobs import JOBS
 from oned.model.federation.membership import MEMBERS
+from oned.model.pools.reference_sets import REFERENCES
 from oned.model.tables import attributes, counters
 from oned.model.tables.entry import Row
+from oned.resources.accounts.vdcs.grants import GRANTS, Grant
 from oned.resources.federation.shared import Part
 
 _OWNERSHIP = slice(3, 8)
 """The columns of a pool's row with the owner, the group and the permissions."""
+
+_NAMES = {
+    MEMBERS.name: "membership of zone {0}",
+    attributes.ROWS.name: "serveradmin's password",
+    counters.ROWS.name: "last ID of {0}",
+    AUTHORS.name: "author of the templates of app {1}",
+    JOBS.name: "transfer of app {0}",
+}
 
 
 class Meaning(NamedTuple):
@@ -34,11 +46,14 @@ def name_of(part: Part, row: Row) -> str:
         return f"{part.model.KIND.word} {row[0]} ({row[1]})"
     if part.table is rules.ROWS:
         return f"ACL rule {row[0]} ({Rule(*(int(each or 0) for each in row[1:]))})"
-    if part.table is MEMBERS:
-        return f"membership of zone {row[0]}"
-    if part.table is attributes.ROWS:
-        return "serveradmin's password"
-    return f"{part.table.name} {'/'.join(map(str, row[: len(part.table.key)]))}"
+    if part.table is REFERENCES:
+        owner, _, members = str(row[0]).lower().partition("/")
+        is_admin = (owner, row[1]) == ("group", ONEADMIN)
+        member = members.removesuffix("s").removeprefix(owner)
+        return f"{member} {row[2]} in {owner} {row[1]}{' (administrators)' if is_admin else ''}"
+    if part.table is GRANTS:
+        return f"right of group {row[0]} from VDC {row[1]} ({Grant._make(row).rule()})"
+    return _NAMES[part.table.name].format(*row)
 
 
 def meaning(part: Part, before: Row | None, after: Row | None) -> Meaning:

@@ -7,6 +7,8 @@ from collections.abc import Iterator, Sequence
 from msgspec.structs import replace
 
 from oned.model import activation
+from oned.model.accounts.groups import Group
+from oned.model.accounts.users import User
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Code, action_error, transient
@@ -25,6 +27,7 @@ from oned.resources.federation import (
     owners,
     promotion,
     rebuilds,
+    recovered,
     shared,
 )
 from oned.resources.federation.copying import Place, Rows
@@ -117,7 +120,9 @@ def surplus_records(call: Call, version: Version) -> list[Record]:
     return [] if is_same else [it for it in found if it.sequence >= version.head.sequence]
 
 
-def take(call: Call, rows: Rows, version: Version, *, is_last: bool) -> None:
+def take(
+    call: Call, rows: Rows, version: Version, *, is_last: bool, source: int | None = None
+) -> None:
     """Store a slave's rows, and with the last of them its position, if the log has room for it."""
     if call.membership.recovery is None:
         return
@@ -135,7 +140,7 @@ def take(call: Call, rows: Rows, version: Version, *, is_last: bool) -> None:
             marker = Record(sequence=version.head.sequence, epoch=0, hash=version.head.hash)
             statements += log.append(call.reader, [marker])
     draft.put(attributes.ROWS, copy.row())
-    draft.commit(*statements)
+    draft.commit(*statements, *recovered.audit_records(call, rows, source))
 
 
 def finish(call: Call, found: Findings, kept: Rows | None = None) -> None:
@@ -227,6 +232,10 @@ def report(call: Call) -> str:
         "partial": int(found.newest.is_partial),
         "held": int(bool(call.membership.recovery and call.membership.recovery.is_held)),
         "count": len(listed),
+        "new_accounts": sum(
+            part.model in (User, Group) and part.table.read(call.reader, key) is None
+            for part, key in found.rows
+        ),
     }
     missing = (
         xml.record("MISSING", {"zone_id": zone, "reason": xml.printable(reason)})

@@ -67,11 +67,20 @@ def plan_peers_certificates(
     assert observed.authority is not None
     wanted = [naming.server_name(zone.name, ordinal) for ordinal in range(servers)]
     ends, may_renew = observed.certificates, not find_skew(observed, now)
+    if may_renew and (end := observed.authority.not_after) is not None and end <= now:
+        # No server runs that could confirm a rotation, or this date. So a person decides.
+        secret = naming.authority_secret_name(zone.name)
+        return Wait(
+            "AuthorityExpired",
+            f"The zone's CA expired on {_day(end)}. If today is {_day(now)}, delete Secret"
+            f" {secret}: the operator then creates another CA, which clients must trust",
+            is_trouble=True,
+        )
     missing = tuple(
         name
         for name in wanted
         if name not in ends
-        or (may_renew and ends[name] - PEER_RENEW_BEFORE <= now)
+        or (may_renew and _is_due(ends[name], observed.authority, now + PEER_RENEW_BEFORE))
         or (is_confirmed(observed, now) and is_future(ends[name] - PEER_LIFE, now))
     )
     peers = observed.peers
@@ -251,9 +260,17 @@ def _why_issue(
     missing = [host for host in hosts if host not in found.names]
     if missing:
         return f"it does not name {missing[0]}"
-    if found.not_after is None or found.not_after - API_RENEW_BEFORE <= now:
+    if found.not_after is None or _is_due(found.not_after, authority, now + API_RENEW_BEFORE):
         return "it expires soon"
     return None
+
+
+def _is_due(end: datetime, authority: ObservedAuthority, horizon: datetime) -> bool:
+    """Whether a certificate ends by ``horizon``, and a new one would last longer.
+
+    None outlasts its CA. Renewing it again and again would keep the plan from the CA's rotation.
+    """
+    return end <= horizon and end != authority.not_after
 
 
 def _plan_promotion(

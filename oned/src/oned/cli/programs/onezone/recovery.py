@@ -78,6 +78,11 @@ def _preview(found: _Element, *, roll_back: bool) -> Iterator[str]:
         yield Table(columns).render(rows)
         if more := int(found.findtext("COUNT") or 0) - len(rows):
             yield f"There are {more} more."
+        if int(found.findtext("NEW_ACCOUNTS") or 0) and not roll_back:
+            yield (
+                "The created users and groups get the default quotas, since no other zone has this"
+                " zone's. Set theirs again with 'oneuser quota' and 'onegroup quota'."
+            )
     for zone in found.findall("MISSING"):
         yield (
             f"Zone {zone.findtext('ZONE_ID')} is left out: {zone.findtext('REASON')}. When it"

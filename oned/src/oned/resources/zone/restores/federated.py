@@ -8,6 +8,10 @@ _ONE_AUTH = (
     "oneadmin has the password of one_auth only until then, and afterwards the federation's. If"
     " these differ, correct one_auth."
 )
+_QUOTAS = (
+    "Other zones do not have this zone's quotas. Users and groups that were created after the"
+    " backup return with the default quotas: set theirs again."
+)
 
 
 def _is_deposed(own: Membership, later: Membership) -> bool:
@@ -67,7 +71,7 @@ def notes(own: Membership, later: Membership, *, is_held: bool = False) -> list[
             " it takes newer users and other shared objects from its slaves; no zone can change"
             " them meanwhile. 'onezone federation status' says if it waits for you."
         )
-    return [*found, said, _ONE_AUTH]
+    return [*found, said, _ONE_AUTH, _QUOTAS]
 
 
 def _dropped_out(own: Membership, later: Membership) -> list[str]:

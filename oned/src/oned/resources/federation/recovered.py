@@ -1,0 +1,56 @@
+"""Audit records for what a restored master takes from a slave.
+
+The records of the calls that made these changes were lost with the master's database.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import msgspec
+
+from oned.model.access import rules
+from oned.model.access.callers import SERVER
+from oned.model.audit import describing, records
+from oned.model.audit.records import NOBODY, RECORDS, Details, Record, Subject
+from oned.model.calls.call import Call
+from oned.model.tables import counters
+from oned.model.tables.entry import Row, Statement
+from oned.resources.federation import differences
+from oned.resources.federation.copying import Rows
+from oned.resources.federation.shared import Part
+
+_TEXT_MAX = 4 * describing.TEXT_MAX
+
+
+def audit_records(call: Call, rows: Rows, source: int | None) -> Iterator[Statement]:
+    """Yield the insert of a record for each row that is taken from the zone ``source``."""
+    if not (call.has(RECORDS.level) and call.config.audit.enabled):
+        return
+    for (part, key), row in rows.items():
+        own = part.table.read(call.reader, key)
+        if part.table is counters.ROWS or not (either := row or own):
+            continue
+        meaning = differences.meaning(part, own, row)
+        details = Details(
+            "federation.recover",
+            via="server",
+            from_zone=-1 if source is None else source,
+            parameters={
+                "object": differences.name_of(part, either)[:_TEXT_MAX],
+                "change": meaning.text[:_TEXT_MAX],
+                "grants_rights": meaning.grants,
+            },
+        )
+        subjects, text = records.pack(_subjects(part, key)), msgspec.json.encode(details).decode()
+        yield records.insert(call, Record(0, call.now, NOBODY, SERVER.gid, 0, subjects, text))
+
+
+def _subjects(part: Part, key: Row) -> Iterator[Subject]:
+    if part.model:
+        yield describing.type_of(part.model.KIND), int(key[0] or 0), NOBODY
+    elif part.table is rules.ROWS:
+        yield "acl", int(key[0] or 0), NOBODY
+    elif part.only == "GROUP/USERS":
+        yield "group", int(key[1] or 0), NOBODY
+        yield "user", int(key[2] or 0), NOBODY
