@@ -76,10 +76,11 @@ async def test_one_slave_is_believed_only_where_it_takes_rights_away(world):
     master.restore(backup)
     assert "only zone 100 has changes that grant rights" in await waiting(master)
     assert await differences(master, "OBJECT", "TAKEN", "ROLLED_BACK", "ALONE") == [
-        ("object_references GROUP/USERS/1/1600001", "created", "deleted", "1"),
+        ("user 1600001 in group 1", "created", "deleted", "1"),
         ("user 2 (alice)", "enabled, another password", "disabled, another password", "1"),
         ("user 1600001 (bob)", "created", "deleted", "1"),
     ]
+    assert await master.read("NEW_ACCOUNTS", "federation.differences") == "1"
     for zone in (master, slave):
         with pytest.raises(Refused, match="the master, zone 0, was restored"):
             await add_user(zone, "early")

@@ -1,6 +1,7 @@
 """A standby follows a zone through every change of its role, and takes its place."""
 
 import asyncio
+import json
 import sqlite3
 from contextlib import closing
 
@@ -210,3 +211,17 @@ async def test_a_slave_finds_a_master_with_a_new_key_and_address_that_still_reco
     assert "restored" in await slave.read("ERROR", "federation.status")
     assert master.certificate not in {it.certificate for it in silent.status.members}
     await world.settle()
+
+
+@scenario
+async def test_a_collector_of_the_primary_misses_nothing_after_a_promotion(world):
+    primary = world.add(archive=ARCHIVE)
+    site = Site(world, primary)
+    for name in ("lost-1", "lost-2", "lost-3"):
+        await add_user(primary, name)
+    cursor = json.loads((await primary("zone.audit")).split("\n")[-1])["id"]
+    await site.promote("disaster")
+    await add_user(site.zone, "after")
+    lines = (await site.zone("zone.audit", str(cursor))).split("\n")[1:]
+    calls = [json.loads(line)["call"] for line in lines]
+    assert calls == ["zone.restore", "one.zone.promote", "one.user.allocate"]

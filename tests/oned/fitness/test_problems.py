@@ -33,7 +33,8 @@ def certificate(days_left, lifetime, issuer=None):
 @pytest.mark.parametrize(
     ("status", "expected"),
     [
-        (certificate(31, 730, validity(91, 3650)), ""),
+        (certificate(31, 730, validity(366, 3650)), ""),
+        (certificate(364, 730, validity(364, 3650)), "authority DEGRADED"),
         (certificate(29, 730), "certificate DEGRADED"),
         (certificate(-1, 730), "certificate CRITICAL"),
         (certificate(0.4, 1), ""),

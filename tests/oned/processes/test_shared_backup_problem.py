@@ -1,6 +1,7 @@
 """A failed or overdue backup shows in ``onezone check``, and in what the operator reads."""
 
 import os
+import signal
 import subprocess
 import sys
 import time
@@ -10,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from oned.cli.server.onedb.freshness import STALE_SECONDS
 from oned.server.probes.backups import NIGHTLY_FILE
 from onezone_operator import naming
 from onezone_operator.models.observed import BackupReport
@@ -86,3 +88,29 @@ def test_the_nightly_job_fails_and_recovers(zone, tmp_path):
     assert done.returncode == 0, done.stderr
     wait_until_listed(zone)
     assert 7 * DAY < int((home / "var" / NIGHTLY_FILE).read_text()) - time.time() < 8 * DAY
+
+
+def test_a_server_that_is_cut_off_or_stopped_displaces_no_backup(zone, tmp_path):
+    server, *others = zone.listed()
+    home = zone.directory / server["name"]
+    (tmp_path / "etc").symlink_to(home)
+    (tmp_path / "var").symlink_to(home / "var")
+    settings = {"ONE_LOCATION": tmp_path, "ONE_BACKUPS": tmp_path, "ONE_BACKUPS_KEPT": "1"}
+    script = ROOT / "packaging" / "nightly-backup"
+    assert "last change is from" in run(script, **settings).stdout
+    (good,) = tmp_path.glob("*.bck")
+
+    def assert_fails(reason):
+        done = run(script, **settings)
+        assert (done.returncode, reason in done.stderr) == (1, True), done.stderr
+        assert set(tmp_path.glob("*.bck")) == {good, tmp_path / "outdated.bck"}
+        assert not (home / "var" / NIGHTLY_FILE).read_text()
+
+    for other in others:
+        os.kill(other["pid"], signal.SIGKILL)
+    zone.until(lambda: zone.status(server)["staleness_seconds"] > STALE_SECONDS, "it is stale")
+    assert_fails("not in contact with a leader")
+    remote = ("--server", server["endpoint"], "--require-current", tmp_path / "remote.bck")
+    assert run("onedb", "backup", *remote, ONE_AUTH=zone.directory / "one_auth").returncode == 3
+    os.kill(server["pid"], signal.SIGKILL)
+    assert_fails("does not run")

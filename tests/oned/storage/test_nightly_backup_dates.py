@@ -1,4 +1,4 @@
-"""The nightly script deletes no backup because of a wrong date."""
+"""The nightly script deletes no backup because of a wrong date or setting."""
 
 import os
 import subprocess
@@ -10,8 +10,11 @@ from oned.storage import clock_file
 from tools.commands import ROOT
 
 
-@pytest.mark.parametrize(("since", "deleted"), [(0, {"one-2001.bck"}), (1_800_000_000, set())])
-def test_backups_outlast_a_hold_and_those_from_the_future(tmp_path, since, deleted):
+@pytest.mark.parametrize(
+    ("since", "kept", "deleted"),
+    [(0, "2", {"one-2001.bck"}), (1_800_000_000, "2", set()), (0, "0", set()), (0, "-1", set())],
+)
+def test_backups_outlast_a_hold_and_those_from_the_future(tmp_path, since, kept, deleted):
     (tmp_path / "onedb").write_text('#!/bin/sh\ntouch "$2"\n')
     (tmp_path / "onedb").chmod(0o755)
     before = {f"one-{year}.bck" for year in (2001, 2002, 2998, 2999)}
@@ -22,8 +25,11 @@ def test_backups_outlast_a_hold_and_those_from_the_future(tmp_path, since, delet
         "PATH": f"{tmp_path}:{os.defpath}",
         "ONED_VAR": str(tmp_path),
         "ONE_BACKUPS": str(tmp_path),
-        "ONE_BACKUPS_KEPT": "2",
+        "ONE_BACKUPS_KEPT": kept,
     }
-    subprocess.run(["/bin/sh", ROOT / "packaging/nightly-backup"], env=environment, check=True)
+    done = subprocess.run(
+        ["/bin/sh", ROOT / "packaging/nightly-backup"], env=environment, check=False
+    )
+    assert done.returncode == (kept == "-1")
     after = {path.name for path in tmp_path.glob("*.bck")}
     assert (before - after, len(after - before)) == (deleted, 1)

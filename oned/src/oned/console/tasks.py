@@ -34,6 +34,7 @@ _VERBS = {
 _METHODS = {
     "acl.addrule": "Add ACL rule",
     "acl.delrule": "Delete ACL rule",
+    "federation.recover": "Take a change back from another zone",
     "zone.restore": "Restore the zone",
     "audit.left_out": "Calls that were too many to record",
     "backup": "Download a backup of the zone",

@@ -368,7 +368,7 @@ AUTHORITY = Problem(
     "authority",
     Severity.DEGRADED,
     Subject.ZONE,
-    "The CA of a peer or API certificate has less than 90 days and a quarter of its lifetime"
+    "The CA of a peer or API certificate has less than a year and a quarter of its lifetime"
     " left. Critical below 7 days and a twelfth",
     "Rotate the CA, since no certificate outlasts it: see docs/how-to/tls.md.",
 )
