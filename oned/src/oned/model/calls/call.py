@@ -316,6 +316,10 @@ class Call:
             self._views[model, oid] = model.load(self.reader, oid) if oid >= 0 else None
         return cast("T | None", self._views[model, oid])
 
+    def assume(self, drafted: PoolObject) -> None:
+        """Let ``view`` and ``peek`` return an object of the draft instead of the stored one."""
+        self._views[type(drafted), drafted.oid] = drafted
+
     def load_authorized(self, model: type[T], oid: int, right: Right, *, lock: bool = True) -> T:
         """Load an object, and check that the caller has ``right`` on it.
 

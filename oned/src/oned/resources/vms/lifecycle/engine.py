@@ -180,8 +180,8 @@ def retry(run: Run) -> bool:
 
 def abandon_interrupted(run: Run) -> None:
     """Let the operation that the current one interrupted undo its reservations."""
-    current = run.current
-    if current.interrupted:
+    current = run.open
+    if current and current.interrupted:
         run.open = OpenOperation(*json.loads(current.interrupted))
         operation_of(run).abandon(run)
         run.open = current._replace(interrupted="")

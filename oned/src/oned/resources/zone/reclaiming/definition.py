@@ -9,6 +9,7 @@ from oned.model.common import sealing, usage
 from oned.model.tables import series
 from oned.resources.backups import chains
 from oned.resources.templates.vm_templates import VmTemplate
+from oned.resources.vm_sets.backupjobs.model import BackupJob
 from oned.resources.vmgroups.model import MEMBERS, VmGroup
 from oned.resources.vms.capacity import demand
 from oned.resources.vms.definition import spec
@@ -42,7 +43,10 @@ def book(intake: Intake, former: Vm | None) -> None:
     _join_group(intake)
     _schedule(intake, keeps_owner=keeps_owner)
     _continue_history(intake, former)
+    job = intake.reference(BackupJob, vm.backups.job)
     chains.relink(draft, vm)
+    if job.name and job.oid != vm.backups.job:
+        intake.note(f'it is no longer in backup job "{job.name}": add it again')
     usage.charge(draft, vm.uid, vm.gid, demand.usage(vm), check=False)
     draft.reinstate(vm)
 

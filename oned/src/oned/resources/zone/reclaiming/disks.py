@@ -31,10 +31,11 @@ def book(intake: Intake) -> None:
     for oid, body in intake.record.images.items():
         recorded = Image.parse(body)
         if intake.require_datastore(recorded.datastore_id):
-            exists = intake.draft.is_new(Image, oid) or intake.call.peek(Image, oid)
+            exists = intake.call.peek(Image, oid)
             image = _update(intake, recorded) if exists else _register(intake, recorded)
             image.vms.add(intake.vm.oid)
             image.update_state()
+            intake.call.assume(image)  # The orders of this entry are built from it.
 
 
 def _update(intake: Intake, recorded: Image) -> Image:

@@ -87,18 +87,22 @@ def _follow_guest(call: Call, vm: Vm, difference: Difference) -> VmRecord | None
     host, domain = call.peek(Host, guests[0].source.host_id), guests[0].domain
     if host is None or domain is None or domain["halted"]:
         return None
-    path = f"{call.view(Datastore, home.ds_id).base_path}/{vm.oid}"
+    datastore = call.view(Datastore, home.ds_id)
+    path = f"{datastore.base_path}/{vm.oid}"
     directories = [
         directory
         for sighting in difference.sightings
         if sighting.domain or sighting.source.is_shared
         for directory in sighting.directories
-        if directory["path"] == path and not directory["is_incoming"]
     ]
-    if not directories or any(contrast.of_domain(version, domain)):
+    # A difference does not list a shared directory that agreed before the guest was found.
+    has_files = directories or datastore.backend.shares_directories
+    if not has_files or any(contrast.of_domain(version, domain)):
         return None
-    if any(contrast.of_directory(version, directories[0], is_imported=False)):
-        return None
+    for directory in directories:
+        is_home = directory["path"] == path and not directory["is_incoming"]
+        if not is_home or any(contrast.of_directory(version, directory, is_imported=False)):
+            return None
     port = next(iter(domain["ports"]), home.port) if home.port else 0
     home = home._replace(host_id=host.oid, hostname=host.name, vm_mad=host.vm_mad, port=port)
     moved = version.vm
