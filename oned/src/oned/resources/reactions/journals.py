@@ -10,6 +10,7 @@ from oned.model.access.acl import ObjectType
 from oned.model.calls.call import Call
 from oned.model.pools.objects import MODELS
 from oned.model.tables import rows
+from oned.resources.zone.restores import differences
 
 _NAME = re.compile(r"([a-z]+)-([0-9]{1,10})-[0-9]+(\.stored-[0-9]+)?")
 _SUBJECTS = (ObjectType.VM, ObjectType.IMAGE, ObjectType.MARKETPLACEAPP, ObjectType.HOST)
@@ -32,6 +33,6 @@ def ended(call: Call, host: str, names: Iterable[str]) -> list[str]:
         exists = rows.loose(kind.table, f"SELECT oid FROM {kind.live_rows} AND oid = ?")  # noqa: S608
         if call.reader.rows(*exists(oid)):
             return False
-        return kind.type is not ObjectType.VM or comparison.standing(call.reader, oid) == "."
+        return kind.type is not ObjectType.VM or differences.load(call.reader, oid) is None
 
     return list(filter(has_ended, names))
