@@ -40,6 +40,8 @@ spec:
             - message: 'bootstrap cannot be changed: it is how the zone began'
               rule: has(self.bootstrap) == has(oldSelf.bootstrap) && (!has(self.bootstrap) || self.bootstrap
                 == oldSelf.bootstrap || has(self.bootstrap.__import__) && has(oldSelf.bootstrap.__import__))
+            - message: 'archive.encrypted needs sealing: run ''kubectl onezone seal'' first'
+              rule: has(self.sealing) || !has(self.archive) || !self.archive.encrypted
             - message: 'standby cannot be added to an existing zone: create a new OneZone'
               rule: '!has(self.standby) || has(oldSelf.standby)'
             - message: spec takes only one of standby and bootstrap
@@ -2948,6 +2950,25 @@ spec:
                     default: false
                     description: Suspend scheduled backups, and the deletion of old ones.
                     type: boolean
+              sealing:
+                description: Seal backups, so that a file and the recovery key are enough to restore the
+                  zone in an empty cluster. Adding or removing it restarts the servers one by one.
+                required:
+                - secretRef
+                type: object
+                properties:
+                  secretRef:
+                    description: Secret with the key sealing_key, which 'kubectl onezone seal' creates.
+                      That key cannot read backups. The chart's allowed.secrets must list the Secret.
+                    required:
+                    - name
+                    type: object
+                    properties:
+                      name:
+                        description: Name of the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
               archive:
                 description: Archive the log continuously, for a restore to a point in time.
                 required:
@@ -3092,6 +3113,11 @@ spec:
                     maximum: 100000000
                     minimum: 0
                     type: integer
+                  encrypted:
+                    default: false
+                    description: Encrypt the archive with the key of spec.sealing. Restores and standbys
+                      then need the recovery key, so give it to the standbys first.
+                    type: boolean
               standby:
                 description: Create the zone as a standby of another one. Remove it after the promotion,
                   which restarts the servers one by one.
@@ -3238,6 +3264,18 @@ spec:
                     description: Take over the hosts, for good. Planned waits for "onezone handover" on
                       the primary, and loses nothing. Disaster is retried until the primary shows no sign
                       of life, and loses the changes that were not archived. Force does not wait.
+                  recoveryKeySecretRef:
+                    description: Secret with the key recovery_key, for an encrypted archive. All servers
+                      mount it. A change restarts them one by one.
+                    required:
+                    - name
+                    type: object
+                    properties:
+                      name:
+                        description: Name of the Secret.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
               bootstrap:
                 description: What a new zone starts from; empty when absent. Only the fields of import
                   can be changed later.
@@ -3257,6 +3295,8 @@ spec:
                       rule: '!has(self.archive) || has(self.storage)'
                     - message: bootstrap.restore.location needs bootstrap.restore.storage
                       rule: '!has(self.location) || has(self.storage)'
+                    - message: bootstrap.restore.ignore needs a sealed backup and its recoveryKeySecretRef
+                      rule: '!has(self.ignore) || has(self.recoveryKeySecretRef) && !has(self.archive)'
                     properties:
                       backupRef:
                         description: A successful OneZoneBackup in the same namespace, of this zone or
@@ -3432,6 +3472,30 @@ spec:
                           slaves. Wait for "onezone federation resume --roll-back", which gives all zones
                           those of the backup.'
                         type: boolean
+                      recoveryKeySecretRef:
+                        description: Secret with the key recovery_key, for a sealed backup or an encrypted
+                          archive. From a sealed backup, the operator fills in the fields that this spec
+                          does not state, and creates the missing Secrets and ConfigMaps. Delete the Secret
+                          once the zone is ready.
+                        required:
+                        - name
+                        type: object
+                        properties:
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                      ignore:
+                        maxItems: 32
+                        type: array
+                        x-kubernetes-list-type: atomic
+                        description: Fields of the sealed backup's spec to leave out, such as ldap or
+                          storage.storageClassName.
+                        items:
+                          maxLength: 128
+                          pattern: ^[A-Za-z]+(\.[A-Za-z0-9_-]+)*$
+                          type: string
                   import:
                     description: The OpenNebula to start from. The operator stops after a dry run, with
                       the result in status.import, until the annotation onezone.dev/approve-import has

@@ -324,6 +324,9 @@ reasons:
   ProtocolsSwitching:
     means: A change of `spec.tls` waits until the servers take both protocols, or until the operator's clients have moved.
     do: 'Nothing, unless the message says so: [TLS](../how-to/tls.md#switch-a-running-onezone).'
+  RecoveryKeyMissing:
+    means: The zone starts from a sealed backup or an encrypted archive, and has no recovery key.
+    do: Create the Secret with the key `recovery_key`, and name it in `recoveryKeySecretRef`.
   ReferenceMissing:
     means: A Secret or ConfigMap that the spec names does not exist, or lacks a key. That is checked until the spec is in force.
     do: Create what the message names; the operator continues automatically.
@@ -372,6 +375,12 @@ reasons:
   SizeDiffers:
     means: The zone has more or fewer servers than `spec.replicas`.
     do: Nothing.
+  SourceChecking:
+    means: A Job verifies the backup or the archive that the zone starts from.
+    do: Wait. If its pod cannot start, the message says why.
+  SourceRefused:
+    means: The backup or the archive is missing, damaged, or sealed for another key. The zone has no keys or volumes yet.
+    do: Correct the key's Secret, which repeats the check. After another repair, delete the Job.
   SpecPaused:
     means: '`spec.paused` is set.'
     do: To let the operator continue, set it to false.
@@ -476,6 +485,7 @@ events:
   ServerRemoved: A server was removed from the zone.
   ServersImpaired: A server has become unfit to lead.
   ServersNotReady: Servers are missing or not ready.
+  SettingsRestored: The spec was completed from a sealed backup. The annotation `onezone.dev/unsealed` says what was left out.
   ShrinkRefused: '`storage.size` is less than the size of the volumes.'
   StatefulSetRecreated: The StatefulSet was recreated; pods kept running.
   TaskFailed: A OneZoneTask failed.
@@ -491,4 +501,4 @@ events:
   ZoneRecovered: The zone is no longer degraded.
 
 # Words in the source that look like reasons and are none.
-other: [Auto, AwaitingApproval, Both, Checking, ConfigMap, Delete, "False", FileSystemResizePending, HandOver, Imported, Importing, Normal, PersistentVolumeClaim, RecoverQuorum, Refused, ReleaseLeader, ReplaceServer, Restore, Retain, Secret, Service, ServiceAccount, StatefulSet, Succeeded, "True", Warning]
+other: [Apply, Auto, AwaitingApproval, Both, Checking, ConfigMap, Delete, "False", FileSystemResizePending, HandOver, Imported, Importing, Normal, PersistentVolumeClaim, RecoverQuorum, Refused, ReleaseLeader, ReplaceServer, Restore, Retain, Secret, Service, ServiceAccount, StatefulSet, Succeeded, "True", Warning]

@@ -59,6 +59,9 @@ spec:
             - message: 'rollBackAccounts cannot be changed: delete the task and make another'
               rule: has(self.rollBackAccounts) == has(oldSelf.rollBackAccounts) && (!has(self.rollBackAccounts)
                 || self.rollBackAccounts == oldSelf.rollBackAccounts)
+            - message: 'recoveryKeySecretRef cannot be changed: delete the task and make another'
+              rule: has(self.recoveryKeySecretRef) == has(oldSelf.recoveryKeySecretRef) && (!has(self.recoveryKeySecretRef)
+                || self.recoveryKeySecretRef == oldSelf.recoveryKeySecretRef)
             - message: 'ttlSecondsAfterFinished cannot be changed: delete the task and make another'
               rule: has(self.ttlSecondsAfterFinished) == has(oldSelf.ttlSecondsAfterFinished) && (!has(self.ttlSecondsAfterFinished)
                 || self.ttlSecondsAfterFinished == oldSelf.ttlSecondsAfterFinished)
@@ -73,6 +76,8 @@ spec:
               rule: '!has(self.despite) || (self.type == ''HandOver'' && has(self.server))'
             - message: archive belongs to type Restore
               rule: self.type == 'Restore' || !has(self.archive)
+            - message: recoveryKeySecretRef belongs to type Restore
+              rule: self.type == 'Restore' || !has(self.recoveryKeySecretRef)
             - message: rollBackAccounts belongs to type Restore
               rule: self.type == 'Restore' || !has(self.rollBackAccounts)
             - message: backupRef and location belong to type Restore
@@ -181,6 +186,18 @@ spec:
                     type: string
                     description: The history that has the point. Each restore or rebuild of a zone begins
                       a new one.
+              recoveryKeySecretRef:
+                description: 'Restore: Secret with the key recovery_key, for a sealed backup or an encrypted
+                  archive. The zone keeps its spec and its Secrets.'
+                required:
+                - name
+                type: object
+                properties:
+                  name:
+                    description: Name of the Secret.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
               rollBackAccounts:
                 type: boolean
                 description: 'Restore, of a federation''s master: do not take the newer accounts of the

@@ -196,6 +196,15 @@ OneZone:
   - keys: [spec, backup, storage, s3, caSecretRef, name]
     list: secrets
     form: text
+  - keys: [spec, sealing, secretRef, name]
+    list: secrets
+    form: text
+  - keys: [spec, standby, recoveryKeySecretRef, name]
+    list: secrets
+    form: text
+  - keys: [spec, bootstrap, restore, recoveryKeySecretRef, name]
+    list: secrets
+    form: text
   - keys: [spec, archive, storage, volume, claimName]
     list: persistentVolumeClaims
     form: text

@@ -6,6 +6,7 @@
   verbs:
   - list
   - watch
+  - patch
 - apiGroups:
   - onezone.dev
   resources:

@@ -99,6 +99,9 @@ APPROVE_LEADER_ANNOTATION: Final = f"{GROUP}/approve-leader"
 APPROVE_IMPORT_ANNOTATION: Final = f"{GROUP}/approve-import"
 """On the OneZone, set by users: the digest of the dry run whose source may be imported."""
 
+UNSEALED_ANNOTATION: Final = f"{GROUP}/unsealed"
+"""On a OneZone that has got the spec of its sealed backup: what was left out, or follows later."""
+
 CONFIRM_RESTORE_ANNOTATION: Final = f"{GROUP}/confirm-restore"
 """On a fixture, set by users: the value in its message, to continue without the object that a
 restore has removed."""
@@ -129,6 +132,9 @@ ANNOUNCED_ANNOTATION: Final = f"{GROUP}/announced"
 
 SSH_VERSION_ANNOTATION: Final = f"{GROUP}/ssh-version"
 """On a server's pod: changed with the SSH Secret, so that the kubelet updates its files at once."""
+
+DEPOSIT_ANNOTATION: Final = f"{GROUP}/deposit"
+"""On a server's pod: changed with the deposit for sealed backups, for the same reason."""
 
 CONTAINER: Final = "oned"
 PREPARATION: Final = "prepare"
@@ -233,6 +239,16 @@ def ssh_secret_name(zone: str) -> str:
     return f"{zone}-ssh"
 
 
+def bundle_secret_name(zone: str) -> str:
+    """The Secret that carries the spec and its Secrets out of a sealed backup."""
+    return f"{zone}-unsealed"
+
+
+def deposit_secret_name(zone: str) -> str:
+    """The servers' Secret with the sealing key, and the encrypted spec and Secrets."""
+    return f"{zone}-deposit"
+
+
 def tls_secret_name(zone: str) -> str:
     """The Secret with the API's certificate, and cert-manager's Certificate for it."""
     return f"{zone}-tls"
@@ -286,6 +302,11 @@ def delete_job_name(backup: str) -> str:
 def import_job_name(zone: str, digest: str) -> str:
     """Each version of an import's spec has its own dry run Job."""
     return f"{zone}-import-{digest}"
+
+
+def check_job_name(zone: str, digest: str) -> str:
+    """The Job that verifies the source of a restore."""
+    return f"{zone}-check-{digest}"
 
 
 def servers_policy_name(zone: str) -> str:
@@ -373,7 +394,8 @@ owner, as when the operator adopts what an earlier OneZone has left.
 """
 
 RBAC_RULES: Final[tuple[dict[str, list[str]], ...]] = (
-    {"apiGroups": [GROUP], "resources": [PLURAL], "verbs": ["list", "watch"]},
+    # Patched only to complete the spec of a zone that starts from a sealed backup.
+    {"apiGroups": [GROUP], "resources": [PLURAL], "verbs": ["list", "watch", "patch"]},
     {"apiGroups": [GROUP], "resources": [f"{PLURAL}/status"], "verbs": ["patch"]},
     # OwnerReferencesPermissionEnforcement requires this for blockOwnerDeletion in their children.
     {

@@ -49,9 +49,9 @@ class Backups(Servers):
 
     def _finish(self, name: str, job: dict[str, Any]) -> None:
         spec = job["spec"]["template"]["spec"]
-        assert "serviceAccountName" not in spec
         assert spec["automountServiceAccountToken"] is False
         command = spec["containers"][0]["command"]
+        assert ("serviceAccountName" in spec) == command[-1].startswith("--to-secret")
         self._check_let_through(spec)
         if self.job_failures:
             self.job_failures -= 1
@@ -59,6 +59,8 @@ class Backups(Servers):
         elif command[:2] == ["onedb", "import"]:
             assert "--dry-run" in command
             words = self.import_report
+        elif command[:2] == ["onedb", "restore-check"]:
+            words = self.check_source(spec)
         elif command[:2] == ["onedb", "backup"]:
             words = self._back_up(command)
         else:
@@ -78,6 +80,10 @@ class Backups(Servers):
             },
             "status": {"containerStatuses": [{"name": "onedb", "state": message}]},
         }
+
+    def check_source(self, spec: dict[str, Any]) -> dict[str, Any]:
+        """Run the check before a restore: see ``support.sealing``."""
+        raise ViolationError("a zone without sealing checks its source")
 
     def _check_let_through(self, spec: dict[str, Any]) -> None:
         """Check that the Jobs' NetworkPolicy, if there is one, allows the store's port."""

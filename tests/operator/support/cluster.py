@@ -202,7 +202,8 @@ class Cluster:
         if kind == "PersistentVolumeClaim" and "spec" in change:
             self._check_growth(name, live, change)
         if kind in {naming.KIND, naming.TASK_KIND, naming.BACKUP_KIND}:
-            assert subresource == "status"
+            restore = live["spec"].get("bootstrap", {}).get("restore", {})
+            assert subresource == "status" or "recoveryKeySecretRef" in restore
         changed = self.objects[(kind, name)] = _copy(live)
         merge_patch(changed, change)
         self.touch(changed, spec=subresource is None)
@@ -244,8 +245,9 @@ class Cluster:
             self.check_delete_backup(name)
             self.writes += 1
         else:
-            is_companion = name.removeprefix(f"{ZONE}-") in {"fireedge", "oneflow", "service-keys"}
-            assert is_companion or kind in {naming.TASK_KIND, "NetworkPolicy", "Ingress", "Service"}
+            optional = {"fireedge", "oneflow", "service-keys", "unsealed"}
+            is_optional = name.removeprefix(f"{ZONE}-") in optional
+            assert is_optional or kind in {naming.TASK_KIND, "NetworkPolicy", "Ingress", "Service"}
             del self.objects[(kind, name)]
             self.writes += 1
         self._end()

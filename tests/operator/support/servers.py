@@ -536,7 +536,7 @@ class Servers(Cluster):
             raise ViolationError("the StatefulSet is deleted while a server is away")
 
     def check_patch(self, name: str, change: dict[str, Any]) -> None:
-        mark = change["metadata"]["annotations"][naming.FENCED_ANNOTATION]
+        mark = change["metadata"]["annotations"].get(naming.FENCED_ANNOTATION)
         if mark == "true" and not self.has_quorum(without=name):
             raise ViolationError(f"fencing {name} costs the quorum")
 

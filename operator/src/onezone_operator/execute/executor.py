@@ -13,6 +13,7 @@ from functools import singledispatchmethod
 
 from onezone_operator import naming
 from onezone_operator.errors import FactsChanged, Invalid, ZoneFailure
+from onezone_operator.execute.bundles import Bundles
 from onezone_operator.kube.apply import (
     add_to_secret,
     annotate_secret,
@@ -54,6 +55,7 @@ from onezone_operator.kube.ssh import create_ssh_files
 from onezone_operator.kube.volumes import delete_stateful_set, expand_volume
 from onezone_operator.models.observed import Manifest, ObservedZone, ServerReport
 from onezone_operator.models.onezone import OneZone
+from onezone_operator.reconcile.sealing_steps import BundleStep
 from onezone_operator.reconcile.steps import (
     AnnounceAuthority,
     ApplyObjects,
@@ -152,6 +154,10 @@ class Executor:
     @_do.register
     async def _create_object(self, step: CreateObject) -> None:
         await create_object(self.kube, step.manifest)
+
+    @_do.register
+    async def _use_bundle(self, step: BundleStep) -> None:
+        await Bundles(self.kube, self.zone, self.observed).execute(step)
 
     @_do.register
     async def _delete_object(self, step: DeleteObject) -> None:

@@ -42,8 +42,8 @@ async def read_backup_facts(
 async def _jobs(
     kube: KubeApi, zone: OneZone, backups: Sequence[OneZoneBackup]
 ) -> tuple[ObservedJob, ...]:
-    """The zone's Jobs. Their termination messages are read only during a backup or an import:
-    finished Jobs stay for a day or more.
+    """The zone's Jobs. Their termination messages are read only during a backup or an import, and
+    for the check of a restore: finished Jobs stay for a day or more.
     """
     selector = naming.zone_selector(zone.name)
     jobs = await kube.list_objects("Job", zone.namespace, selector=selector)
@@ -51,7 +51,11 @@ async def _jobs(
     is_backing_up = any(
         each.is_started and not each.is_finished for each in backups if each.zone == zone.name
     )
-    if jobs and (is_backing_up or zone.pending_import):
+    prefix = naming.check_job_name(zone.name, "")
+    is_checking = any(
+        _name(job).startswith(prefix) and _job(job, []).state != "Succeeded" for job in jobs
+    )
+    if jobs and (is_backing_up or is_checking or zone.pending_import):
         selector = f"{naming.BACKUP_ZONE_LABEL}={zone.name}"
         pods = await kube.list_objects("Pod", zone.namespace, selector=selector)
     return tuple(_job(each, pods) for each in sorted(jobs, key=_name))

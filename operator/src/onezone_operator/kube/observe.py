@@ -30,6 +30,7 @@ from onezone_operator.kube.federation import observe_token
 from onezone_operator.kube.importing import find_secret_problem
 from onezone_operator.kube.interface import KubeApi
 from onezone_operator.kube.references import find_missing_reference
+from onezone_operator.kube.sealing import observe_sealing
 from onezone_operator.models.observed import (
     Manifest,
     ObjectKey,
@@ -45,6 +46,7 @@ from onezone_operator.models.onezonetask import OneZoneTask
 from onezone_operator.resources.console import INGRESS
 from onezone_operator.resources.metadata import has_zone_label, is_foreign
 from onezone_operator.resources.policies import POLICY, policy_names
+from onezone_operator.resources.sealing import SEALING_VOLUME
 from onezone_operator.resources.tls import api_secret_name, read_pod_tls
 
 _VOLUME = "PersistentVolumeClaim"
@@ -149,6 +151,7 @@ async def observe_kubernetes(kube: KubeApi, zone: OneZone) -> Observation:
         config=await observe_config(kube, zone),
         token=await observe_token(kube, zone),
         unprotected=_unprotected(zone, objects, volumes),
+        sealing=await observe_sealing(kube, zone, tasks),
     )
     return Observation(observed, credentials)
 
@@ -260,6 +263,7 @@ def _object_keys(zone: OneZone) -> list[ObjectKey]:
     has_ingress = zone.spec.console.ingress or (console and console.ingress)
     return [
         *tls,
+        *([("Secret", naming.bundle_secret_name(name))] if zone.is_unsealing else []),
         *([(INGRESS, naming.console_name(name))] if has_ingress else []),
         *((POLICY, each) for each in policies),
         ("Secret", naming.authority_secret_name(name)),
@@ -302,6 +306,7 @@ def parse_pod(live: Manifest) -> ObservedPod:
     metadata, status = live["metadata"], live.get("status", {})
     conditions = {each["type"]: each for each in status.get("conditions") or []}
     tls = read_pod_tls(live.get("spec", {}))
+    volumes = live.get("spec", {}).get("volumes", ())
     return ObservedPod(
         name=metadata["name"],
         uid=metadata["uid"],
@@ -315,6 +320,7 @@ def parse_pod(live: Manifest) -> ObservedPod:
         trouble=_trouble(status, conditions),
         import_failure=_import_failure(status),
         protocols=None if tls is None else tls.protocols,
+        seals=any(volume["name"] == SEALING_VOLUME for volume in volumes),
     )
 
 

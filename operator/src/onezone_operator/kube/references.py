@@ -12,6 +12,7 @@ from onezone_operator import naming
 from onezone_operator.errors import NotFound
 from onezone_operator.kube.interface import KubeApi
 from onezone_operator.models.onezone import OneZone, OneZoneSpec
+from onezone_operator.models.sealing import RECOVERY_KEY, SEALING_KEY
 
 
 async def find_missing_reference(kube: KubeApi, zone: OneZone) -> str:
@@ -36,9 +37,17 @@ def _of_logins(spec: OneZoneSpec) -> Iterator[tuple[str, str, str, str]]:
         yield "spec.oidc.secretRef", "Secret", client.name, naming.OIDC_SECRET_KEY
 
 
+def _of_sealing(spec: OneZoneSpec) -> Iterator[tuple[str, str, str, str]]:
+    if spec.sealing is not None:
+        yield "spec.sealing.secretRef", "Secret", spec.sealing.secret_ref.name, SEALING_KEY
+    if spec.standby is not None and (key := spec.standby.recovery_key_secret_ref) is not None:
+        yield "spec.standby.recoveryKeySecretRef", "Secret", key.name, RECOVERY_KEY
+
+
 def _references(spec: OneZoneSpec) -> Iterator[tuple[str, str, str, str]]:
     """Yield the field, the object's kind and name, and the key that it needs, if any."""
     yield from _of_logins(spec)
+    yield from _of_sealing(spec)
     if spec.cloud_metrics and (token := spec.cloud_metrics.token_secret_ref) is not None:
         yield "spec.cloudMetrics.tokenSecretRef", "Secret", token.name, naming.METRICS_TOKEN_KEY
     if (scripts := spec.hooks.config_map_ref) is not None:

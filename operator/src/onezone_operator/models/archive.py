@@ -38,3 +38,7 @@ class Archive(Model):
     backlog: Annotated[int, Field(ge=0, le=100_000_000)] = 500_000
     """Log entries that each server keeps while the archive cannot be reached. With more than this
     and raft.logRetention, the archive gets a gap."""
+
+    encrypted: bool = False
+    """Encrypt the archive with the key of spec.sealing. Restores and standbys then need the
+    recovery key, so give it to the standbys first."""

@@ -6,12 +6,13 @@ from typing import Annotated
 
 from pydantic import ConfigDict, Field
 
-from onezone_operator.models.base import Model, rules
+from onezone_operator.models.base import ATOMIC, Model, SecretReference, rules
 from onezone_operator.models.recovery import ArchiveSource
 
 _PATH = "^[A-Za-z0-9._~/-]*$"
 _ROLE = "^arn:[A-Za-z0-9:+=,.@_/-]+$"
 _SERVICE = r"^https?://([A-Za-z0-9.-]+|\[[0-9a-fA-F:]+\])(:[0-9]{1,5})?(/[A-Za-z0-9._~/-]*)?$"
+_FieldPath = Annotated[str, Field(max_length=128, pattern=r"^[A-Za-z]+(\.[A-Za-z0-9_-]+)*$")]
 
 
 class NameReference(Model):
@@ -177,6 +178,10 @@ class RestoreSource(Model):
                 "!has(self.location) || has(self.storage)",
                 "bootstrap.restore.location needs bootstrap.restore.storage",
             ),
+            (
+                "!has(self.ignore) || has(self.recoveryKeySecretRef) && !has(self.archive)",
+                "bootstrap.restore.ignore needs a sealed backup and its recoveryKeySecretRef",
+            ),
         )
     )
 
@@ -202,3 +207,13 @@ class RestoreSource(Model):
     roll_back_accounts: bool = False
     """For a federation's master: do not take the newer accounts of the slaves. Wait for "onezone
     federation resume --roll-back", which gives all zones those of the backup."""
+
+    recovery_key_secret_ref: SecretReference | None = None
+    """Secret with the key recovery_key, for a sealed backup or an encrypted archive. From a sealed
+    backup, the operator fills in the fields that this spec does not state, and creates the missing
+    Secrets and ConfigMaps. Delete the Secret once the zone is ready."""
+
+    ignore: Annotated[list[_FieldPath], Field(max_length=32, json_schema_extra=ATOMIC)] | None = (
+        None
+    )
+    """Fields of the sealed backup's spec to leave out, such as ldap or storage.storageClassName."""

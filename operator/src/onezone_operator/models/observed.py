@@ -15,6 +15,7 @@ from onezone_operator.config import Allowed
 from onezone_operator.models.companions import ObservedCompanions
 from onezone_operator.models.onezonebackup import OneZoneBackup
 from onezone_operator.models.onezonetask import OneZoneTask
+from onezone_operator.models.sealing import ObservedSealing
 from onezone_operator.models.status import ProblemStatus
 from onezone_operator.models.tls import Protocols
 
@@ -238,6 +239,8 @@ class ObservedPod:
     """The termination message of its import container, if that failed."""
     protocols: Protocols | None = None
     """What its API port takes, by its spec."""
+    seals: bool = False
+    """Whether it mounts the sealing key."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -350,10 +353,10 @@ class ObservedRoute:
 
 @dataclass(frozen=True, slots=True)
 class ObservedJob:
-    """A Job of a backup, or the dry run of an import.
+    """A Job of a backup, the dry run of an import, or the check before a restore.
 
     Attributes:
-        backup: uid of its OneZoneBackup; empty for a dry run.
+        backup: uid of its OneZoneBackup; empty for the others.
         outcome: its pod's termination message.
         reason: why it failed, as Kubernetes reports it.
         trouble: why its pod does not run.
@@ -425,6 +428,7 @@ class ObservedZone:
     zone_endpoint: str | None = None
     zone_endpoint_problem: str = ""
     unprotected: tuple[ObjectKey, ...] = ()
+    sealing: ObservedSealing = field(default_factory=ObservedSealing)
 
     @property
     def ready_servers(self) -> frozenset[str]:

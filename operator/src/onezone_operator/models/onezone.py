@@ -37,6 +37,7 @@ from onezone_operator.models.outbound import Outbound
 from onezone_operator.models.pods import Pods
 from onezone_operator.models.raft import RaftSettings
 from onezone_operator.models.scheduling import Resources, Scheduling
+from onezone_operator.models.sealing import Sealing, Unsealed
 from onezone_operator.models.standby import SPEC_RULES, Standby
 from onezone_operator.models.status import OneZoneStatus
 from onezone_operator.models.storage import Audit, Database, DataRetention, Storage
@@ -63,6 +64,10 @@ class OneZoneSpec(Model):
                     " || has(self.bootstrap.__import__) && has(oldSelf.bootstrap.__import__))"
                 ),
                 "bootstrap cannot be changed: it is how the zone began",
+            ),
+            (
+                "has(self.sealing) || !has(self.archive) || !self.archive.encrypted",
+                "archive.encrypted needs sealing: run 'kubectl onezone seal' first",
             ),
             *SPEC_RULES,
         )
@@ -172,6 +177,10 @@ class OneZoneSpec(Model):
 
     backup: BackupSchedule | None = None
     """When backups are taken, and where they are stored."""
+
+    sealing: Sealing | None = None
+    """Seal backups, so that a file and the recovery key are enough to restore the zone in an empty
+    cluster. Adding or removing it restarts the servers one by one."""
 
     archive: Archive | None = None
     """Archive the log continuously, for a restore to a point in time."""
@@ -320,6 +329,23 @@ class OneZone(Model):
         if self.spec.standby is not None:
             return self.spec.standby.source
         return self.spec.bootstrap.restore if self.spec.bootstrap else None
+
+    @property
+    def recovery_key(self) -> SecretReference | None:
+        """The Secret with the key of the backup or the archive that the zone starts from."""
+        return restore.recovery_key_secret_ref if (restore := self.restore) else None
+
+    @property
+    def unsealed(self) -> Unsealed | None:
+        """The record that the zone has got the spec and Secrets of its sealed backup."""
+        return Unsealed.read(self.metadata.annotations, self.metadata.uid)
+
+    @property
+    def is_unsealing(self) -> bool:
+        """Whether the zone is yet to get them."""
+        if self.status.bootstrapped or (restore := self.restore) is None or restore.archive:
+            return False
+        return self.recovery_key is not None and self.unsealed is None
 
     @property
     def is_deleted(self) -> bool:

@@ -9,7 +9,15 @@ from typing import Annotated, Literal
 
 from pydantic import ConfigDict, Field
 
-from onezone_operator.models.base import ATOMIC, Model, Name, Text, rules, unchanged
+from onezone_operator.models.base import (
+    ATOMIC,
+    Model,
+    Name,
+    SecretReference,
+    Text,
+    rules,
+    unchanged,
+)
 from onezone_operator.models.recovery import HistoryName, RecoveryTarget
 from onezone_operator.models.request import Request, RequestSpec, RequestStatus
 
@@ -42,6 +50,7 @@ class OneZoneTaskSpec(RequestSpec):
                 "location",
                 "archive",
                 "rollBackAccounts",
+                "recoveryKeySecretRef",
                 "ttlSecondsAfterFinished",
             ),
             ("self.confirm || !oldSelf.confirm", "confirm cannot be taken back: delete the task"),
@@ -62,6 +71,10 @@ class OneZoneTaskSpec(RequestSpec):
                 "despite belongs to type HandOver, and needs server: the one that is to lead",
             ),
             ("self.type == 'Restore' || !has(self.archive)", "archive belongs to type Restore"),
+            (
+                "self.type == 'Restore' || !has(self.recoveryKeySecretRef)",
+                "recoveryKeySecretRef belongs to type Restore",
+            ),
             (
                 "self.type == 'Restore' || !has(self.rollBackAccounts)",
                 "rollBackAccounts belongs to type Restore",
@@ -105,6 +118,10 @@ class OneZoneTaskSpec(RequestSpec):
 
     archive: RecoveryTarget | None = None
     """Restore: a point in time, in the zone's spec.archive."""
+
+    recovery_key_secret_ref: SecretReference | None = None
+    """Restore: Secret with the key recovery_key, for a sealed backup or an encrypted archive. The
+    zone keeps its spec and its Secrets."""
 
     roll_back_accounts: bool | None = None
     """Restore, of a federation's master: do not take the newer accounts of the slaves. Wait for

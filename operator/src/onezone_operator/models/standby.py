@@ -8,7 +8,7 @@ from typing import Annotated, Literal
 from pydantic import ConfigDict, Field
 
 from onezone_operator.models.backups import BackupStorage, RestoreSource
-from onezone_operator.models.base import Model, rules
+from onezone_operator.models.base import Model, SecretReference, rules
 from onezone_operator.models.recovery import ArchiveSource, HistoryName
 
 _STORE = (
@@ -73,11 +73,16 @@ class Standby(Model):
     nothing. Disaster is retried until the primary shows no sign of life, and loses the changes that
     were not archived. Force does not wait."""
 
+    recovery_key_secret_ref: SecretReference | None = None
+    """Secret with the key recovery_key, for an encrypted archive. All servers mount it. A change
+    restarts them one by one."""
+
     @property
     def source(self) -> RestoreSource:
         """What the zone starts from."""
         archive = ArchiveSource(zone_name=self.zone_name, latest=True, history=self.history)
-        return RestoreSource(archive=archive, storage=self.storage)
+        key = self.recovery_key_secret_ref
+        return RestoreSource(archive=archive, storage=self.storage, recovery_key_secret_ref=key)
 
 
 class StandbyStatus(Model):

@@ -24,6 +24,7 @@ from onezone_operator.kube import KubeReader
 from onezone_operator.models.observed import Manifest
 from onezone_operator.models.onezonetask import ImpairmentName
 from onezone_operator.plugin import completion, direct, gather
+from onezone_operator.plugin.copies import restored_zone
 from onezone_operator.plugin.follow import EXIT_FAILED, MANAGER, create, follow, preview_first
 from onezone_operator.plugin.session import (
     Login,
@@ -174,6 +175,7 @@ def recover(
     """Rebuild a zone that lost its quorum for good from one of the servers that are left.
 
     Only for a zone most of whose servers will not come back. Shows first what would be lost.
+    Afterwards, 'reclaim' takes in what has changed on hosts.
     """
     login = login_from(options)
 
@@ -220,6 +222,11 @@ def backup(
 @click.option("--latest", is_flag=True, help="The end of spec.archive.")
 @click.option("--history", help="The history in spec.archive (default: the present one).")
 @click.option(
+    "--recovery-key-secret",
+    metavar="NAME",
+    help="Secret with the key recovery_key, for a sealed backup or an encrypted archive.",
+)
+@click.option(
     "--server",
     help="Server to restore the backup on first (default: the first server).",
 )
@@ -245,7 +252,7 @@ def restore(
 ) -> None:  # fmt: skip
     """Restore a zone from a backup or to a point in time, in place or as a new zone (--as).
 
-    Shows first what would be lost.
+    Shows first what would be lost. Afterwards, 'reclaim' takes in what has changed on hosts.
     """
     point = {key: it for key in ("time", "index", "latest", "history") if (it := options.pop(key))}
     points = point.keys() - {"history"}
@@ -255,7 +262,9 @@ def restore(
         )
     if inactive and new_name is None:
         raise click.UsageError("--inactive needs --as")
-    rolling_back = {"rollBackAccounts": True} if options.pop("roll_back_accounts") else {}
+    extras: dict[str, Any] = {"rollBackAccounts": True} if options.pop("roll_back_accounts") else {}
+    if secret := options.pop("recovery_key_secret", None):
+        extras["recoveryKeySecretRef"] = {"name": secret}
     login = login_from(options)
     source: dict[str, Any] = {"location": location} if location else {"backupRef": {"name": backup}}
     if point:
@@ -266,14 +275,14 @@ def restore(
             raw = await gather.read_one(kube, namespace, zone)
             if new_name is not None:
                 form = "yaml" if output == "table" else output
-                manifest = _restored_zone(raw, new_name, source)
+                manifest = restored_zone(raw, new_name, source)
                 if inactive:
                     manifest["spec"]["bootstrap"]["restore"]["inactive"] = True
-                manifest["spec"]["bootstrap"]["restore"] |= rolling_back
+                manifest["spec"]["bootstrap"]["restore"] |= extras
                 click.echo(rendered(manifest, form))
                 return 0
             return await preview_first(
-                kube, raw, "Restore", {**source, **rolling_back, "server": _server(zone, server)},
+                kube, raw, "Restore", {**source, **extras, "server": _server(zone, server)},
                 confirm=confirm, wait=wait, seconds=seconds, output=output,
             )  # fmt: skip
 
@@ -332,55 +341,6 @@ def _fence(zone: str, server: str, login: Login, *, is_fenced: bool) -> None:
 
 
 COMMANDS = (promote, release, replace, recover, backup, restore, fence, unfence)
-
-
-def _restored_zone(zone: Manifest, name: str, source: dict[str, Any]) -> Manifest:
-    """Return a copy of the OneZone with another name, which starts from a backup.
-
-    Raises:
-        Invalid: the zone has no storage in which to find the source.
-    """
-    if "archive" in source:
-        own = zone["metadata"]["name"]
-        if "archive" not in zone["spec"]:
-            raise Invalid(f"zone {own} has no spec.archive")
-        point = {"zoneName": own, **source["archive"]}
-        source = {"archive": point, "storage": zone["spec"]["archive"]["storage"]}
-    if "location" in source:
-        storage = (zone["spec"].get("backup") or {}).get("storage")
-        if storage is None:
-            raise Invalid(
-                f"zone {zone['metadata']['name']} has no spec.backup.storage to find the location"
-                " in: name a OneZoneBackup with --backup"
-            )
-        source = {**source, "storage": storage}
-    return {
-        "apiVersion": naming.API_VERSION,
-        "kind": naming.KIND,
-        "metadata": {"name": name, "namespace": zone["metadata"]["namespace"]},
-        "spec": {**_spec_of_copy(zone["spec"]), "bootstrap": {"restore": source}},
-    }
-
-
-def _spec_of_copy(spec: Manifest) -> Manifest:
-    """Return the spec for a copy of the zone, without addresses and ports that must be unique.
-
-    Its backups are suspended, because their retention would delete those of the original.
-    """
-    endpoint = {**(spec.get("endpoint") or {})}
-    endpoint.pop("nodePort", None)
-    endpoint.pop("loadBalancerIP", None)
-    if "metallb" in endpoint:
-        metallb = endpoint["metallb"].items()
-        endpoint["metallb"] = {key: value for key, value in metallb if key != "address"}
-    changes: Manifest = {"endpoint": endpoint} if endpoint else {}
-    if spec.get("backup"):
-        changes["backup"] = {**spec["backup"], "suspend": True}
-    if "federation" in spec:
-        place = spec["federation"].items()
-        changes["federation"] = {key: it for key, it in place if key not in ("address", "nodePort")}
-    running = {key: value for key, value in spec.items() if key not in ("hibernated", "paused")}
-    return {**running, **changes}
 
 
 async def _promote_directly(

@@ -15,7 +15,11 @@ from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.activation import advice, is_inactive
 from onezone_operator.reconcile.allowlist import plan_not_allowed
 from onezone_operator.reconcile.backup.backup_status import plan_backup_report
-from onezone_operator.reconcile.backup.backups import plan_backups, plan_waiting_backup
+from onezone_operator.reconcile.backup.backups import (
+    plan_backups,
+    plan_deposit,
+    plan_waiting_backup,
+)
 from onezone_operator.reconcile.bootstrap.forced_bootstrap import (
     keeps_volumes,
     plan_forced_bootstrap,
@@ -29,10 +33,12 @@ from onezone_operator.reconcile.bootstrap.importing import (
 from onezone_operator.reconcile.bootstrap.restore import (
     forced_bootstrap_text,
     is_restored,
+    mounted_source,
     plan_missing_backup,
     restore_storage,
 )
 from onezone_operator.reconcile.bootstrap.seed import plan_bootstrap, plan_record, plan_secrets
+from onezone_operator.reconcile.bootstrap.unsealing import plan_after_bundle, plan_unsealing
 from onezone_operator.reconcile.diagnosis import explain
 from onezone_operator.reconcile.identity import is_bootstrapped, zone_uuid
 from onezone_operator.reconcile.objects.certificates import (
@@ -119,6 +125,7 @@ def plan(zone: OneZone, observed: ObservedZone, now: datetime) -> Step:
         or _plan_foreign(zone, observed)
         or plan_record(zone, observed)
         or plan_missing_backup(zone, observed)
+        or plan_unsealing(zone, observed)
     )
     if first is not None:
         return first
@@ -162,7 +169,8 @@ def _plan_staged(zone: OneZone, observed: ObservedZone, now: datetime) -> Step:
         # Last, so that an admission rule that refuses the annotations blocks no other change.
         return ProtectObjects(observed.unprotected)
     if isinstance(step, Rest):
-        return plan_backup_report(zone, observed, now) or step
+        last = plan_backup_report(zone, observed, now) or plan_after_bundle(zone, observed)
+        return last or plan_deposit(zone, observed) or step
     return step
 
 
@@ -297,6 +305,7 @@ def _shape(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Shape
         live_stateful_set=observed.objects.get(("StatefulSet", zone.name)),
         forced_bootstrap=forced_bootstrap_text(zone, observed),
         restore_storage=restore_storage(zone, observed),
+        recovery_key=source.key if (source := mounted_source(zone, observed)) else None,
         import_digest=approved_digest(zone, observed),
         backup_storages=backup_storages(zone, observed),
         keeps_volumes=(

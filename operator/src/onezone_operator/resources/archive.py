@@ -21,11 +21,12 @@ def render_archive(zone: OneZone) -> str:
     """The line of oned.conf; empty without an archive."""
     if (archive := zone.spec.archive) is None:
         return ""
+    encrypt = ', ENCRYPT = "YES"' if archive.encrypted else ""
     return (
         f'ARCHIVE = [ LOCATION = "{archive_location(archive.storage, zone.name)}",'
         f" INTERVAL = {archive.interval_seconds},"
         f" BASE_INTERVAL = {archive.base_interval_hours * 3600},"
-        f" RETENTION = {archive.retention_days * 86_400}, BACKLOG = {archive.backlog} ]\n"
+        f" RETENTION = {archive.retention_days * 86_400}, BACKLOG = {archive.backlog}{encrypt} ]\n"
     )
 
 

@@ -13,6 +13,7 @@ from onezone_operator.models.backups import BackupStorage
 from onezone_operator.models.observed import Manifest
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonebackup import OneZoneBackup
+from onezone_operator.models.sealing import SEALED_SUFFIX, deposit_name
 from onezone_operator.resources.containers import (
     build_auth_volume,
     build_confinement,
@@ -72,6 +73,8 @@ def build_backup_job(
     ]
     if backup.spec.verify:
         command.append("--verify")
+    if location.endswith(SEALED_SUFFIX):
+        command += ["--require-deposit", deposit_name(zone.metadata.generation, backup.uid)]
     spec = {
         "backoffLimit": 0,
         "activeDeadlineSeconds": backup.spec.timeout_seconds,

@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 
 from onezone_operator import naming
 from onezone_operator.models.backups import BackupStorage
+from onezone_operator.models.base import SecretReference
 from onezone_operator.models.observed import Manifest, ObjectKey
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.resources.configuration import build_config_map
@@ -41,6 +42,7 @@ class Shape:
         backup_storages: the storages of existing and future backups.
         releases_volumes: the StatefulSet is about to be deleted, and its volumes must survive.
         import_digest: the digest of the approved import, until the first server has run it.
+        recovery_key: the Secret with the key of the backup that a server restores.
     """
 
     zone_uuid: str
@@ -54,6 +56,7 @@ class Shape:
     backup_storages: tuple[BackupStorage, ...] = ()
     releases_volumes: bool = False
     import_digest: str = ""
+    recovery_key: SecretReference | None = None
 
     def with_new_claims(self) -> Shape:
         """The shape of a StatefulSet that is recreated, with the PVCs that the spec asks for."""
@@ -115,6 +118,7 @@ def build_sized_stateful_set(zone: OneZone, shape: Shape) -> Manifest:
         releases_volumes=shape.releases_volumes,
         restore_storage=shape.restore_storage,
         import_digest=shape.import_digest,
+        recovery_key=shape.recovery_key,
     )
     # Leave out the claims: they are copied as the API server normalizes them, which is no drift.
     hashed = {key: value for key, value in manifest["spec"].items() if key != _CLAIMS}

@@ -6,6 +6,7 @@ from typing import Any
 
 from onezone_operator import naming
 from onezone_operator.models.backups import BackupStorage
+from onezone_operator.models.base import SecretReference
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.resources.archive import build_archive_access, share_claim
 from onezone_operator.resources.cloud_metrics import cloud_metrics_mounts, cloud_metrics_volumes
@@ -26,6 +27,7 @@ from onezone_operator.resources.importing import (
 from onezone_operator.resources.oidc import oidc_mounts, oidc_volumes
 from onezone_operator.resources.outbound import build_outbound_access
 from onezone_operator.resources.pod_settings import adapt_pod, build_affinity, build_spread
+from onezone_operator.resources.sealing import build_recovery_access, build_sealing_access
 from onezone_operator.resources.services import service_account_name
 from onezone_operator.resources.standby import build_standby_access
 from onezone_operator.resources.storages import Access, build_access_to
@@ -42,17 +44,23 @@ TOKEN_SECONDS = 3600
 
 
 def build_pod_template(
-    zone: OneZone, restore_storage: BackupStorage | None = None, *, import_digest: str = ""
+    zone: OneZone,
+    restore_storage: BackupStorage | None = None,
+    *,
+    import_digest: str = "",
+    recovery_key: SecretReference | None = None,
 ) -> dict[str, Any]:
     """Build the StatefulSet's pod template. ``zone.spec.image`` must be set.
 
     Any change causes a rollout, so the result must be the same in every reconciliation. A backup
     storage is mounted only during a restore, because a ReadWriteOnce PVC would tie all servers to
     one node. The same goes for the source of an import, which ``import_digest`` approves.
+    Only the init container gets the ``recovery_key`` of a restore.
     """
     archive, standby = build_archive_access(zone), build_standby_access(zone)
     access = share_claim(build_access_to(restore_storage, read_only=True), archive)
     access = share_claim(access, standby) + build_outbound_access(zone.spec.outbound)
+    access += build_recovery_access(recovery_key)
     assert zone.spec.image is not None, "the default image is filled in before planning"
     scheduling = zone.spec.scheduling
     spec: dict[str, Any] = {
@@ -79,7 +87,7 @@ def build_pod_template(
 
 def _container(zone: OneZone) -> dict[str, Any]:
     access = build_outbound_access(zone.spec.outbound) + build_archive_access(zone)
-    access += build_standby_access(zone)
+    access += build_standby_access(zone) + _keys(zone)
     onegate = {"name": "onegate", "containerPort": naming.ONEGATE_PORT, "protocol": "TCP"}
     events = {"name": "events", "containerPort": naming.EVENTS_PORT, "protocol": "TCP"}
     return {
@@ -114,13 +122,15 @@ def _container(zone: OneZone) -> dict[str, Any]:
             *cloud_metrics_mounts(zone),
             *access.mounts,
             {"name": "ssh", "mountPath": naming.SSH_DIRECTORY, "readOnly": True},
-            {
-                "name": "token",
-                "mountPath": "/var/run/secrets/kubernetes.io/serviceaccount",
-                "readOnly": True,
-            },
+            *build_token_access().mounts,
         ],
     }
+
+
+def _keys(zone: OneZone) -> Access:
+    """Mount the sealing key. Only a standby's servers get a recovery key."""
+    key = zone.spec.standby.recovery_key_secret_ref if zone.spec.standby else None
+    return build_sealing_access(zone) + build_recovery_access(key, volume="standby-key")
 
 
 def _preparation(zone: OneZone, access: Access) -> dict[str, Any]:
@@ -208,7 +218,8 @@ def _volumes(zone: OneZone) -> list[dict[str, Any]]:
         *cloud_metrics_volumes(zone),
         # Optional: a server that cannot reach hosts still has to vote and answer.
         {"name": "ssh", "secret": {"secretName": ssh, "defaultMode": 0o440, "optional": True}},
-        {"name": "token", "projected": {"defaultMode": 0o440, "sources": _token_sources()}},
+        *build_token_access().volumes,
+        *_keys(zone).volumes,
         {"name": "pod", "downwardAPI": {"defaultMode": 0o440, "items": [_fence_file()]}},
         {"name": "tmp", "emptyDir": {"sizeLimit": "64Mi"}},
     ]
@@ -260,14 +271,19 @@ def _ldap_volumes(zone: OneZone) -> list[dict[str, Any]]:
     return [{"name": "ldap", "secret": secret}]
 
 
-def _token_sources() -> list[dict[str, Any]]:
-    """What the leader's hook needs to write one EndpointSlice."""
+def build_token_access() -> Access:
+    """Mount the token of the zone's ServiceAccount, as for the leader's hook."""
     namespace = {"path": "namespace", "fieldRef": _reference("metadata.namespace")}
-    return [
+    sources = [
         {"serviceAccountToken": {"path": "token", "expirationSeconds": TOKEN_SECONDS}},
         {"configMap": {"name": "kube-root-ca.crt", "items": [{"key": "ca.crt", "path": "ca.crt"}]}},
         {"downwardAPI": {"items": [namespace]}},
     ]
+    directory = "/var/run/secrets/kubernetes.io/serviceaccount"
+    return Access(
+        mounts=({"name": "token", "mountPath": directory, "readOnly": True},),
+        volumes=({"name": "token", "projected": {"defaultMode": 0o440, "sources": sources}},),
+    )
 
 
 def _probe(path: str, *, period: int, timeout: int, failures: int) -> dict[str, Any]:

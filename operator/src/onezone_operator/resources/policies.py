@@ -92,6 +92,7 @@ def build_policies(
             _dns(),
             _rule((naming.API_PORT,), to=[_servers(zone)]),
             *_to_stores(backup_storages),
+            *([_rule(_KUBERNETES_PORTS)] if zone.is_unsealing else []),
             *([_rule((_url_port(proxy),))] if (proxy := zone.spec.outbound.proxy) else []),
             *_to_import(zone),
         ],

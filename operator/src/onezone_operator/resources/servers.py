@@ -6,6 +6,7 @@ from typing import Any
 
 from onezone_operator import naming
 from onezone_operator.models.backups import BackupStorage
+from onezone_operator.models.base import SecretReference
 from onezone_operator.models.observed import Manifest
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.resources.metadata import build_metadata
@@ -22,6 +23,7 @@ def build_stateful_set(
     releases_volumes: bool = False,
     restore_storage: BackupStorage | None = None,
     import_digest: str = "",
+    recovery_key: SecretReference | None = None,
 ) -> Manifest:
     """Build the StatefulSet.
 
@@ -32,6 +34,7 @@ def build_stateful_set(
         live: the existing StatefulSet. Its PVC templates are immutable, so they are copied;
             ``reconcile.servers.volumes`` handles changes to them.
         restore_storage: mounted in the init container during a restore.
+        recovery_key: likewise.
         import_digest: the digest of the approved import, until the first server has run it.
         keeps_volumes: retain volumes on a scale-down, regardless of the policy.
         releases_volumes: retain volumes when the StatefulSet is deleted.
@@ -57,7 +60,9 @@ def build_stateful_set(
             },
             "revisionHistoryLimit": 5,
             "selector": {"matchLabels": naming.selector_labels(zone.name)},
-            "template": build_pod_template(zone, restore_storage, import_digest=import_digest),
+            "template": build_pod_template(
+                zone, restore_storage, import_digest=import_digest, recovery_key=recovery_key
+            ),
             "volumeClaimTemplates": claims,
         },
     }

@@ -146,7 +146,16 @@ def service_account_name(zone: OneZone) -> str:
 
 
 def build_access(zone: OneZone) -> tuple[Manifest, Manifest, Manifest]:
-    """ServiceAccount, Role and RoleBinding: one EndpointSlice, and nothing else."""
+    """ServiceAccount, Role and RoleBinding: one EndpointSlice, and nothing else.
+
+    Before a zone from a sealed backup has servers, its Job may also fill one Secret.
+    """
+    bundle = {
+        "apiGroups": [""],
+        "resources": ["secrets"],
+        "resourceNames": [naming.bundle_secret_name(zone.name)],
+        "verbs": ["patch"],
+    }
     name = service_account_name(zone)
     account = {
         "apiVersion": "v1",
@@ -166,7 +175,8 @@ def build_access(zone: OneZone) -> tuple[Manifest, Manifest, Manifest]:
                 "resources": ["endpointslices"],
                 "resourceNames": [naming.leader_slice_name(zone.name)],
                 "verbs": ["get", "patch", "update"],
-            }
+            },
+            *([bundle] if zone.is_unsealing else []),
         ],
     }
     binding = {

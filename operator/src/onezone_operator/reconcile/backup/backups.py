@@ -16,11 +16,13 @@ from onezone_operator.models.base import timestamp
 from onezone_operator.models.observed import ObservedJob, ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonebackup import OneZoneBackup
+from onezone_operator.models.sealing import SEALED_SUFFIX
 from onezone_operator.naming import BACKUP_KIND, backup_job_name, delete_job_name
 from onezone_operator.reconcile.allowlist import NOT_ALLOWED, find_refused_storage
 from onezone_operator.reconcile.backup.schedule import find_expired, read_calendar, redated
 from onezone_operator.reconcile.clock import find_skew, is_future
 from onezone_operator.reconcile.quorum import Diagnosis
+from onezone_operator.reconcile.sealing_steps import StartSealedBackup, WriteDeposit
 from onezone_operator.reconcile.steps import (
     CreateObject,
     DeleteObject,
@@ -79,6 +81,17 @@ def plan_backups(
     )
 
 
+def plan_deposit(zone: OneZone, observed: ObservedZone) -> Step | None:
+    """Give the servers a changed spec, unless a running backup needs the present deposit."""
+    if zone.spec.sealing is None or observed.sealing.has_deposit or observed.statefulset is None:
+        return None
+    backup = active_backup(zone, observed)
+    is_running = backup is not None and any(
+        job.backup == backup.uid and job.state == "Running" for job in observed.jobs
+    )
+    return None if is_running else WriteDeposit()
+
+
 def _plan_taking(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> Step | None:
@@ -101,9 +114,10 @@ def _plan_taking(
             storage=backup.status.storage,
             location=backup.status.location,
         )
-        return CreateObject(
-            manifest, f"which takes backup {backup.name} from {backup.status.server}"
-        )
+        purpose = f"which takes backup {backup.name} from {backup.status.server}"
+        if _is_sealed(backup):
+            return StartSealedBackup(manifest, purpose, backup, now)
+        return CreateObject(manifest, purpose)
     if job.state == "Running":
         text = f"Taking the backup from {backup.status.server}"
         return _report_waiting(
@@ -113,8 +127,13 @@ def _plan_taking(
     if job.state == "Succeeded" and report is not None:
         return _succeed(backup, report, now)
     reason = _failure(job)
-    if backup.status.attempts < ATTEMPTS_MAX:
+    if backup.status.attempts < ATTEMPTS_MAX and _is_sealed(backup) == bool(zone.spec.sealing):
         return _try_again(observed, diagnosis, backup, reason, now)
+    return fail_backup(backup, reason, now)
+
+
+def fail_backup(backup: OneZoneBackup, reason: str, now: datetime) -> ReportBackup:
+    """Return the step that ends a backup as failed."""
     return _status_step(backup, Verdict("False", "Failed", reason), now)
 
 
@@ -134,11 +153,12 @@ def _begin(
     refused = find_refused_storage(storage, observed.allowed, namespace=zone.namespace)
     if refused is not None:
         return _status_step(backup, Verdict("False", NOT_ALLOWED, refused), now)
-    server = _choose_server(observed, diagnosis, ())
+    server = _choose_server(observed, diagnosis, (), seals=zone.spec.sealing is not None)
     if server is None:
-        return _report_waiting(
-            backup, "Waiting", "Waiting for a server that is ready and healthy", now
-        )
+        text = "Waiting for a server that is ready and healthy"
+        if any(pod.seals != (zone.spec.sealing is not None) for pod in observed.pods):
+            text += ", and has restarted since spec.sealing was changed"
+        return _report_waiting(backup, "Waiting", text, now)
     record = {
         "started_at": timestamp(now),
         "attempts": 1,
@@ -159,7 +179,7 @@ def _try_again(
     now: datetime,
 ) -> Step | None:
     tried = [*backup.status.tried, *([backup.status.server] if backup.status.server else [])]
-    server = _choose_server(observed, diagnosis, tuple(tried))
+    server = _choose_server(observed, diagnosis, tuple(tried), seals=_is_sealed(backup))
     if server is None:
         return _report_waiting(backup, "Waiting", f"Waiting for a healthy server. {reason}", now)
     record = {"attempts": backup.status.attempts + 1, "server": server, "tried": tried}
@@ -169,11 +189,11 @@ def _try_again(
 
 
 def _choose_server(
-    observed: ObservedZone, diagnosis: Diagnosis, tried: tuple[str, ...]
+    observed: ObservedZone, diagnosis: Diagnosis, tried: tuple[str, ...], *, seals: bool
 ) -> str | None:
     """Choose the server to back up: prefer an untried one, then a follower, then the least lag."""
     assert diagnosis.leader is not None
-    ready = observed.ready_servers
+    ready = observed.ready_servers & {pod.name for pod in observed.pods if pod.seals == seals}
     usable = [each for each in diagnosis.voters if each.name in diagnosis.healthy & ready]
     best = min(
         usable,
@@ -190,7 +210,12 @@ def _choose_server(
 
 def _location(zone: OneZone, backup: OneZoneBackup, storage: BackupStorage) -> str:
     """Return the file's URL. The uid makes it unique if the backup's name is reused."""
-    return file_location(storage, zone.name, f"{backup.name}-{backup.uid[:8]}.bck")
+    suffix = SEALED_SUFFIX if zone.spec.sealing else ".bck"
+    return file_location(storage, zone.name, f"{backup.name}-{backup.uid[:8]}{suffix}")
+
+
+def _is_sealed(backup: OneZoneBackup) -> bool:
+    return (backup.status.location or "").endswith(SEALED_SUFFIX)
 
 
 def _parse_result(job: ObservedJob) -> dict[str, Any] | None:

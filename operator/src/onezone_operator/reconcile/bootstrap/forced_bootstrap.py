@@ -17,12 +17,12 @@ from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonetask import OneZoneTask
 from onezone_operator.models.recovery import RecoveryTarget
 from onezone_operator.reconcile.allowlist import find_refused_location
-from onezone_operator.reconcile.bootstrap import federated, point_in_time
+from onezone_operator.reconcile.bootstrap import federated, point_in_time, source_check
 from onezone_operator.reconcile.bootstrap.restore_sources import source_of_task
 from onezone_operator.reconcile.quorum import Diagnosis, Health
 from onezone_operator.reconcile.servers.federation import explain_federation
 from onezone_operator.reconcile.servers.membership import known_size
-from onezone_operator.reconcile.steps import ApplyObjects, ReportTask, SetReplicas, Step, Wait
+from onezone_operator.reconcile.steps import ApplyObjects, SetReplicas, Step, Wait
 from onezone_operator.reconcile.tasks import active_task, fail, report, start, succeed
 from onezone_operator.resources.children import (
     Shape,
@@ -123,12 +123,18 @@ def plan_forced_bootstrap(
 
 def _begin(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, task: OneZoneTask, now: datetime
-) -> ReportTask | None:
+) -> Step | None:
     if task.spec.type == "RecoverQuorum" and diagnosis.is_quorate:
         return fail(task, f"The zone has a quorum ({diagnosis.health}): nothing to do", now)
     fault, sentences = _preview(zone, observed, diagnosis, task, now)
     if fault:
         return report(task, fault, now, is_refused=not _is_passing(observed, diagnosis, task))
+    check = source_check.plan_task_check(zone, observed, task, diagnosis.leader)
+    if isinstance(check, Wait):
+        conclude = fail if check.reason == source_check.REFUSED else report
+        return conclude(task, check.message, now)
+    if check is not None:
+        return check
     server = _choose_server(zone, observed, diagnosis, task)
     message = f"Rebuilding the zone from {server}"
     location, history = (
@@ -220,6 +226,7 @@ def _restore_preview(
     source = found.location
     refused = find_refused_location(source, found.storage, observed.allowed)
     refused = refused or federated.find_refusal(zone, task)
+    refused = refused or source_check.find_key_problem(found, observed)
     if found.target is not None:
         refused = refused or point_in_time.find_unreachable(found.target, diagnosis.leader, now)
     if refused is not None:
@@ -347,7 +354,8 @@ def _plan_completion(
     message = f"The zone was rebuilt from {task.status.server}; all servers are back"
     if wait := explain_federation(zone, observed, diagnosis):
         message += f". {wait.message}"
-    return succeed(task, message, now)
+    reclaim = f"kubectl onezone reclaim {zone.name} -n {zone.namespace}"
+    return succeed(task, f"{message}. To take in what has changed on hosts, run '{reclaim}'", now)
 
 
 def _plan_abandoned(

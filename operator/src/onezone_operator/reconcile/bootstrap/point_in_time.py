@@ -44,7 +44,7 @@ def describe_loss(target: RecoveryTarget) -> str:
     point = target.time or (f"entry {target.index}" if target.index else "the end of the archive")
     return (
         f"Everything that was changed after {point} is lost. VMs that were created since keep"
-        " running: /var/lib/one/restore-report.txt on that server will list them."
+        " running: 'kubectl onezone reclaim' takes them in afterwards."
     )
 
 

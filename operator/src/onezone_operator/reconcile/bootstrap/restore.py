@@ -13,7 +13,11 @@ from onezone_operator.models.backups import BackupStorage
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.bootstrap.forced_bootstrap import ForcedBootstrap, live_request
-from onezone_operator.reconcile.bootstrap.restore_sources import source_of_task, source_of_zone
+from onezone_operator.reconcile.bootstrap.restore_sources import (
+    Source,
+    source_of_task,
+    source_of_zone,
+)
 from onezone_operator.reconcile.identity import is_bootstrapped
 from onezone_operator.reconcile.steps import Step, Wait
 from onezone_operator.reconcile.tasks import active_task
@@ -78,14 +82,18 @@ def forced_bootstrap_text(zone: OneZone, observed: ObservedZone) -> str:
 
 def restore_storage(zone: OneZone, observed: ObservedZone) -> BackupStorage | None:
     """Return the storage that the servers' pods mount while one of them restores a backup."""
+    source = mounted_source(zone, observed)
+    return source.storage if source is not None else None
+
+
+def mounted_source(zone: OneZone, observed: ObservedZone) -> Source | None:
+    """Return the source that a server is about to restore, if any."""
     if not is_bootstrapped(zone, observed):
-        source = source_of_zone(zone, observed)
-        return source.storage if source is not None else None
+        return source_of_zone(zone, observed)
     task = active_task(observed)
     if task is None or not task.is_started or task.spec.type != "Restore":
         return None
     text = live_request(zone, observed)
     if text == ForcedBootstrap(task.uid, "", task.status.location).text():
         return None
-    source = source_of_task(zone, observed, task)
-    return source.storage if source is not None else None
+    return source_of_task(zone, observed, task)

@@ -5,10 +5,12 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from onezone_operator.models.backups import BackupStorage
+from onezone_operator.models.base import SecretReference
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonetask import OneZoneTask
 from onezone_operator.models.recovery import RecoveryTarget
+from onezone_operator.models.sealing import SEALED_SUFFIX
 from onezone_operator.resources.archive import archive_location
 from onezone_operator.resources.importing import CONVERTED
 
@@ -17,12 +19,18 @@ from onezone_operator.resources.importing import CONVERTED
 class Source:
     """A backup, or an archive if there is a target.
 
-    Without a storage, the pod needs only the URL.
+    Without a storage, the pod needs only the URL. ``key`` is the Secret with the recovery key.
     """
 
     location: str
     storage: BackupStorage | None
     target: RecoveryTarget | None = None
+    key: SecretReference | None = None
+
+    @property
+    def is_sealed(self) -> bool:
+        """Whether its name shows that it needs a recovery key."""
+        return self.location.endswith(SEALED_SUFFIX)
 
 
 def source_of_zone(zone: OneZone, observed: ObservedZone) -> Source | None:
@@ -32,14 +40,15 @@ def source_of_zone(zone: OneZone, observed: ObservedZone) -> Source | None:
     restore = zone.restore
     if restore is None:
         return None
+    key = restore.recovery_key_secret_ref
     if restore.backup_ref is not None:
-        return _stored(observed, restore.backup_ref.name)
+        return _stored(observed, restore.backup_ref.name, key)
     if restore.archive is not None and restore.storage is not None:
         location = archive_location(restore.storage, restore.archive.zone_name)
-        return Source(location, restore.storage, restore.archive)
+        return Source(location, restore.storage, restore.archive, key)
     if restore.location is None:
         return None
-    return Source(restore.location, restore.storage)
+    return Source(restore.location, restore.storage, key=key)
 
 
 def source_of_task(zone: OneZone, observed: ObservedZone, task: OneZoneTask) -> Source | None:
@@ -47,22 +56,23 @@ def source_of_task(zone: OneZone, observed: ObservedZone, task: OneZoneTask) -> 
 
     A location uses the zone's own backup storage, if both are S3 or both are volumes.
     """
+    key = task.spec.recovery_key_secret_ref
     if task.spec.backup_ref is not None:
-        return _stored(observed, task.spec.backup_ref.name)
+        return _stored(observed, task.spec.backup_ref.name, key)
     if task.spec.archive is not None and (archive := zone.spec.archive) is not None:
         location = archive_location(archive.storage, zone.name)
-        return Source(location, archive.storage, task.spec.archive)
+        return Source(location, archive.storage, task.spec.archive, key)
     if task.spec.location is None:
         return None
     location = task.spec.location
     storage = zone.spec.backup.storage if zone.spec.backup is not None else None
     if storage is not None and location.startswith("s3://") != (storage.s3 is not None):
         storage = None
-    return Source(location, storage)
+    return Source(location, storage, key=key)
 
 
-def _stored(observed: ObservedZone, name: str) -> Source | None:
+def _stored(observed: ObservedZone, name: str, key: SecretReference | None) -> Source | None:
     backup = observed.backup(name)
     if backup is None or not backup.has_succeeded or backup.status.location is None:
         return None
-    return Source(backup.status.location, backup.status.storage or backup.spec.storage)
+    return Source(backup.status.location, backup.status.storage or backup.spec.storage, key=key)

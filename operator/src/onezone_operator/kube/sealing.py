@@ -1,0 +1,48 @@
+"""Observes the Secrets of sealed backups and their restores. Their values stay here."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from onezone_operator import naming
+from onezone_operator.kube.apply import read_secret, secret_data
+from onezone_operator.kube.interface import KubeApi
+from onezone_operator.models.onezone import OneZone
+from onezone_operator.models.onezonetask import OneZoneTask
+from onezone_operator.models.sealing import RECOVERY_KEY, ObservedSealing, is_deposit_of
+from onezone_operator.resources.metadata import is_foreign
+
+
+async def observe_sealing(
+    kube: KubeApi, zone: OneZone, tasks: Sequence[OneZoneTask]
+) -> ObservedSealing:
+    """Read the bundle's and the deposit's Secret, and the recovery keys of pending restores."""
+    references = [
+        task.spec.recovery_key_secret_ref
+        for task in tasks
+        if not task.is_started and not task.is_finished
+    ]
+    if not zone.status.bootstrapped:
+        references.append(zone.recovery_key)
+    keys = {}
+    for name in sorted({reference.name for reference in references if reference}):
+        secret = await read_secret(kube, zone, name)
+        if secret is not None and secret_data(secret).get(RECOVERY_KEY):
+            keys[name] = secret["metadata"]["resourceVersion"]
+    if zone.spec.sealing is None and zone.recovery_key is None:
+        return ObservedSealing(keys)
+    # The cache answers a list, while a missing object costs a request each time.
+    selector = naming.zone_selector(zone.name)
+    own = {
+        live["metadata"]["name"]: live
+        for live in await kube.list_objects("Secret", zone.namespace, selector=selector)
+        if not is_foreign(zone, live) and not live["metadata"].get("deletionTimestamp")
+    }
+    bundle = own.get(naming.bundle_secret_name(zone.name), {})
+    files = own.get(naming.deposit_secret_name(zone.name), {}).get("data") or ()
+    return ObservedSealing(
+        keys,
+        bundle_uid=bundle["metadata"]["uid"] if bundle else "",
+        has_bundle=bool(bundle.get("data")),
+        has_deposit=any(is_deposit_of(name, zone.metadata.generation) for name in files),
+    )

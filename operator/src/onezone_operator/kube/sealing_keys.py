@@ -1,0 +1,62 @@
+"""Creates the keys of sealed backups, and encrypts deposits, in the formats of ``oned``.
+
+No error quotes a key. pyrage is imported on first use, to save the memory where nothing is sealed.
+"""
+
+from __future__ import annotations
+
+import base64
+import json
+import re
+from collections.abc import Mapping
+
+from cryptography.hazmat.primitives.hashes import SHA256
+from cryptography.hazmat.primitives.kdf.hkdf import HKDF
+
+from onezone_operator.errors import Invalid
+
+_SIGNING_PREFIX = "ONEZONE-SIGNING-KEY-"
+_SIGNING_INFO = b"onezone signing key 1"
+_SEALING_LINES = re.compile(rf"(age1[0-9a-z]{{58}})\n{_SIGNING_PREFIX}[0-9A-Fa-f]{{64}}")
+
+
+def create_recovery_key() -> str:
+    """Return the text of a new key file, in the format of age-keygen."""
+    import pyrage  # noqa: PLC0415
+
+    identity = pyrage.x25519.Identity.generate()
+    return (
+        "# OneZone recovery key. With a sealed backup, it gives the whole zone.\n"
+        f"# public key: {identity.to_public()}\n{identity}\n"
+    )
+
+
+def derive_sealing_key(recovery_key: str) -> str:
+    """Return the sealing key for a key file's first identity. Raises ``Invalid``."""
+    import pyrage  # noqa: PLC0415
+
+    try:
+        first, *_ = (pyrage.x25519.Identity.from_str(line.upper()) for line in _lines(recovery_key))
+    except (pyrage.IdentityError, ValueError):
+        raise Invalid("it is no recovery key, which has only lines AGE-SECRET-KEY-1…") from None
+    seed = HKDF(SHA256(), 32, None, _SIGNING_INFO).derive(str(first).upper().encode())
+    return f"{first.to_public()}\n{_SIGNING_PREFIX}{seed.hex()}\n"
+
+
+def build_deposit(files: Mapping[str, bytes], sealing_key: bytes) -> bytes:
+    """Encrypt files that servers add to their backups, but cannot read. Raises ``Invalid``."""
+    import pyrage  # noqa: PLC0415
+
+    match = _SEALING_LINES.fullmatch("\n".join(_lines(sealing_key.decode("utf-8-sig", "replace"))))
+    try:
+        recipient = pyrage.x25519.Recipient.from_str(match[1] if match else "")
+    except pyrage.RecipientError:
+        raise Invalid(
+            "the Secret of spec.sealing holds no sealing key: run 'kubectl onezone seal'"
+        ) from None
+    content = {name: {"content": base64.b64encode(data).decode()} for name, data in files.items()}
+    return bytes(pyrage.encrypt(json.dumps(content).encode(), [recipient]))
+
+
+def _lines(text: str) -> list[str]:
+    return [line for line in map(str.strip, text.splitlines()) if line and not line.startswith("#")]

@@ -1,0 +1,96 @@
+"""Plans the verification of a restore's source, before a zone is stopped or created."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from onezone_operator import naming
+from onezone_operator.models.observed import ObservedZone, ServerReport
+from onezone_operator.models.onezone import OneZone
+from onezone_operator.models.onezonetask import OneZoneTask
+from onezone_operator.models.sealing import RECOVERY_KEY
+from onezone_operator.reconcile.allowlist import Use, find_refused
+from onezone_operator.reconcile.bootstrap.point_in_time import pinned_history
+from onezone_operator.reconcile.bootstrap.restore_sources import Source, source_of_task
+from onezone_operator.reconcile.steps import CreateObject, Wait
+from onezone_operator.reconcile.verdict import TEXT_MAX
+from onezone_operator.resources.metadata import digest
+from onezone_operator.resources.restore_check import build_check_job
+
+REFUSED = "SourceRefused"
+"""The reason of the wait after a failed check."""
+
+
+def find_key_problem(source: Source, observed: ObservedZone) -> str | None:
+    """Return why the recovery key that the source needs cannot be mounted, if so."""
+    if source.key is None:
+        if not source.is_sealed:
+            return None
+        return f"{source.location} needs its recovery key: name its Secret in recoveryKeySecretRef"
+    name = source.key.name
+    use = Use("recoveryKeySecretRef", name, "secrets")
+    if refused := find_refused(iter([use]), observed.allowed):
+        return refused
+    if name not in observed.sealing.recovery_keys:
+        return f"Waiting for Secret {name} with key {RECOVERY_KEY}"
+    return None
+
+
+def checked_source(zone: OneZone, observed: ObservedZone, task: OneZoneTask) -> Source | None:
+    """Return a task's source if it may be sealed, and so must be verified first."""
+    source = source_of_task(zone, observed, task)
+    if source is None or not (source.key or (zone.spec.sealing and source.storage)):
+        return None
+    return source
+
+
+def plan_task_check(
+    zone: OneZone, observed: ObservedZone, task: OneZoneTask, leader: ServerReport | None
+) -> CreateObject | Wait | None:
+    """Plan the check that a task needs before it stops the zone. None once it may go on."""
+    if (source := checked_source(zone, observed, task)) is None:
+        return None
+    if source.target is not None:
+        target = source.target.model_copy(update={"history": pinned_history(task, leader)})
+        source = replace(source, target=target)
+    return plan_check(zone, observed, source, task.uid)
+
+
+def check_job_name(zone: OneZone, observed: ObservedZone, source: Source, request: str) -> str:
+    """Return the Job's name. It changes with all that a user can correct, such as the key."""
+    version = observed.sealing.recovery_keys.get(source.key.name) if source.key else None
+    pod = _build_job(zone, "", source).manifest["spec"]["template"]
+    return naming.check_job_name(zone.name, digest([request, version, pod])[:8])
+
+
+def plan_check(
+    zone: OneZone, observed: ObservedZone, source: Source, request: str
+) -> CreateObject | Wait | None:
+    """Start the check for the request with this uid, or wait for it. None once it has passed."""
+    name = check_job_name(zone, observed, source, request)
+    job = observed.job(name, backup="")
+    if job is None:
+        return _build_job(zone, name, source)
+    if job.state == "Running":
+        trouble = f": {job.trouble}" if job.trouble else ""
+        text = f"Waiting for Job {name} to verify {source.location}{trouble}"
+        return Wait("SourceChecking", text, is_trouble=bool(trouble))
+    if job.state == "Failed":
+        cause = (job.outcome.strip() or job.reason)[-TEXT_MAX // 2 :]
+        text = f"Nothing was changed, because the source cannot be restored: {cause}"
+        if source.key is None:
+            text += ". If it is sealed, name the Secret with its key in recoveryKeySecretRef"
+        return Wait(REFUSED, text, is_trouble=True)
+    return None
+
+
+def _build_job(zone: OneZone, name: str, source: Source) -> CreateObject:
+    manifest = build_check_job(
+        zone,
+        name,
+        location=source.location,
+        storage=source.storage,
+        target=source.target,
+        key=source.key,
+    )
+    return CreateObject(manifest, f"which verifies {source.location}")

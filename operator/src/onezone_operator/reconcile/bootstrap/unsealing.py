@@ -1,0 +1,73 @@
+"""Plans the start of a new zone from a sealed backup or an encrypted archive.
+
+A Job verifies the source, and copies a backup's bundle into a Secret. The operator completes the
+OneZone's spec from it, and creates the Secrets. Until then, the zone has neither keys nor volumes.
+The original's addresses follow once the zone is active, and so has found its original gone.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from onezone_operator import naming
+from onezone_operator.models.observed import ObservedZone
+from onezone_operator.models.onezone import OneZone
+from onezone_operator.reconcile.bootstrap.restore_sources import Source, source_of_zone
+from onezone_operator.reconcile.bootstrap.source_check import (
+    REFUSED,
+    check_job_name,
+    find_key_problem,
+    plan_check,
+)
+from onezone_operator.reconcile.identity import is_bootstrapped, zone_uuid
+from onezone_operator.reconcile.objects.drift import plan_drift
+from onezone_operator.reconcile.objects.policies import backup_storages
+from onezone_operator.reconcile.quorum import diagnose
+from onezone_operator.reconcile.sealing_steps import RestoreAddresses, RestoreSettings
+from onezone_operator.reconcile.steps import CreateObject, DeleteObject, Step, Wait
+from onezone_operator.resources.metadata import build_metadata, with_digest
+from onezone_operator.resources.policies import build_policies
+from onezone_operator.resources.services import build_access
+
+
+def plan_unsealing(zone: OneZone, observed: ObservedZone) -> Step | None:
+    """Plan what precedes the creation of a zone whose source needs a recovery key."""
+    if is_bootstrapped(zone, observed) or (source := source_of_zone(zone, observed)) is None:
+        return None
+    if problem := find_key_problem(source, observed):
+        return Wait("RecoveryKeyMissing", problem, is_trouble=True)
+    if source.key is None or zone.unsealed or (observed.statefulset and not zone.is_unsealing):
+        return None
+    if zone.is_unsealing and observed.sealing.has_bundle:
+        return RestoreSettings()
+    policies = build_policies(zone, backup_storages=backup_storages(zone, observed))
+    needed = map(with_digest, (*build_access(zone), *policies))
+    return plan_drift(zone, observed, needed) or _plan_job(zone, observed, source)
+
+
+def plan_after_bundle(zone: OneZone, observed: ObservedZone) -> Step | None:
+    """Delete a bundle that is no longer needed, and give an active zone its addresses."""
+    if observed.sealing.bundle_uid:
+        name = naming.bundle_secret_name(zone.name)
+        return DeleteObject("Secret", name, observed.sealing.bundle_uid, "which has been used")
+    if (unsealed := zone.unsealed) is None or not unsealed.when_active:
+        return None
+    leader = diagnose(observed, zone_uuid=zone_uuid(zone, observed)).leader
+    return RestoreAddresses() if leader is not None and leader.activation == "active" else None
+
+
+def _plan_job(zone: OneZone, observed: ObservedZone, source: Source) -> Step | None:
+    secret = naming.bundle_secret_name(zone.name)
+    if zone.is_unsealing and not observed.sealing.bundle_uid:
+        manifest = {"apiVersion": "v1", "kind": "Secret", "metadata": build_metadata(zone, secret)}
+        return CreateObject(manifest, "for the settings in the sealed backup")
+    # A Secret that was deleted and created again is filled by a new Job.
+    request = zone.metadata.uid + observed.sealing.bundle_uid
+    step = plan_check(zone, observed, source, request)
+    job = check_job_name(zone, observed, source, request)
+    advice = f"To try again, run 'kubectl -n {zone.namespace} delete job {job}'"
+    if isinstance(step, Wait) and step.reason == REFUSED:
+        return replace(step, message=f"{step.message}. {advice}")
+    if step is None and zone.is_unsealing:
+        return Wait("SourceChecking", f"Waiting for Job {job} to fill Secret {secret}")
+    return step

@@ -1,0 +1,57 @@
+"""The steps that write and read the bundle of a sealed backup. ``execute.bundles`` executes them.
+
+Their effect depends on the content of Secrets, which a plan never sees, so they end a forecast.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import datetime
+
+from onezone_operator.models.onezonebackup import OneZoneBackup
+from onezone_operator.reconcile.steps import CreateObject, Step
+
+
+class BundleStep(Step):
+    """A step that writes or reads a bundle."""
+
+    __slots__ = ()
+
+
+@dataclass(frozen=True, slots=True)
+class WriteDeposit(BundleStep):
+    """Give the servers the sealing key, and the zone's bundle, encrypted to the recovery key."""
+
+    @property
+    def sentence(self) -> str:
+        return "Encrypting the spec and the Secrets for sealed backups"
+
+
+@dataclass(frozen=True, slots=True)
+class StartSealedBackup(BundleStep, CreateObject):
+    """Write a new deposit and create the backup's Job, or else fail the backup."""
+
+    backup: OneZoneBackup
+    now: datetime
+
+
+@dataclass(frozen=True, slots=True)
+class RestoreSettings(BundleStep):
+    """Complete a new zone's spec from its bundle, and create the missing Secrets and ConfigMaps."""
+
+    event = "SettingsRestored"
+
+    @property
+    def sentence(self) -> str:
+        return "Restoring the spec and the Secrets of the sealed backup"
+
+
+@dataclass(frozen=True, slots=True)
+class RestoreAddresses(BundleStep):
+    """Give an active zone the fields that it could not share with its original."""
+
+    event = "SettingsRestored"
+
+    @property
+    def sentence(self) -> str:
+        return "Restoring the addresses and the backup schedule, now that the zone is active"

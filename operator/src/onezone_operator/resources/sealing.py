@@ -1,0 +1,41 @@
+"""Mounts the keys of sealed backups in a container."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from onezone_operator import naming
+from onezone_operator.models.base import SecretReference
+from onezone_operator.models.onezone import OneZone
+from onezone_operator.models.sealing import RECOVERY_KEY
+from onezone_operator.resources.storages import Access
+
+SEALING_VOLUME = "sealing"
+
+_RECOVERY_DIRECTORY = "/var/run/secrets/onezone.dev"
+"""Not below /etc/one, which servers copy into their backups."""
+
+
+def build_sealing_access(zone: OneZone) -> Access:
+    """Mount the operator's copy of the sealing key, and the deposit beside it."""
+    if zone.spec.sealing is None:
+        return Access()
+    return _mount(SEALING_VOLUME, naming.deposit_secret_name(zone.name), "/etc/one/sealing")
+
+
+def build_recovery_access(key: SecretReference | None, *, volume: str = "recovery-key") -> Access:
+    """Mount a recovery key, if there is one."""
+    if key is None:
+        return Access()
+    variable = {"name": "ONED_RECOVERY_KEY", "value": f"{_RECOVERY_DIRECTORY}/{RECOVERY_KEY}"}
+    items = [{"key": RECOVERY_KEY, "path": RECOVERY_KEY}]
+    return Access((variable,)) + _mount(volume, key.name, _RECOVERY_DIRECTORY, items=items)
+
+
+def _mount(volume: str, secret: str, directory: str, **options: Any) -> Access:
+    """Mount a Secret. It is optional, so that a server starts without it."""
+    source = {"secretName": secret, "defaultMode": 0o440, "optional": True, **options}
+    return Access(
+        mounts=({"name": volume, "mountPath": directory, "readOnly": True},),
+        volumes=({"name": volume, "secret": source},),
+    )
