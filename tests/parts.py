@@ -419,6 +419,7 @@ SLOW = (
         "MariaDB",
         "S3 server",
     ),
+    _on_kind("kind-sealed", _files("tests/e2e", "sealed_backup"), "S3 server"),
     _on_kind("kind-upgrade", _files("tests/e2e", "former_release operator_upgrade")),
     _on_kind("kind-federation", _files("tests/e2e", "federation federation_recovery"), "S3 server"),
     _on_kind("kind-release", ("tests/e2e/test_release.py",), "host lab", "registry"),

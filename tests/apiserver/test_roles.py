@@ -30,6 +30,8 @@ ELSEWHERE = {
     ("certificates", "get"),
     ("certificates", "create"),
     ("certificates", "patch"),
+    # In test_unsealing.py.
+    ("onezones", "patch"),
     # In test_tutorial.py.
     ("onevms", "patch"),
     ("onevms/status", "patch"),

@@ -211,3 +211,11 @@
     archive: {storage: {s3: {bucket: second, webIdentity: {roleArn: "arn:b"}}}}
   message: the buckets of standby and archive need the same
   model: false
+- title: an encrypted archive without a key
+  spec: {archive: {encrypted: true, storage: {volume: {claimName: onezone-logs}}}}
+  message: archive.encrypted needs sealing
+  model: false
+- title: fields to ignore in a plain backup
+  spec: {bootstrap: {restore: {backupRef: {name: now}, ignore: [ldap]}}}
+  message: ignore needs a sealed backup
+  model: false

@@ -206,10 +206,11 @@ class Client:
             else:
                 return
 
-    def fetch_backup(self, path: Path, form: str = "plain") -> FetchedBackup:
+    def fetch_backup(self, path: Path, form: str = "plain", deposit: str = "") -> FetchedBackup:
         """Download a new backup from the server to ``path``.
 
         ``form`` is the header X-One-Backup. Unless it is "plain", a server with a key seals it.
+        The server waits for the ``deposit``, if one is named.
 
         Raises:
             ClientError: the server refused, or the download is incomplete.
@@ -217,9 +218,8 @@ class Client:
         token = base64.b64encode(self.session.encode()).decode()
         digest, size = hashlib.sha256(), 0
         patient = self.at(self.endpoint, timeout_seconds=max(BACKUP_SECONDS, self.timeout_seconds))
-        with patient.answer(
-            "GET", "/backup", None, {"Authorization": f"Basic {token}", "X-One-Backup": form}
-        ) as response:
+        asked = {"Authorization": f"Basic {token}", "X-One-Backup": form, "X-One-Deposit": deposit}
+        with patient.answer("GET", "/backup", None, asked) as response:
             if response.status != http.client.OK:
                 said = response.read(_ERROR_BYTES).decode(errors="replace").strip()
                 raise ClientError(

@@ -17,6 +17,7 @@ from typing import Any
 
 from onezone_operator import naming
 from onezone_operator.errors import NotFound, NotWatched, Unavailable
+from onezone_operator.kube.informer import WATCHED
 from onezone_operator.kube.interface import KubeApi
 from onezone_operator.kube.store import Store, version_of
 from onezone_operator.models.observed import Manifest
@@ -171,6 +172,8 @@ class CachedKube:
         kind, namespace, _ = key
         version = version_of(written)
         self._prune()
+        if WATCHED.get(kind) and naming.ZONE_LABEL not in (written["metadata"].get("labels") or {}):
+            return  # The watch never reports a user's object, which is read from the API server.
         if self._store.watches(kind, namespace):
             self._awaited[key] = lambda: self._store.version(kind, namespace) >= version
 

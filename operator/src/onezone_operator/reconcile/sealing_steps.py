@@ -8,8 +8,9 @@ from __future__ import annotations
 from dataclasses import dataclass
 from datetime import datetime
 
+from onezone_operator import naming
 from onezone_operator.models.onezonebackup import OneZoneBackup
-from onezone_operator.reconcile.steps import CreateObject, Step
+from onezone_operator.reconcile.steps import CreateObject, Notice, Step
 
 
 class BundleStep(Step):
@@ -44,6 +45,11 @@ class RestoreSettings(BundleStep):
     @property
     def sentence(self) -> str:
         return "Restoring the spec and the Secrets of the sealed backup"
+
+    @property
+    def notice(self) -> Notice:
+        hint = f"The annotation {naming.UNSEALED_ANNOTATION} lists what was left out"
+        return Notice("Normal", self.event, f"{self.sentence}. {hint}")
 
 
 @dataclass(frozen=True, slots=True)

@@ -10,6 +10,7 @@ client may ask for the plain database instead, as ``onedb fsck`` does, and gets 
 from __future__ import annotations
 
 import asyncio
+import re
 import signal
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
@@ -49,6 +50,13 @@ FORM_HEADER = "X-One-Backup"
 SEALED_HEADER = "X-One-Sealed"
 """The JSON header of the snapshot inside a sealed backup, which the client cannot read."""
 
+DEPOSIT_HEADER = "X-One-Deposit"
+"""In a request: the file beside the sealing key without which no backup is wanted."""
+
+DEPOSIT_SECONDS = 150
+"""How long a request waits for that file. The kubelet delivers a Secret within two minutes."""
+
+_DEPOSIT_NAME = re.compile(r"[\w-]{1,128}\.age", re.ASCII)
 _SEALER = "oned.cli.server.sealer"
 
 BLOCK = 256 * 1024
@@ -92,10 +100,22 @@ class Backups:
             raise Refusal(403, "Only oneadmin, or a user of its group, may take a backup")
         if request.headers.get(FORM_HEADER, "") not in ("", "plain", "started"):
             raise Refusal(400, f"{FORM_HEADER} must be plain or started")
+        if deposit := request.headers.get(DEPOSIT_HEADER):
+            await self._wait_for_deposit(deposit)
         if self._lock.locked():
             raise Refusal(503, "Another backup is being made here", {"Retry-After": "10"})
         self._services.audit.note(caller, _DOWNLOAD)
         return tables
+
+    async def _wait_for_deposit(self, name: str) -> None:
+        if not _DEPOSIT_NAME.fullmatch(name):
+            raise Refusal(400, f"{DEPOSIT_HEADER} must be a file name that ends in .age")
+        keyring = Keyring.of(self._services.config.path)
+        for _ in range(DEPOSIT_SECONDS):
+            if keyring.seals() and await asyncio.to_thread(Path(keyring.folder, name).exists):
+                return
+            await asyncio.sleep(1)
+        raise Refusal(503, f"{keyring.folder} lacks the sealing key or the deposit {name}")
 
     async def _export_and_send(
         self, request: web.BaseRequest, *, is_current: bool

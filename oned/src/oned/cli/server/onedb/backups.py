@@ -11,6 +11,7 @@ from dataclasses import asdict
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
+from urllib.parse import quote
 
 import click
 import msgspec
@@ -86,6 +87,11 @@ REACH_SECONDS_MAX = 600.0
     is_flag=True,
     help="Store nothing, and exit with 3, unless the server runs and is in contact with a leader",
 )
+@click.option(
+    "--require-deposit",
+    metavar="NAME",
+    help="With --server: wait until it can seal the backup with this file of its folder 'sealing'",
+)
 @click.option("--plain", is_flag=True, help="Do not seal it: only the database, unencrypted")
 @scratch_option
 def write_backup(  # noqa: PLR0917 - an option each
@@ -101,6 +107,7 @@ def write_backup(  # noqa: PLR0917 - an option each
     verify: bool,
     require_current: bool,
     plain: bool,
+    require_deposit: str | None,
 ) -> int:
     """Write the content of the zone to a file.
 
@@ -117,6 +124,8 @@ def write_backup(  # noqa: PLR0917 - an option each
     started = time.monotonic()
     try:
         location = _once(location, destination)
+        if require_deposit and (plain or server is None):
+            raise click.UsageError("--require-deposit needs --server, and excludes --plain")
         if require_current and database:
             raise click.UsageError("--require-current asks a server, so it excludes --sqlite")
         with ends_in_order(), scratch_directory(scratch) as made:
@@ -140,7 +149,9 @@ def write_backup(  # noqa: PLR0917 - an option each
                 source, location = server, location or _asked_for_a_location()
                 place = locations.place(location)
                 form = "plain" if plain else "started" if verify else ""
-                written = _download(server, path, form, require_current=require_current)
+                written = _download(
+                    server, path, form, require_deposit or "", require_current=require_current
+                )
             header, checksum, size = written.header, written.checksum, written.size
             is_sealed = envelope.is_sealed(path)
             if verify and not is_sealed:
@@ -192,13 +203,15 @@ def _seals(database: Path | None, config_path: Path) -> bool:
     return True
 
 
-def _download(server: str, path: Path, form: str, *, require_current: bool) -> Export:
+def _download(server: str, path: Path, form: str, deposit: str, *, require_current: bool) -> Export:
     client = client_from_environment(os.environ, server, find_session(os.environ))
     client.wait_until_reachable(_reach_seconds(os.environ))
-    fetched = client.fetch_backup(path, form)
+    fetched = client.fetch_backup(path, form, quote(deposit))
     if not fetched.is_current:
         freshness.report(freshness.CUT_OFF, is_fatal=require_current)
     if not envelope.is_sealed(path):
+        if deposit:
+            raise StorageError(f"{server} sent a plain backup: its release cannot seal")
         return Export(read_header(path), fetched.checksum, fetched.size)
     try:
         header = msgspec.json.decode(fetched.sealed, type=Header)
