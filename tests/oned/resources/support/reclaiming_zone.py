@@ -72,7 +72,8 @@ class ReclaimingZone(RestoredZone):
             elif self.vm(oid).lifecycle_state is not State.RUNNING:
                 self.do("vm.action", "resume", oid)
             target = B if self.vm(oid).record.hid == A else A
-            self.do("vm.migrate", oid, target, False, False, -1, 0)
+            powers_off = "PCI" in self.vm(oid).spec
+            self.do("vm.migrate", oid, target, False, False, -1, int(powers_off))
             image = self.add_image(f"extra-{oid}", "")
             self.do("vm.attach", oid, parse(f"DISK=[IMAGE_ID={image}]"))
             self._back_up_vm(oid, vault)

@@ -9,6 +9,7 @@ from oned.resources.images import Image
 from oned.resources.secgroups import enforcement
 from oned.resources.secgroups.compiled import Compiler
 from oned.resources.vm_sets.vrouters.model import VirtualRouter
+from oned.resources.vms.model import Vm
 from tests.oned.resources.support.decisions import ALICE, ONEADMIN, new_call
 from tests.oned.resources.support.fencing_zone import LOCAL, A, parse
 from tests.oned.resources.support.reclaiming_zone import ReclaimingZone
@@ -40,6 +41,8 @@ def test_what_an_unknown_user_owned_goes_to_oneadmin(zone, newcomers):
     backup = zone.back_up()
     image, bob = zone.add_image("data"), add_user(zone, "bob")
     zone.deploy(f"DISK=[IMAGE_ID={image}] SCHED_ACTION=[ACTION=reboot, TIME=1900000000]")
+    with zone.known.draft() as draft:
+        draft.edit(Vm, 0).spec.set("CREATED_BY", "0")
     for noun in ("vm", "image"):
         zone.call(f"{noun}.chown", 0, bob, -1)
         zone.call(f"{noun}.chmod", 0, 1, 1, 0, 1, 1, 0, 1, 0, 0)
@@ -49,6 +52,7 @@ def test_what_an_unknown_user_owned_goes_to_oneadmin(zone, newcomers):
     for owned in (zone.vm(), Image.load(zone.known, image)):
         assert (owned.uid, owned.gid, owned.permissions.mode) == (0, 0, 0o600)
     assert not zone.vm().sched_actions
+    assert "CREATED_BY" not in zone.vm().spec
     zone.assert_manageable()
 
 

@@ -1,9 +1,14 @@
 """Reclaiming gives a restored zone the VMs that its hosts have."""
 
+from contextlib import closing
+
 import pytest
 
+from oned import fsck
+from oned.controller.drivers.dummy import INVENTORY
 from oned.model.calls.failures import Failure
 from oned.model.vm_states import State
+from oned.resources.hosts import inventory
 from oned.resources.hosts.model import Host
 from oned.resources.images import Image
 from oned.resources.vms.history.ledger import LEDGER
@@ -12,6 +17,7 @@ from oned.resources.zone.reclaiming import decision
 from tests.oned.resources.support.decisions import ALICE
 from tests.oned.resources.support.fencing_zone import CEPH, LOCAL, SHARED, A, B, C, parse
 from tests.oned.resources.support.reclaiming_zone import ReclaimingZone
+from tests.oned.resources.support.restored_backups import RestoredBackups
 from tests.oned.resources.support.restored_zone import GUEST
 
 NIC = "NIC=[NETWORK_ID=0, IP=10.0.0.{}]"
@@ -165,6 +171,35 @@ def test_quotas_and_capacity_are_booked_beyond_their_limits(zone):
     with pytest.raises(Failure, match="limit"):
         zone.deploy()
     zone.assert_manageable()
+
+
+def test_pinned_cpus_and_pci_devices_move_with_their_vm(zone):
+    for host in (A, B):
+        zone.known.decide(inventory.record, host, INVENTORY)
+    zone.update("cluster", 'PCI_FILTER="*:*"')
+    devices = "PCI=[VENDOR=10de] PCI=[CLASS=200, TYPE=NIC, NETWORK_ID=0]"
+    zone.deploy(f"TOPOLOGY=[PIN_POLICY=core] {devices}")
+    backup = zone.back_up()
+    zone.do("vm.migrate", 0, B, False, False, -1, 2)
+    expected = outline(zone)
+    assert [row[:2] for row in expected["host_bookings"]] == [(B, 0)]
+    zone.go_back(backup)
+    zone.reclaim()
+    assert outline(zone) == expected
+    zone.assert_manageable()
+
+
+def test_backups_are_taken_in_by_the_same_method(tmp_path):
+    with closing(RestoredBackups(tmp_path)) as zone:
+        zone.boot("BACKUP_CONFIG=[MODE=INCREMENT]")
+        zone.back_up()
+        saved = zone.save()
+        zone.back_up()
+        zone.restore(saved)
+        zone.survey()
+        for check_only, result in ((True, "ready"), (False, "done"), (False, "none")):
+            assert f"<RESULT>{result}<" in zone.admin("zone.reclaim", 0, 0, check_only, "")
+        assert (zone.chains(), fsck.check(zone)) == ([[0, 1]], [])
 
 
 def test_an_overdue_action_does_not_run(zone):

@@ -31,6 +31,9 @@ def book(intake: Intake, former: Vm | None) -> None:
     keeps_owner = vm.uid == recorded_owner
     if vm.egid != NO_EGID and not (keeps_owner and intake.same(Group, vm.egid)):
         vm.egid = vm.gid
+    if not keeps_owner and "CREATED_BY" in vm.spec:  # Its guest would call OneGate as oneadmin.
+        vm.spec.remove("CREATED_BY")
+        intake.note("its OneGate token is revoked")
     vm.resched = 0
     template_id = vm.spec.get("TEMPLATE_ID")
     if template_id.isdecimal() and not intake.same(VmTemplate, int(template_id)):

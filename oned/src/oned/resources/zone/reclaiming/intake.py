@@ -119,6 +119,8 @@ class Intake:
             owned.lock = Lock(owned.lock.level, locker, owned.lock.time)
         if user.oid != owned.uid:
             self.note(f"{title} goes to {user.name}: its owner {owned.uname} is unknown")
+            if self.call.membership.is_slave:
+                self.note("if the master has that user, first wait until this zone has caught up")
             group = self.call.view(Group, ONEADMIN)
             owned.permissions = Permissions(owned.permissions.mode & _OWNER_BITS)
         elif group is None or group.name != owned.gname:
