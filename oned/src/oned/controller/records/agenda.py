@@ -125,7 +125,9 @@ class Agenda:
         if table == _VMS:
             state = after and (after["state"], after["lcm_state"])
             if state in _CHANGING:
-                self.delay(int(key or 0))
+                # A step's order carries the record. Other changes leave the state as it is.
+                if before and state == (before["state"], before["lcm_state"]):
+                    self.delay(int(key or 0))
             elif before or state not in _WAITING:
                 self._urgent[int(key or 0)] = None
         elif table == orders.TABLE:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from functools import cache, lru_cache
+from hashlib import blake2b
 
 from oned.agent.protocol.records import Stamp
 from oned.model.calls.call import Call
@@ -17,17 +18,19 @@ from oned.resources.networks import filtering
 from oned.resources.vms.backups.rows import BACKUPS
 from oned.resources.vms.capacity import vnc_ports
 from oned.resources.vms.lifecycle import compat
-from oned.resources.vms.lifecycle.placements import PLACEMENTS, Placement
+from oned.resources.vms.lifecycle.placements import PLACEMENTS, Placement, Role
 from oned.resources.vms.lifecycle.store import OPERATIONS
 from oned.resources.vms.model import Vm
 from oned.resources.vms.records.model import Reference, VmRecord, subject_of
 from oned.resources.vms.schedules.model import SCHEDULES
 from oned.resources.vms.storage import file_images
+from oned.template import Template
 
 FACTS = ("REGTIME", "AUTH_DRIVER", "TM_MAD", "BASE_PATH", "VM_MAD", "VN_MAD")
 """The elements that a reference keeps, besides name and owner."""
 
 _ID_DIGITS = 10
+_CACHED_SPECS_MAX = 1024
 _CACHED_LENGTH_MAX = 8 * 1024
 _OF_IMAGE = BodyFields(Image.KIND, "UID", "GID", "DATASTORE_ID")
 
@@ -55,6 +58,7 @@ class Builder:
         )
         self._references: dict[Key, Reference | None] = {}
         self._images: dict[int, str] = {}
+        self._specs: dict[bytes, tuple[Key, ...]] = {}
 
     def advance(self, call: Call) -> None:
         """Move on to the running server's present, within the same history."""
@@ -79,7 +83,11 @@ class Builder:
         placements = placements_of(call, vm)
         operation = OPERATIONS.get(reader, vm.oid) if has_rows else None
         schedules = SCHEDULES.find(reader, vm=vm.oid) if vm.sched_actions else []
-        keys = {*_named_by(vm), *(("USER", action.uid) for action in schedules)}
+        keys = {
+            *_named_by(vm),
+            *self._named_in_spec(vm),
+            *(("USER", action.uid) for action in schedules),
+        }
         keys.update(("GROUP", action.egid) for action in schedules)
         for place in placements:
             keys |= {
@@ -94,10 +102,9 @@ class Builder:
         }
         for body in images.values():
             keys.update(zip(("USER", "GROUP", "DATASTORE"), _OF_IMAGE.read(body), strict=True))
-        port = vnc_ports.port_of(vm)
-        holder = (
-            vm.record and port and attributes.read(reader, vnc_ports.row_name(vm.record.hid, port))
-        )
+        home = next((place for place in placements if place.role == Role.HOME), None)
+        port_row = vnc_ports.row_name(home.host_id, home.port) if home and home.port else ""
+        holder = port_row and attributes.read(reader, port_row)
         has_former = operation and vm.record and vm.record.seq
         return VmRecord(
             oid=vm.oid,
@@ -113,6 +120,15 @@ class Builder:
             images=images,
             references=tuple(filter(None, map(self._reference, sorted(keys)))),
         )
+
+    def _named_in_spec(self, vm: Vm) -> tuple[Key, ...]:
+        """Parse a TEMPLATE only once for the records at the start and the end of an operation."""
+        digest = blake2b(vm.spec.to_xml().encode()).digest()
+        if digest not in self._specs:
+            if len(self._specs) == _CACHED_SPECS_MAX:
+                del self._specs[next(iter(self._specs))]
+            self._specs[digest] = tuple(_named_in(vm.spec))
+        return self._specs[digest]
 
     def _former_history(self, vm: Vm) -> str:
         key = series.key(vm.oid, vm.current_history.seq - 1)
@@ -171,12 +187,15 @@ def _identifying(root: str) -> tuple[list[str], BodyFields]:
 
 
 def _named_by(vm: Vm) -> Iterator[Key]:
-    """Yield the objects that a VM's body names by ID. A negative ID stands for none."""
+    """Yield the objects that a VM names outside its TEMPLATE. A negative ID stands for none."""
     yield from (("USER", vm.uid), ("GROUP", vm.gid), ("GROUP", vm.egid))
     yield "BACKUPJOB", vm.backups.job
     if vm.record:
         yield from (("HOST", vm.record.hid), ("DATASTORE", vm.record.ds_id))
-    spec = vm.spec
+
+
+def _named_in(spec: Template) -> Iterator[Key]:
+    """Yield the objects that a VM's TEMPLATE names by ID."""
     texts = [("VMTEMPLATE", spec.get("TEMPLATE_ID")), ("VROUTER", spec.get("VROUTER_ID"))]
     texts += [("VM_GROUP", group.get("VMGROUP_ID", "")) for group in spec.vectors("VMGROUP")]
     for disk in (*spec.vectors("DISK"), *spec.vectors(file_images.VECTOR)):
