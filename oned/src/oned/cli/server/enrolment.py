@@ -33,6 +33,8 @@ from oned.server.enrolment.calls import Address
 from oned.server.enrolment.first_server import Step
 from oned.server.enrolment.tokens import Token
 from oned.server.enrolment.zone import Zone
+from oned.server.sealing import deposits
+from oned.server.sealing.layout import Layout
 from oned.telemetry import logs
 from oned.telemetry.destinations import Descriptor
 from oned.telemetry.log_queue import LogQueue
@@ -118,6 +120,18 @@ def setup(config: Config, environment: Environment, authority: Path) -> None:
             echo(f"Renewed: {path}")
     except OnedError as error:  # The server itself decides whether it can start.
         echo(f"Warning: the certificates were not renewed: {error}", err=True)
+    _update_sealing(Layout(config, environment), authority)
+
+
+def _update_sealing(machine: Layout, authority: Path, source: renewal.Source | None = None) -> None:
+    """Take the sealing key of the CA's server, and deposit root's files. A failure only warns."""
+    try:
+        if isinstance(source, renewal.There):
+            for path in deposits.accept(machine, source.sealing_files()):
+                echo(f"Received: {path}")
+        deposits.refresh(machine, authority)
+    except OnedError as error:
+        echo(f"Warning: the files for sealed backups were not updated: {error}", err=True)
 
 
 def serve_ca(config: Config, environment: Environment, authority: Path, port: int) -> None:
@@ -134,6 +148,7 @@ def renew(
     """Renew the certificates that are due."""
     if config.federation.solo:
         echo("This server is in no zone (SERVER_ID = -1): it has no certificates to renew")
+        _update_sealing(Layout(config, environment), authority)
         return
     if not re.fullmatch(r"([0-9a-f]{64})?", vouched):
         raise JoinError("--trust takes the 64 hexadecimal digits that 'oned pki rotate' printed")
@@ -144,6 +159,7 @@ def renew(
         echo(f"Renewed: {path}")
     if not renewed:
         echo("No certificate is due")
+    _update_sealing(Layout(config, environment), authority, source)
     end = x509.load_pem_x509_certificate(source.authorities()).not_valid_after_utc
     if end - datetime.now(UTC) < timedelta(days=AUTHORITY_DAYS):
         echo(f"Warning: the zone's CA expires on {end:%Y-%m-%d}. {ROTATE_ADVICE}", err=True)

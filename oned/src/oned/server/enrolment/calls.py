@@ -27,6 +27,10 @@ class _Refused(JoinError):
     """The port has answered with an error."""
 
 
+class _Unknown(_Refused):
+    """The port is of a release that lacks this route."""
+
+
 @dataclass(frozen=True, slots=True)
 class Address:
     """The address of the CA's port."""
@@ -100,6 +104,17 @@ def get_successions(address: Address) -> list[Succession]:
         return []
 
 
+def get_sealing_files(address: Address, context: ssl.SSLContext) -> dict[str, bytes]:
+    """Fetch a member's files for sealing backups, if the zone has any; raises JoinError."""
+    try:
+        text = _exchange(address, context, "GET", messages.SEALING, None)
+        return msgspec.json.decode(text, type=dict[str, bytes])
+    except _Unknown:
+        return {}
+    except msgspec.MsgspecError as error:
+        raise JoinError(f"{address} answered something else than files: {error}") from None
+
+
 def _trusting_anybody() -> ssl.SSLContext:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
@@ -150,5 +165,6 @@ def _exchange(
     finally:
         connection.close()
     if answer.status != http.client.OK:
-        raise _Refused(f"{address} refuses: {text.decode(errors='replace')}")
+        refusal = _Unknown if answer.status == http.client.NOT_FOUND else _Refused
+        raise refusal(f"{address} refuses: {text.decode(errors='replace')}")
     return text

@@ -29,6 +29,8 @@ from oned.server.enrolment import hook_scripts, messages
 from oned.server.enrolment.invitations import Invitations
 from oned.server.enrolment.tokens import digest
 from oned.server.enrolment.zone import Zone, check_clock
+from oned.server.sealing import deposits
+from oned.server.sealing.layout import Layout
 
 REQUEST_BYTES = 16 * 1024
 REQUEST_SECONDS = 10.0
@@ -60,6 +62,7 @@ class Issuer:
         application.add_routes(
             [
                 web.get(messages.AUTHORITY, self._get_authority),
+                web.get(messages.SEALING, self._get_sealing),
                 web.post(messages.JOIN, self._join),
                 web.post(messages.CERTIFICATE, self._certify),
                 web.get(messages.SUCCESSIONS, self._get_successions),
@@ -99,6 +102,24 @@ class Issuer:
         )
         return self._issue(name, messages.CertificateRequest(asked.request), None)
 
+    async def _get_sealing(self, request: web.Request) -> web.Response:
+        name, files = self._caller(request), self._sealing_files()
+        if files and self._zone.server_id(name) is None:
+            raise web.HTTPForbidden(text=f"{name} is no member of this zone")
+        return web.Response(body=msgspec.json.encode(files), content_type="application/json")
+
+    def _sealing_files(self) -> dict[str, bytes]:
+        zone = self._zone
+        return deposits.share(Layout(zone.config, zone.environment), zone.authority)
+
+    def _caller(self, request: web.Request) -> str:
+        """Return the name in the client's certificate, or refuse the request."""
+        zone_uuid = pki.load_authority(self._zone.authority).zone_uuid
+        try:
+            return pki.verify(request.get_extra_info("peercert"), zone_uuid=zone_uuid).name
+        except PeerError as error:
+            raise web.HTTPForbidden(text=str(error)) from None
+
     async def _join(self, request: web.Request) -> web.Response:
         asked = await _read(request, messages.JoinRequest)
         who, now = network_of(request.remote or "").encode(), self._clock()
@@ -128,16 +149,13 @@ class Issuer:
                 credentials=self._zone.credentials(),
                 ssh=ssh.read(self._zone.environment.ssh_directory),
                 scripts=hook_scripts.read(self._zone.environment.var),
+                sealing=self._sealing_files(),
             )
         )
 
     async def _certify(self, request: web.Request) -> web.Response:
         asked = await _read(request, messages.CertificateRequest)
-        zone_uuid = pki.load_authority(self._zone.authority).zone_uuid
-        try:
-            name = pki.verify(request.get_extra_info("peercert"), zone_uuid=zone_uuid).name
-        except PeerError as error:
-            raise web.HTTPForbidden(text=str(error)) from None
+        name = self._caller(request)
         _requested_key(asked.request)
         return self._issue(name, asked, _presented(request))
 

@@ -25,6 +25,8 @@ from oned.server import identity
 from oned.server.enrolment import calls, hook_scripts, messages
 from oned.server.enrolment.calls import Address
 from oned.server.enrolment.tokens import Token
+from oned.server.sealing import deposits
+from oned.server.sealing.layout import Layout
 from oned.storage import backup, durability_note
 from oned.storage.store import Store
 
@@ -183,6 +185,7 @@ def _install(
     kept += ssh.install(environment.ssh_directory, joined.ssh, backup_suffix=BEFORE)
     if joined.scripts:
         kept += hook_scripts.install(environment.var, joined.scripts, backup_suffix=BEFORE)[1]
+    deposits.accept(Layout(config, environment), joined.sealing)
     path = config.path
     if path.exists() and path.read_text(encoding="utf-8", errors="replace") != joined.settings:
         kept.append(_move_aside(path))

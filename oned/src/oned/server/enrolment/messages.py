@@ -9,6 +9,7 @@ from oned.server.enrolment.hook_scripts import Scripts
 JOIN = "/join"
 CERTIFICATE = "/certificate"
 AUTHORITY = "/ca.crt"
+SEALING = "/sealing"
 SUCCESSIONS = "/successions"
 RETURN = "/return"
 
@@ -71,6 +72,7 @@ class Joined(msgspec.Struct, frozen=True):
         credentials: files of ``.one`` by name.
         ssh: files of ``.ssh`` by name; optional.
         scripts: ``remotes/hooks``; None from a release that does not send it.
+        sealing: files of the sealing folder by name; none unless the zone seals its backups.
     """
 
     server: str
@@ -80,3 +82,4 @@ class Joined(msgspec.Struct, frozen=True):
     credentials: dict[str, str]
     ssh: dict[str, bytes] = {}
     scripts: Scripts | None = None
+    sealing: dict[str, bytes] = {}

@@ -94,6 +94,9 @@ class There:
             self._return(_trusting(trusted))
         return calls.call(self.address, self._context(trusted), path, question, messages.Certified)
 
+    def sealing_files(self) -> dict[str, bytes]:
+        return calls.get_sealing_files(self.address, self._context(self._trusted()))
+
     @property
     def _certificate(self) -> Path:
         return self.directory / f"{self.name}.crt"
