@@ -69,7 +69,7 @@ def test_a_guest_keeps_its_traffic_and_its_filter_until_it_is_reclaimed(
     restore(cloud, zone, tmp_path / "zone.bck")
     hook = cloud.call("hook.allocate", HOOK)
     assert "This was a preview" in onezone("reclaim")
-    assert 'To do: create the security group "web"' in onezone("reclaim", "--confirm", code=1)
+    assert 'To do: create the security group "web"' in onezone("reclaim", "--confirm", code=255)
     wait_for_filter(later)  # So the host has loaded a rule set of the restored zone.
     assert cloud.info("vm", changed.vm).findtext("LOCK/LOCKED") == "1"
     assert_only_web_passes()

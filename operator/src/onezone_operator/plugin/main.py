@@ -31,6 +31,7 @@ from onezone_operator.models.observed import Manifest
 from onezone_operator.plugin import completion, fixtures, gather, operations, report, ssh, view
 from onezone_operator.plugin.console import console
 from onezone_operator.plugin.files import name_of, read_text
+from onezone_operator.plugin.reclaim import reclaim
 from onezone_operator.plugin.sealing import seal
 from onezone_operator.plugin.session import (
     EXIT_UNREAD,
@@ -318,7 +319,7 @@ async def _all_shown(shown: list[Any]) -> int:
     return code
 
 
-for act in (*operations.COMMANDS, *ssh.COMMANDS, seal, console):
+for act in (*operations.COMMANDS, *ssh.COMMANDS, reclaim, seal, console):
     main.add_command(act)
 
 

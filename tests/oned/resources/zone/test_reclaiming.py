@@ -178,7 +178,8 @@ def test_pinned_cpus_and_pci_devices_move_with_their_vm(zone):
         zone.known.decide(inventory.record, host, INVENTORY)
     zone.update("cluster", 'PCI_FILTER="*:*"')
     devices = "PCI=[VENDOR=10de] PCI=[CLASS=200, TYPE=NIC, NETWORK_ID=0]"
-    zone.deploy(f"TOPOLOGY=[PIN_POLICY=core] {devices}")
+    zone.call("vm.allocate", parse(f"CPU=1 MEMORY=64 TOPOLOGY=[PIN_POLICY=core] {devices}"), True)
+    zone.do("vm.deploy", 0, A, False, LOCAL, "")
     backup = zone.back_up()
     zone.do("vm.migrate", 0, B, False, False, -1, 2)
     expected = outline(zone)
