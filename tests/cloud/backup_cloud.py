@@ -8,6 +8,7 @@ from pathlib import Path
 
 from lab.cloudlab.cloud import DATASTORES, IMAGE_READY, Cloud, settle
 from lab.cloudlab.guest import Guest
+from tests.s3 import server
 
 INCREMENTAL = "BACKUP_CONFIG = [MODE = INCREMENT]"
 _SETTINGS = {
@@ -80,3 +81,14 @@ class Vault:
             assert not [*root.glob("*/.backup-*"), *root.glob("*/.merge-*")]
             files = (it for it in (root / str(self.oid)).rglob("*") if it.is_file())
             assert sum(it.stat().st_size for it in files) < 100_000
+
+
+def in_bucket(cloud: Cloud, s3: server.S3Server, name: str) -> Vault:
+    """Create the bucket "vault", and a restic datastore in it."""
+    s3.bucket("vault")
+    settings = f"""
+        RESTIC_BACKEND=S3 RESTIC_PASSWORD=secret RESTIC_S3_ENDPOINT={s3.endpoint}
+        RESTIC_S3_BUCKET=vault RESTIC_S3_REGION={server.REGION} RESTIC_CONNECTIONS=2
+        RESTIC_S3_ACCESS_KEY_ID={s3.access_key} RESTIC_S3_SECRET_ACCESS_KEY={s3.secret_key}
+    """
+    return Vault(cloud, "restic", name, settings)

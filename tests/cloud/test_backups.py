@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from lab.cloudlab import gates
-from lab.cloudlab.cloud import DATASTORES, Cloud, settle, vm_template
+from lab.cloudlab.cloud import DATASTORES, IMAGE_READY, Cloud, settle, vm_template
 from lab.cloudlab.gates import Moment
 from lab.cloudlab.guest import Guest
 from lab.cloudlab.servers import Fault, Servers
@@ -21,7 +21,8 @@ from lab.hostlab import guests
 from lab.hostlab.lab import Host
 from oned.cli.client import ClientError
 from oned.model.vm_states import State
-from tests.cloud.backup_cloud import INCREMENTAL, Vault, qemu
+from tests.cloud.backup_cloud import INCREMENTAL, Vault, in_bucket, qemu
+from tests.cloud.restored_zones import ONEDB, onedb, restore
 from tests.s3 import server
 
 pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(550)]
@@ -159,6 +160,56 @@ def test_increments_of_a_thin_clone_are_merged_and_restored(
     vault.clear()
 
 
+def test_a_restored_zone_takes_in_and_continues_the_chains_that_exist(
+    cloud: Cloud, zone: Servers, tmp_path: Path
+) -> None:
+    template = vm_template(cloud.import_image("tiny", tiny_qcow2(tmp_path)))
+    template += "BACKUP_CONFIG = [MODE = INCREMENT, KEEP_LAST = 2]"
+    host = cloud.lab.hosts[1]
+    with server.running(tmp_path / "store", address=cloud.lab.address(1)) as s3:
+        vaults = Vault(cloud, "rsync"), Vault(cloud, "restic"), in_bucket(cloud, s3, "restored")
+        saved = []
+        for vault in vaults:
+            vault.back_up(guest := Guest.boot(cloud, zone, template))
+            saved.append((vault, guest, *vault.back_up(guest)))
+        onedb(zone.local, zone.leader()[0], "backup", tmp_path / "zone.bck")
+        for vault, guest, _ in saved:
+            write_as_guest(host, guest, "-P 5 9M 64k")
+            vault.back_up(guest)
+        assert len(list(vaults[0].directory(saved[0][1]).glob("*/vm.record"))) == 2
+        vaults[0].back_up(ended := Guest.boot(cloud, zone, template))
+        ended.act("terminate-hard", State.DONE)
+        (record,) = vaults[0].directory(ended).glob("*/vm.record")
+        record.unlink()  # as in a backup of an earlier release
+
+        restore(cloud, zone, tmp_path / "zone.bck")
+        for _, _, backup in saved:
+            assert cloud.info("image", backup).findtext("STATE") != IMAGE_READY
+        access = {
+            "ONE_XMLRPC": zone.local.servers[zone.leader()[0]].endpoint,
+            "ONE_AUTH": str(zone.local.auth_file),
+        }
+        command = ONEDB.with_name("onezone"), "reclaim", "--confirm"
+        said = subprocess.check_output(command, env=os.environ | access, text=True)
+        assert said.count("was extended and merged") >= len(saved), said
+        onedb(zone.local, zone.leader()[0], "fsck")
+
+        listed = cloud.info("datastore", vaults[0].oid).iterfind("IMAGES/ID")
+        (added,) = {int(image.text or "") for image in listed} - {saved[0][2]}
+        _, copy = vaults[0].restore_as_new(added, cloud.find("datastore", "lab"), "")
+        qemu("io", "-r", "-c", "read -P 7 4M 4M", cloud.image_file(copy))
+        for vault, guest, backup in saved:
+            write_as_guest(host, guest, "-P 6 11M 64k")
+            assert vault.back_up(guest) == {backup: [2, 3]}
+            write_as_guest(host, guest, "-P 1 9M 4M")
+            guest.act("poweroff-hard", State.POWEROFF)
+            guest.change("restore", backup, -1, -1)
+            disk = host.path(f"{DATASTORES}/0/{guest.vm}/disk.0")
+            qemu("io", "-r", "-c", "read -P 5 9M 64k", "-c", "read -P 6 11M 64k", disk)
+            vault.clear()
+        cloud.call("datastore.delete", vaults[-1].oid)
+
+
 def test_a_broken_chain_leads_to_a_full_backup(cloud: Cloud, zone: Servers, tmp_path: Path) -> None:
     vault, image = Vault(cloud, "rsync"), cloud.import_image("tiny", tiny_qcow2(tmp_path))
     guest = Guest.boot(cloud, zone, vm_template(image) + INCREMENTAL)
@@ -282,16 +333,7 @@ def test_restic_keeps_a_chain_in_s3(cloud: Cloud, zone: Servers, tmp_path: Path)
     config = "BACKUP_CONFIG = [MODE = INCREMENT, KEEP_LAST = 2]"
     guest = Guest.boot(cloud, zone, vm_template(image) + config)
     with server.running(tmp_path / "store", address=cloud.lab.address(1)) as s3:
-        s3.bucket("vault")
-        settings = f"""
-            RESTIC_BACKEND=S3 RESTIC_PASSWORD=secret RESTIC_S3_ENDPOINT={s3.endpoint}
-            RESTIC_S3_BUCKET=vault RESTIC_S3_REGION={server.REGION} RESTIC_CONNECTIONS=2
-            RESTIC_S3_ACCESS_KEY_ID={s3.access_key} RESTIC_S3_SECRET_ACCESS_KEY={s3.secret_key}
-        """
-        vault, keys = (
-            Vault(cloud, "restic", "s3", settings),
-            s3.directory / f"vault/{guest.vm}/keys",
-        )
+        vault, keys = in_bucket(cloud, s3, "s3"), s3.directory / f"vault/{guest.vm}/keys"
         keys.mkdir(parents=True)
         (keys / ("0" * 64)).write_text("what an interrupted restic init leaves")
         with guest.leader_killed("capture", Moment.AFTER):
