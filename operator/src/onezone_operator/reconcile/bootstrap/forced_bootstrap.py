@@ -352,10 +352,11 @@ def _plan_completion(
     if not is_complete:
         return None
     message = f"The zone was rebuilt from {task.status.server}; all servers are back"
+    reclaim = f"kubectl onezone reclaim {zone.name} -n {zone.namespace}"
+    message += f". To take in what has changed on hosts, run '{reclaim}'"
     if wait := explain_federation(zone, observed, diagnosis):
         message += f". {wait.message}"
-    reclaim = f"kubectl onezone reclaim {zone.name} -n {zone.namespace}"
-    return succeed(task, f"{message}. To take in what has changed on hosts, run '{reclaim}'", now)
+    return succeed(task, message, now)
 
 
 def _plan_abandoned(
