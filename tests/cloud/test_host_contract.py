@@ -40,6 +40,21 @@ async def leader(host: Host) -> Connection:
     return await host.connect()
 
 
+async def test_the_survey_returns_the_record_of_an_order(host: Host, leader: Connection) -> None:
+    vm = Vm()
+    sealed = f"onezone-vm-record:1:{vm.name}:0:zone:5:{'A' * 3000}"
+    record = {"directory": vm.directory, "sealed": sealed, "serial": 0, "is_detached": False}
+    await send(leader, vm.prepare(host.image))
+    assert await send(leader, {**vm.boot(), "record": record}) == RUNNING
+    query = {"query": "survey-vms", "root": DATASTORES, "with_domains": True, "after": ""}
+    page = (await leader.ask({**query, "local": [], "shared": [], "skipped": []}))["details"]
+    (directory,) = (entry for entry in page["directories"] if entry["subject"] == vm.name)
+    (domain,) = (entry for entry in page["domains"] if entry["uuid"] == vm.name)
+    assert ("".join(directory["record"]), domain["disks"][0]["source"]) == (sealed, vm.disk)
+    assert await send(leader, vm.order("cleanup")) == OFF
+    assert not host.names(vm.directory)
+
+
 async def test_each_order_of_a_life_cycle_acts_once(host: Host, leader: Connection) -> None:
     vm = Vm()
     assert await send(leader, vm.prepare(host.image)) == OFF

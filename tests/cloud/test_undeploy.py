@@ -11,7 +11,10 @@ from lab.cloudlab.gates import Moment
 from lab.cloudlab.guest import Guest
 from lab.cloudlab.servers import Servers
 from lab.hostlab import guests
+from lab.processes import wait_until
+from oned.model.pools.encryption import AttributeCipher
 from oned.model.vm_states import State
+from oned.resources.vms.records import envelope
 
 pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(500)]
 
@@ -62,6 +65,32 @@ def test_an_undeployed_vm_keeps_all_its_files(cloud: Cloud, zone: Servers) -> No
     guest.act("undeploy-hard", State.UNDEPLOYED)
     guest.act("terminate", State.DONE)
     assert guests.tiny_boots(cloud.image_file(image)) == 2
+    settle(lambda: stored(guest))
+
+
+def test_the_record_follows_the_files_or_is_a_problem(cloud: Cloud, zone: Servers) -> None:
+    def is_listed() -> bool:
+        problems = zone.local.wait_for_leader()[1]["problems"]
+        return any(problem["name"] == "vm_records" for problem in problems)
+
+    guest = Guest.boot(cloud, zone, vm_template(cloud.import_image("tiny", guests.tiny())))
+    file = cloud.lab.hosts[1].path(f"{DATASTORES}/0/{guest.vm}/.record")
+    key = AttributeCipher((zone.local.directory / "one_key").read_text())
+
+    def recorded_state() -> State:
+        return envelope.unseal(key, file.read_text().strip()).vm().lifecycle_state
+
+    settle(lambda: recorded_state() is not State.RUNNING)
+    file.unlink()
+    file.mkdir()
+    guest.act("poweroff-hard", State.POWEROFF)
+    guest.act("resume", State.RUNNING)
+    wait_until(is_listed, "the problem is listed", 120)
+    file.rmdir()
+    guest.act("undeploy-hard", State.UNDEPLOYED)
+    file = stored(guest)[0] / ".record"
+    settle(lambda: recorded_state() is not State.UNDEPLOYED or is_listed())
+    guest.act("terminate", State.DONE)
     settle(lambda: stored(guest))
 
 

@@ -6,8 +6,10 @@ import pytest
 from msgspec.structs import replace
 
 from oned.agent.actions import declared
+from oned.model.calls.draft import Draft
 from oned.model.pools.encryption import AttributeCipher
 from oned.resources.images import Image
+from oned.resources.vms.model import Vm
 from oned.resources.vms.records import building, envelope, sites
 from tests.oned.resources.support.decisions import ONEADMIN, new_call
 from tests.oned.resources.support.life_cycle import SMALL, Cloud
@@ -76,6 +78,17 @@ def test_no_changed_or_shortened_record_opens():
 def test_a_record_that_no_host_could_return_is_refused(record):
     with pytest.raises(envelope.TooLarge, match="640 KiB"):
         envelope.seal(KEY, replace(record, body=random.Random(0).randbytes(500_000).hex()))
+
+
+def test_a_vm_that_was_imported_read_only_gets_none(known):
+    def make_read_only(call):
+        with Draft(call) as draft:
+            draft.edit(Vm, 0).make_read_only("its driver is unknown")
+
+    Cloud(known).start(SMALL + "READ_ONLY = a_users_attribute")
+    assert known.decide(sites.of_vm, 0) == sites.Site("node-0", "/var/lib/one/datastores/0/0")
+    known.decide(make_read_only)
+    assert known.decide(sites.of_vm, 0) is None
 
 
 def test_hosts_know_each_action_that_carries_a_record():

@@ -7,6 +7,8 @@ from typing import NamedTuple
 
 from oned.agent.protocol.records import DETACHED
 from oned.model.calls.call import Call
+from oned.model.pools.objects import READ_ONLY
+from oned.model.pools.paths import BodyPath
 from oned.model.tables.orders import DUMMY, SSH, OpenOrder
 from oned.resources.datastores import Datastore
 from oned.resources.vms.lifecycle import compat
@@ -28,6 +30,7 @@ CARRIERS = frozenset(
 )
 """The actions that start, move, change or back up a guest. Powering it off waits for no record."""
 
+_READ_ONLY = BodyPath(None, READ_ONLY)
 _DETACHED_PATH = re.compile(rf".*/{DETACHED}/(vm-([0-9]{{1,10}})-[0-9]+)")
 
 
@@ -44,8 +47,8 @@ def of_vm(call: Call, oid: int) -> Site | None:
     placements = PLACEMENTS.find(call.reader, vm=oid)
     home = next((place for place in placements if place.role == Role.HOME), None)
     if not placements and (vm := call.peek(Vm, oid)) and vm.lifecycle_state.is_on_host:
-        home = None if vm.read_only else compat.placement(vm)
-    if home is None or home.vm_mad == DUMMY:
+        home = compat.placement(vm)
+    if home is None or home.vm_mad == DUMMY or _is_read_only(call, oid):
         return None
     datastore = call.peek(Datastore, home.ds_id)
     if datastore is None or datastore.read_only:
@@ -55,6 +58,12 @@ def of_vm(call: Call, oid: int) -> Site | None:
         subject = subject_of(call.view(Vm, oid))
         return Site(host, f"{datastore.base_path}/{DETACHED}/{subject}", is_detached=True)
     return Site(host, home.directory or f"{datastore.base_path}/{oid}")
+
+
+def _is_read_only(call: Call, oid: int) -> bool:
+    """Whether an import has left the VM and its directory to OpenNebula."""
+    row = Vm.KIND.rows.read(call.reader, (oid,))
+    return row is None or bool(_READ_ONLY.texts(str(row[2])))
 
 
 def may_carry(row: OpenOrder) -> bool:
