@@ -6,6 +6,7 @@ All progress is in the database, so a new leader continues with the sources that
 from __future__ import annotations
 
 import asyncio
+import re
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable
 from contextlib import suppress
@@ -255,7 +256,9 @@ class Comparer:
             sightings.add_page(by_vm, source, page)
             errors = errors or [f"{path}: {text}" for path, text in page["errors"].items()]
             if not page["next"]:
-                return by_vm, page["unlisted"][:MOUNTS_MAX], next(iter(errors), "")
+                pattern = re.compile(rf"{re.escape(query['root'])}/[0-9]{{1,10}}")
+                mounts = list(filter(pattern.fullmatch, page["unlisted"]))
+                return by_vm, mounts[:MOUNTS_MAX], next(iter(errors), "")
             query = {**query, "after": page["next"]}
         raise Unreachable(f"the answer of {host} has more than {PAGES_MAX} pages")
 

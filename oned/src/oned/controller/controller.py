@@ -123,7 +123,7 @@ class _Leadership:
         self.checker = checker.Checker(
             changes, links, tasks, self._monitor, is_automatic=checks_hosts
         )
-        self.comparer = comparer.Comparer(changes, links, tasks, self._scheduler.zone_changed)
+        self.comparer = comparer.Comparer(changes, links, tasks, self._wake_queues)
         self._data_migrator = DataMigrator(changes, tasks)
         self._timetable = Timetable(changes)
         self._retain = partial(retention.run, changes)
@@ -234,6 +234,10 @@ class _Leadership:
                 self._monitor.measure_again(Image.parse(str(row["body"])).datastore_id)
         elif change.table in (orders.TABLE, _HOSTS, _DATASTORES):
             self._follow(change.table, change.key, str(after.get("body", "")))
+
+    def _wake_queues(self) -> None:
+        self._scheduler.zone_changed()
+        self._backups.zone_changed()
 
     def role_changed(self) -> None:
         """Only the master of a federation lists the marketplaces of the driver ``one``."""

@@ -290,6 +290,17 @@ def test_an_operation_that_has_gone_on_is_not_repeated(zone):
     zone.compare()
     assert zone.reasons(0) == "its operation poweroff has gone on"
     assert zone.held() == set(zone.sent()) != set()
+    zone.call("vm.recover", 0, 0)
+    zone.answer("inspect@a", running=True)
+    assert (zone.where(), zone.kinds(), Vm.load(zone.known, 0).lock) == (("RUNNING", "a"), {}, None)
+
+
+def test_a_vm_from_before_records_is_not_ended_if_its_volumes_may_remain():
+    zone = RestoredZone(Known(level=6))
+    zone.deploy("", CEPH)
+    zone.restore(zone.back_up())
+    assert zone.compare() == {0: "missing"}
+    zone.known.close()
 
 
 @with_any_evidence

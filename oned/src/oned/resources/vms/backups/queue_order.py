@@ -6,6 +6,7 @@ import json
 from collections import Counter
 from typing import Any, NamedTuple
 
+from oned.model import comparison
 from oned.model.calls.call import Call
 from oned.model.pools.paths import BodyPath
 from oned.model.vm_states import State
@@ -63,6 +64,8 @@ class Turns:
             return int(lost[0])
         if any(not survey.error for survey in unverified.awaited(call.reader)):
             return None  # Before its chain is compared, an increment would become a full backup.
+        if not comparison.is_at_rest(call.reader):
+            return None  # The backup of a VM that is not compared yet would fail.
         limits = call.config.backups
         if 0 < limits.most <= len(begun):
             return None

@@ -89,7 +89,7 @@ def start(draft: Draft, vm: Vm, operation: Operation, *, cause: str = "") -> Non
     call.require(kind.level, f'Action "{kind.name}"')
     if vm.read_only and kind.name != "delete-db":
         raise action_error(f"VM [{vm.oid}] was imported read-only: {vm.read_only}")
-    restore_guard.check(call, vm, kind.name)
+    restore_guard.check_start(draft, vm, kind.name)
     cause = cause or f"{kind.name} by {caller.uname}"
     with store.editing(draft, vm) as run, transition(run, cause, check=kind.checks_quota):
         if _displaces(run, operation):

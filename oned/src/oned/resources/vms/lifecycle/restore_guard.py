@@ -3,15 +3,20 @@
 from __future__ import annotations
 
 from oned.model import comparison
+from oned.model.access.permissions import Right
 from oned.model.calls.call import Call
-from oned.model.calls.draft import Draft
+from oned.model.calls.draft import UNLOCKED, Draft
 from oned.model.calls.failures import action_error
+from oned.model.calls.json_rows import JsonRows
 from oned.model.comparison import Source, Standing
 from oned.resources.networks.model import Network
 from oned.resources.vms.model import Vm
 
 ENDINGS = ("terminate", "delete", "delete-db")
 """The operations that a VM accepts if it was terminated after the restored point."""
+
+RECOVERABLE = JsonRows(f"{comparison.PREFIX}RECOVERABLE_", bool)
+"""Marks the VMs that differ only in that their open operation has gone on."""
 
 _HARMLESS = ("inspect", "hold", "release")
 
@@ -67,6 +72,24 @@ def check(call: Call, vm: Vm, kind: str) -> None:
     if reason := objection(call, vm, kind):
         comparison.wait_for_answers(call)
         raise action_error(reason)
+
+
+def check_start(draft: Draft, vm: Vm, kind: str) -> None:
+    """Like ``check``, unless the draft itself has confirmed the VM."""
+    if comparison.drafted_standing(draft, vm.oid) is not Standing.CONFIRMED:
+        check(draft.call, vm, kind)
+
+
+def load_for_recovery(draft: Draft, vm_id: int, right: Right) -> Vm:
+    """Load a VM for ``onevm recover``, by which an administrator may settle an old operation."""
+    call = draft.call
+    if comparison.standing(call.reader, vm_id).is_undecided:
+        comparison.wait_for_answers(call)
+    settles = call.caller.is_admin and RECOVERABLE.get(call.reader, vm_id)
+    vm = draft.update(call.load_authorized(Vm, vm_id, right, lock=not settles))
+    if settles:
+        UNLOCKED.run(draft, vm)
+    return vm
 
 
 def note_action(draft: Draft, vm_id: int) -> None:

@@ -24,7 +24,7 @@ from oned.resources.hosts.model import Host
 from oned.resources.vms import lifecycle
 from oned.resources.vms.definition import allocation
 from oned.resources.vms.definition.allocation import RESOURCE
-from oned.resources.vms.lifecycle import deployment, engine, store
+from oned.resources.vms.lifecycle import deployment, engine, restore_guard, store
 from oned.resources.vms.lifecycle.declaration import is_idle
 from oned.resources.vms.model import Vm
 from oned.resources.vms.scheduler import networks
@@ -128,7 +128,7 @@ def _recover(call: Call, oid: int, code: int) -> int:
     mode, operation = _RECOVERIES[code]
     action = f"recover --{mode}"
     with Draft(call) as draft:
-        vm = draft.update(call.load_authorized(Vm, oid, lifecycle.right(call, operation)))
+        vm = restore_guard.load_for_recovery(draft, oid, lifecycle.right(call, operation))
         if operation == "delete":
             _start(draft, vm, action, lifecycle.create(mode))
         elif operation == "retry":

@@ -12,6 +12,7 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.json_rows import JsonRows
 from oned.model.tables import counters, zone_history
 from oned.model.tables.entry import Reader
+from oned.model.tables.levels import Level
 from oned.resources.vms.lifecycle.store import OPERATIONS
 from oned.resources.vms.model import Vm
 
@@ -24,6 +25,7 @@ class Baseline(Struct, frozen=True):
         floor: the point of its first restore. It knows all records up to this one.
         known: the last entry that it has, or has read as later data, by ``short_name``.
         last_vm: the last ID that it had given to a VM, like ``last_operation``.
+        has_records: its zone level was one at which VMs get records.
     """
 
     serial: int
@@ -31,6 +33,7 @@ class Baseline(Struct, frozen=True):
     known: dict[str, int]
     last_vm: int
     last_operation: int
+    has_records: bool = True
 
     def knows(self, stamp: Stamp, own_history: str) -> bool:
         """Whether a record can tell the database nothing new."""
@@ -63,6 +66,7 @@ def begin(draft: Draft, point: Stamp | None, known: Mapping[str, int]) -> Baseli
         former.known | indexes,
         counters.last_oid(reader, Vm.KIND.table) if last_vm is None else last_vm,
         counters.last_oid(reader, OPERATIONS.name),
+        draft.call.has(Level.SHARED_FAULTS) and (former.has_records or last_vm is None),
     )
     ROW.put(draft, "", new)
     return new

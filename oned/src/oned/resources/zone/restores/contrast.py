@@ -56,8 +56,13 @@ class Version(NamedTuple):
         if self.activity in ("deploy", "adopt", "recreate", "rebuild"):
             return False
         is_stored = any(place.is_stored for place in self.placements)
-        backend = BY_TM_MAD[home.tm_mad]
-        return not is_stored or backend.shares_directories or not backend.shares_volumes
+        return not is_stored or self.keeps_files_when_undeployed
+
+    @property
+    def keeps_files_when_undeployed(self) -> bool:
+        backend = BY_TM_MAD[self.home.tm_mad] if self.home else None
+        is_shared = backend is not None and backend.shares_directories
+        return is_shared or any(map(volumes.is_in_directory, _hard_disks(self.vm)))
 
 
 def leased_nics(vm: Vm) -> list[Vector]:

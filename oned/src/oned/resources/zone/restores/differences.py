@@ -16,6 +16,7 @@ from oned.model.comparison import Standing
 from oned.model.pools import xml
 from oned.model.tables.entry import Reader
 from oned.resources.vms.history import notices
+from oned.resources.vms.lifecycle import restore_guard
 from oned.resources.vms.model import Vm
 from oned.resources.vms.records.model import VmRecord
 from oned.resources.zone.restores import holds, reservations
@@ -41,7 +42,7 @@ class Kind(StrEnum):
     ENDED = "ended"
     """Later data has it as terminated, or all hosts are compared and none has it."""
     MISSING = "missing"
-    """It has left its home, and may be on a host that was fenced or given up."""
+    """It has left its home, and may be where no survey has looked."""
 
 
 class Difference(Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -50,6 +51,7 @@ class Difference(Struct, frozen=True, kw_only=True, omit_defaults=True):
     Attributes:
         reasons: clauses about the VM, such as "it has disk 2".
         conflicts: those reasons in which the hosts differ from ``record`` too.
+        is_only_operation: all agrees, except that its open operation has gone on.
         record: the newest one, if the database does not know it already.
         newest: the stamp of the newest record or termination, known or not.
         is_terminated: that stamp is of later data in which the VM has ended.
@@ -64,6 +66,7 @@ class Difference(Struct, frozen=True, kw_only=True, omit_defaults=True):
     kind: Kind
     reasons: tuple[str, ...] = ()
     conflicts: tuple[str, ...] = ()
+    is_only_operation: bool = False
     record: VmRecord | None = None
     newest: Stamp | None = None
     is_terminated: bool = False
@@ -116,6 +119,10 @@ def save(draft: Draft, difference: Difference) -> None:
         _mark(draft, draft.edit(Vm, oid), difference, own_lock)
     if vm:
         comparison.set_standing(draft, oid, Standing.ENDED if has_ended else Standing.DIFFERS)
+    is_recoverable = (
+        difference.kind is Kind.CHANGED and difference.is_only_operation and not own_lock
+    )
+    restore_guard.RECOVERABLE.put(draft, oid, is_recoverable or None)
     ROWS.put(draft, oid, replace(difference, held=held, former_lock=own_lock))
 
 
@@ -124,6 +131,8 @@ def _mark(draft: Draft, vm: Vm, difference: Difference, own_lock: Lock | None) -
     if difference.kind is Kind.ENDED:
         vm.lock, verb = own_lock, "Listed"
     else:
+        if difference.kind is Kind.MOVED:
+            holds.keep_from_scheduler(draft, vm)
         holds.hold_vm(draft, vm)
         verb = "Locked"
     reasons = xml.printable("; ".join(difference.reasons))
@@ -152,9 +161,7 @@ def release(draft: Draft, vm_id: int, *, keeps_holds: bool = False) -> None:
 
 def dismiss(draft: Draft, vm_id: int) -> None:
     """Keep the database's version of a VM. Addresses and images stay held, and old orders too."""
-    difference = withdraw(draft, vm_id, keeps_holds=True)
-    if difference and difference.is_managed and draft.call.peek(Vm, vm_id):
-        holds.keep_from_scheduler(draft, draft.edit(Vm, vm_id))
+    withdraw(draft, vm_id, keeps_holds=True)
 
 
 def withdraw(draft: Draft, vm_id: int, *, keeps_holds: bool = False) -> Difference | None:
@@ -163,6 +170,7 @@ def withdraw(draft: Draft, vm_id: int, *, keeps_holds: bool = False) -> Differen
     if difference is None:
         return None
     ROWS.put(draft, vm_id, None)
+    restore_guard.RECOVERABLE.put(draft, vm_id, None)
     reservations.change(draft, vm_id, difference.held, Held(), keeps_holds=keeps_holds)
     if difference.is_managed:
         comparison.set_standing(draft, vm_id, Standing.CONFIRMED)

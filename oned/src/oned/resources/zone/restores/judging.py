@@ -57,7 +57,8 @@ class Judge:
 
     @cached_property
     def _cipher(self) -> AttributeCipher | None:
-        return sealing.find_key(self._call)
+        """The zone's keys, or else this server's: it may have been adopted after the backup."""
+        return sealing.find_key(self._call) or self._call.reader.observed.key_file()
 
     def add_later_data(self, later: Difference) -> None:
         """Take in the record, termination or sightings that a later copy of the database has."""
@@ -87,9 +88,11 @@ class Judge:
                 sighting = Sighting(sighting.source)  # The zone may have changed the VM since.
         case = replace(case, strangers=foreign.opened(oid, None)[0].replacing(case.strangers))
         sighting, record = sighting.opened(oid, self._cipher)
-        # A guest that is known to run at its home is newer than any record elsewhere.
+        # A guest at its home, or a record on shared storage, is newer than any record elsewhere.
         is_live = known and case.standing is Standing.CONFIRMED and _is_up(known.vm)
-        if record and not is_live and (case.newest is None or record.stamp > case.newest):
+        is_leftover = case.standing is Standing.RECORDED and not (case.reasons or sighting.domain)
+        is_newest = record and (case.newest is None or record.stamp > case.newest)
+        if record and is_newest and not (is_live or is_leftover):
             is_news = not self._baseline.knows(record.stamp, self._history)
             case = replace(case, record=record if is_news else None, newest=record.stamp)
             case = replace(case, is_terminated=False)
@@ -108,9 +111,7 @@ class Judge:
         expected = Version.of(case.record) if case.record else known
         is_gone = expected is not None and self._is_gone(case, expected, is_known=bool(known))
         if is_gone and known:
-            kind, reason = Kind.ENDED, "no host of the zone has it any more"
-            if not is_complete:
-                kind, reason = Kind.MISSING, "no host that has answered has it"
+            kind, reason = self._explain_absence(known, is_complete=is_complete)
             self._save(replace(case, kind=kind, reasons=(reason,), conflicts=()), known)
         elif is_gone and is_complete:
             differences.withdraw(self._draft, oid)
@@ -120,6 +121,13 @@ class Judge:
                 comparison.set_standing(self._draft, oid, Standing.CONFIRMED)
         if is_complete:
             AGREED.put(self._draft, oid, None)
+
+    def _explain_absence(self, known: Version, *, is_complete: bool) -> tuple[Kind, str]:
+        if not is_complete:
+            return Kind.MISSING, "no host that has answered has it"
+        if not (self._baseline.has_records or known.keeps_files_when_undeployed):
+            return Kind.MISSING, "no host has it, but it may have been undeployed with its volumes"
+        return Kind.ENDED, "no host has it: it was terminated, unless the zone lacks its host"
 
     def _is_gone(self, case: Difference, expected: Version, *, is_known: bool) -> bool:
         is_unseen = case.standing is Standing.UNSEEN or not is_known
@@ -199,7 +207,7 @@ class Judge:
             comparison.set_standing(self._draft, case.vm, case.standing)
             floor = self._baseline.floor
             is_recent = case.newest is not None and (floor is None or case.newest > floor)
-            is_needed = is_recent and case.standing in (Standing.DOUBTED, Standing.RECORDED)
+            is_needed = is_recent and case.standing is Standing.DOUBTED
             AGREED.put(self._draft, case.vm, case.newest if is_needed else None)
         return True
 

@@ -63,7 +63,9 @@ def needed(
 ) -> Held:
     """Return what a VM uses by its record and its domains, beyond what it has ``booked``."""
     nics: list[Mapping[str, str]] = [*contrast.leased_nics(record.vm())] if record else []
-    ports = {(place.host_id, place.port) for place in record.placements} if record else set()
+    # Once a host has answered, only a running guest keeps its port.
+    places = record.placements if record and not sightings else ()
+    ports = {(place.host_id, place.port) for place in places}
     images = list(_recorded_images(call, record)) if record else []
     own = contrast.leased_nics(booked) if booked else []
     macs = {nic["MAC"] for nic in (*nics, *own)}

@@ -26,18 +26,20 @@ class Verdicts:
         self._is_imported = activation.read(draft.call.reader) is not None
 
     def of_known(self, case: Difference, known: Version) -> Difference:
+        """Compare the database with the newest record, and the newer of them with the hosts."""
         if case.is_terminated:
             runs = tuple(f"a guest still runs on {name}" for name in case.running_on)
             reasons = ("it was terminated", *runs)
             return replace(case, kind=Kind.ENDED, reasons=reasons, conflicts=runs)
-        moves, changes, expected = list[str](), list[str](), known
+        moves, changes, steps = list[str](), list[str](), list[str]()
+        expected = known
         if case.record:
             expected = Version.of(case.record)
             is_own = known.operation and known.operation.id > self._baseline.last_operation > -1
             restored = known._replace(operation=None) if is_own else known
             moves += contrast.of_place(known, expected)
             changes += contrast.of_content(known, expected)
-            changes += contrast.of_operation(restored, expected)
+            steps += contrast.of_operation(restored, expected)
         is_found = not moves and case.standing is not Standing.UNSEEN
         strays = list(self._strays(case, expected, is_found=is_found))
         surprises = list(self._surprises(case, expected))
@@ -46,12 +48,13 @@ class Verdicts:
             for sighting in case.sightings
             if sighting.unreadable and any(map(sighting.directory_of, expected.placements))
         ]
-        kind = Kind.CHANGED if changes or surprises else Kind.UNREADABLE
+        kind = Kind.CHANGED if changes or steps or surprises else Kind.UNREADABLE
         conflicts = (*strays, *surprises, *unreadable)
         return replace(
             case,
             kind=Kind.MOVED if moves or strays else kind,
-            reasons=(*moves, *changes, *conflicts),
+            reasons=(*moves, *changes, *steps, *conflicts),
+            is_only_operation=bool(known.activity) and not (moves or changes or conflicts),
             conflicts=conflicts,
         )
 
