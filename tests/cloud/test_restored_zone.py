@@ -21,6 +21,7 @@ from lab.hostlab import guests
 from oned.cli.client import ClientError
 from oned.cli.server import local_commands
 from oned.cli.server.local_zone import LocalZone
+from oned.controller.comparer import REFRESH_SECONDS
 from oned.model.activation import Copy
 from oned.model.vm_states import State
 from tests.cloud.restored_zones import COPY, give_keys, obeyed, onedb, restore
@@ -42,6 +43,12 @@ def assert_reserved(cloud: Cloud, template: str, vm: int, address: str, port: st
     assert new > vm
     with pytest.raises(ClientError, match="VNC port already assigned"):
         cloud.call("vm.deploy", new, cloud.host_id(cloud.lab.hosts[1]), False, 0)
+
+
+def remove_unknown(cloud: Cloud, vm: int) -> None:
+    """Delete a stopped guest's files on the second host. The zone then releases its holds."""
+    cloud.lab.hosts[1].run("rm", "-r", f"{DATASTORES}/0/{vm}")
+    settle(lambda: f"<ID>{vm}</ID>" in cloud.call("zone.differences", 0), 2 * REFRESH_SECONDS[1])
 
 
 def wait_for_zombie(cloud: Cloud, host: int, vm: int) -> None:
@@ -106,6 +113,10 @@ def test_a_restore_to_a_time_names_the_later_vms_and_harms_none(
     assert cloud.boots(resumed.vm) == [2]
     cloud.call("vm.unlock", waiting)
     host.virsh("destroy", f"one-{later.vm}")
+    remove_unknown(cloud, later.vm)
+    for server in zone.local.servers.values():  # The next restore must find no later data.
+        lines = server.config.path.read_text().splitlines(keepends=True)
+        server.config.path.write_text("".join(line for line in lines if str(tmp_path) not in line))
 
 
 def test_a_guest_that_only_its_host_knows_keeps_its_address_and_port(
@@ -117,7 +128,17 @@ def test_a_guest_that_only_its_host_knows_keeps_its_address_and_port(
     address, port = cloud.address(later.vm), console_port(cloud, later.vm)
     cloud.wait_for_boot(later.vm)
 
-    assert "No later VM is on record" in restore(cloud, zone, tmp_path / "zone.bck")
+    cloud.lab.hosts[1].cut()
+    try:
+        assert "No later VM is on record" in restore(cloud, zone, tmp_path / "zone.bck")
+        settle(lambda: "<STATE>WAITING<" not in cloud.call("zone.differences", 0))
+        with pytest.raises(ClientError, match=f"--give-up {cloud.lab.hosts[1].address}"):
+            cloud.call("vm.allocate", tiny, True)
+        zone.inject(Fault.KILL, zone.leader()[0])
+        zone.heal()
+    finally:
+        cloud.lab.hosts[1].heal()
+    settle(lambda: "<STATE>COMPARED<" not in cloud.call("zone.differences", 0))
     network = cloud.find("vn", NAME)
     settle(
         lambda: address not in [it.text for it in cloud.info("vn", network).iterfind(".//LEASE/IP")]
@@ -130,6 +151,7 @@ def test_a_guest_that_only_its_host_knows_keeps_its_address_and_port(
     new = cloud.call("vm.allocate", f"{tiny} GRAPHICS = [TYPE = vnc, PORT = {port}]", True)
     settle(lambda: cloud.call("vm.deploy", new, cloud.host_id(cloud.lab.hosts[1]), False, 0) != new)
     cloud.wait_for_boot(new)
+    remove_unknown(cloud, later.vm)
 
 
 @contextmanager

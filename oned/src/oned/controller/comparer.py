@@ -243,7 +243,7 @@ class Comparer:
         assert self._sites is not None
         config = self._changes.services.config
         query = self._sites.query(source, str(config.datastore_location))
-        factor = max(map(config.timeouts.factor, ("ssh", "libvirt", "mount")))
+        factor = max(config.timeouts.factor(name) for name in ("ssh", "libvirt", "mount"))
         by_vm, errors = dict[int, Sighting](), list[str]()
         for _ in range(PAGES_MAX):
             result = await self._links.ask(Target(SSH, host), query, SERVER.uid, factor)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 
 from msgspec import Struct
 
@@ -14,7 +15,7 @@ from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure
 from oned.model.calls.json_rows import JsonRows
-from oned.model.pools import objects
+from oned.model.pools import objects, search
 from oned.model.tables import attributes, rows
 from oned.resources.hosts.model import Host
 from oned.resources.images import Image
@@ -29,9 +30,6 @@ from oned.resources.vms.records.model import VmRecord
 from oned.resources.zone.restores import contrast, holds
 from oned.resources.zone.restores.sightings import Sighting
 
-_CANDIDATES = rows.loose(
-    Network.KIND.table, "SELECT oid FROM network_pool WHERE name = ? OR instr(body, ?)"
-)
 _VOLUME = re.compile(r"[^/]+/one-([0-9]{1,9})\b.*")
 """The name of an image's volume in a pool, or of a clone of it."""
 
@@ -119,9 +117,10 @@ def _networks(call: Call, nic: Mapping[str, str]) -> list[Network]:
     own = call.peek(Network, int(nic.get("NETWORK_ID", -1)))
     if own and own.name == name:
         return [own]
-    candidates = call.reader.rows(*_CANDIDATES(name, bridge))
-    networks = (call.view(Network, int(oid or 0)) for (oid,) in candidates)
-    return [network for network in networks if network.name == name or network.bridge == bridge]
+    matching = partial(search.matching, call.reader, Network, form=rows.loose)
+    named = matching(name, lambda network: network.name == name) if name else ()
+    bridged = matching(bridge, lambda network: network.bridge == bridge) if bridge else ()
+    return [*named, *bridged]
 
 
 def change(

@@ -1,0 +1,52 @@
+"""A restore finds later VMs in every replaced database, and in the archive of oned.conf."""
+
+from __future__ import annotations
+
+import shutil
+import xmlrpc.client
+
+import pytest
+
+from oned.storage.archive import local_log
+from oned.storage.archive.files import Archive
+from tests.oned.processes.machines import Machine, until
+
+pytestmark = [pytest.mark.integration, pytest.mark.timeout(240)]
+
+
+def call(machine: Machine, method: str, *arguments: object):
+    with xmlrpc.client.ServerProxy(machine.endpoint) as proxy:
+        is_done, answer, *_ = getattr(proxy.one, method)("oneadmin:secret", *arguments)
+    assert is_done, answer
+    return answer
+
+
+def is_archived(machine: Machine) -> bool:
+    windows = [
+        run for history in Archive(str(machine.archive)).histories() for run in history.windows
+    ]
+    with local_log.opened(machine.var / "one.db") as log:
+        return any(run.end.at == log.applied for run in windows)
+
+
+def test_each_way_to_restore_reads_the_later_data(tmp_path):
+    lost, empty = Machine(tmp_path / "lost"), Machine(tmp_path / "empty")
+    backup = tmp_path / "zone.bck"
+    with lost.serving():
+        lost.wait_until_at_work()
+        call(lost, "host.allocate", "node", "dummy", "dummy", -1)
+        lost.run("onedb", "backup", backup)
+        call(lost, "vm.allocate", "NAME=latecomer CPU=1 MEMORY=16", True)
+        until(lambda: is_archived(lost), "the VM is archived")
+    for history in list(lost.archive.iterdir()):
+        shutil.move(history, empty.archive)
+    assert "latecomer" in empty.run("onedb", "restore", backup, "--first-server")
+
+    lost.run("onedb", "restore", backup, "--force")  # A plain copy stores no differences.
+    (lost.var / "one.db.replaced-damaged").write_text("no database")
+    report = lost.run("onedb", "restore", backup, "--force", "--first-server", "--dry-run")
+    assert "latecomer" in report
+    assert "replaced-damaged cannot be searched" in report
+    assert report.count("cannot be searched") == 1
+    with lost.serving():
+        assert "<NAME>latecomer</NAME><KIND>later</KIND>" in call(lost, "zone.differences", 0)
