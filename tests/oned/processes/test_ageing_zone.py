@@ -120,7 +120,7 @@ def test_all_servers_return_after_three_years_and_after_the_end_of_the_ca(zone, 
     clock = trouble.Machine(tmp_path, library)
     zone.kill(0, 1, 2)
     for machine in zone.machines:
-        machine.environment |= clock.environment
+        machine.environment |= clock.environment | {"CHAOS_WRONG_TLS_DATE": "1"}
     clock.suffer(trouble.Trouble(ahead_seconds=3 * YEAR))
     assert "cannot be reached" in zone.oned(1, "setup"), "systemd repeats this start"
 
