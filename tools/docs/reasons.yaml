@@ -105,6 +105,9 @@ reasons:
   AsDesired:
     means: The zone matches its spec.
     do: Nothing.
+  AuthorityExpired:
+    means: The zone's CA expired before the operator could rotate it.
+    do: 'Check the date, then delete the Secret `<zone>-ca`: [TLS](../how-to/tls.md).'
   BackupMissing:
     means: The OneZoneBackup in `spec.bootstrap.restore` does not exist, or has not succeeded.
     do: 'Check the name: `kubectl get onezonebackups`.'
