@@ -237,6 +237,7 @@ SLOW = (
             "tests/oned/processes/test_ageing_zone.py",
             "tests/oned/processes/test_later_data.py",
             "tests/cloud/test_takeover.py",
+            "tests/cloud/test_reclaiming.py",
             "proof/tests/test_vm_records.py",
             *_files("tests/oned/processes", "federation_keys federation_recovery"),
             "tests/oned/processes/test_federation_restore.py",

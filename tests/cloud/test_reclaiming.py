@@ -85,7 +85,7 @@ def test_a_guest_keeps_its_traffic_and_its_filter_until_it_is_reclaimed(
     wait_for_filter(changed)
     assert_only_web_passes()
     assert onezone("reclaim", "--confirm") == "Nothing differs.\n"
-    assert "zone.reclaim" in cloud.call("zone.audit", "0", -1, f"vm:{later.vm}")
+    assert "zone.reclaim" in cloud.call("zone.audit", "0", -1, "vm", later.vm)
     assert {run.start for run in cloud.lab.runs() if run.stop == math.inf} == running
 
     for guest in (changed, later):

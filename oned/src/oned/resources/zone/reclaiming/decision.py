@@ -23,7 +23,7 @@ from oned.resources.vms.model import Vm
 from oned.resources.vms.steps import teardown
 from oned.resources.zone.reclaiming import addresses, definition, disks, evidence, places
 from oned.resources.zone.reclaiming.intake import Blocked, Intake
-from oned.resources.zone.restores import differences
+from oned.resources.zone.restores import differences, holds
 from oned.resources.zone.restores.differences import Difference
 
 TOGETHER_MAX = 16
@@ -124,6 +124,8 @@ def _end(run: Run) -> None:
 def _book(intake: Intake, difference: Difference, former: Vm | None) -> list[str]:
     vm = intake.vm
     differences.remove_notice(vm)
+    if holds.is_locked(vm):  # The record is from a database that was restored itself.
+        vm.lock = None
     placements = places.locate(intake)
     disks.book(intake)
     addresses.book(intake)

@@ -105,12 +105,9 @@ def book(intake: Intake, placements: list[Placement], sightings: Sequence[Sighti
         if operation := intake.record.operation:
             _recover(intake, run, operation, running_on)
         has_domain = any(sighting.domain for sighting in sightings)
-        inspection = create("inspect")
-        if (
-            run.open is None
-            and inspection.may_begin(run)
-            and has_domain != (run.state is State.RUNNING)
-        ):
+        # An inspection also cleans up after a backup that was running.
+        is_unsure = operation is not None or has_domain != (run.state is State.RUNNING)
+        if is_unsure and run.open is None and (inspection := create("inspect")).may_begin(run):
             engine.impose(run, inspection)
     for place in run.placements:
         if place.role == Role.RETIRED and not place.is_stored and place.hostname in running_on:
