@@ -58,7 +58,7 @@ RESTORES = Suite(
     "python -m proof.sim --restores",
     restores_run.simulate,
     restores_run.plan,
-    {*restores_run.KINDS},
+    {*restores_run.KINDS, *restores_run.EVENTS},
     "restores",
 )
 FEDERATION = Suite(

@@ -17,7 +17,7 @@ VMS_MAX = 5
 
 _STOPPING = {
     "poweroff": 1, "poweroff-hard": 2, "suspend": 1, "stop": 1, "undeploy-hard": 2,
-    "migrate": 3, "migrate-disks": 1, "terminate": 1, "terminate-hard": 1,
+    "migrate": 2, "migrate-poweroff": 1, "migrate-disks": 1, "terminate": 1, "terminate-hard": 1,
 }
 WEIGHTS = {
     **_STOPPING,

@@ -15,11 +15,16 @@ from proof.sim.cloud.restores.people import People
 from proof.sim.cloud.restores.world import Point, RestoreWorld
 from proof.sim.cloud.trial import CloudTrial
 from proof.sim.run import Result, run_world
-from proof.sim.trial import Fault
+from proof.sim.trial import CONVERGE_SECONDS, Fault
+from oned.storage.store import BOOTSTRAP_INDEX
+from proof.sim.cloud.catalogue import VERBS
+from proof.sim.cloud.restores import outcome
+from proof.sim.cloud.restores.administrator import Administrator
 
 SPAN_SECONDS = 4.0
 """Users work for this long at a time."""
 SPANS_MAX = 6
+REST_SECONDS = 4.0
 THREE_SERVERS_EVERY = 5
 """One seed in this many has three servers. The others have one, which is much faster."""
 
@@ -31,6 +36,13 @@ KINDS = {
         *("doubled-messages", "lost-messages"),
     )
 }
+EVENTS = (
+    *("a disaster at rest", "later data", "a silent host", "reclaiming at once", "a forgotten disk"),
+    *("a second restore", "a restore after reclaiming"),
+    *(f"a leader dies while {doing}" for doing in ("comparing", "reclaiming")),
+    *(f"reclaimed {kind}" for kind in ("later", "moved", "changed", "ended", "backups")),
+)
+_LEAVING = ("migrate-poweroff", "undeploy-hard", "poweroff-hard")
 _STORAGES = [storage for variant in ON_SAN for storage in (LOCAL, SHARED, CEPH, variant)]
 
 
@@ -65,6 +77,7 @@ class RestoreTrial(CloudTrial):
         super().__init__(world)
         self.reached: Counter[str] = Counter()
         self._people = People(world, self.users)
+        self._administrator = Administrator(self.users, self.reached, world.note)
         self._chance = world.chance("restores")
         self._planned = planned
 
@@ -74,11 +87,25 @@ class RestoreTrial(CloudTrial):
         first = self.world.present()
         self._work()
         self._work()
-        point = self._point_since(first)
-        self._restore(point)
+        self._restore(point := self._point_since(first))
+        if self._happens("a second restore", 0.4):
+            if self._happens("a restore after reclaiming", 0.5):
+                self._reclaim()
+                self._work()
+            recent = self._point_since(replace(self.world.present(), index=BOOTSTRAP_INDEX))
+            self._restore(self._chance.choice((point, self._point_since(first), recent)))
+        self._reclaim()
         self._work()
-        self.heal()
-        self.come_to_rest()
+        self._reclaim()
+        if not self._administrator.obstacles:
+            self._boot_all()
+            self._forget_a_disk()
+
+    def _happens(self, event: str, probability: float) -> bool:
+        if happens := self._chance.random() < probability:
+            self.reached[event] += 1
+            self.world.note(event)
+        return happens
 
     async def _furnish(self) -> None:
         call = self.users.administer
@@ -101,4 +128,67 @@ class RestoreTrial(CloudTrial):
         return replace(first, index=self._chance.randint(first.index, first.ledger.last_committed))
 
     def _restore(self, point: Point) -> None:
-        self.world.restore(point, has_former=self._chance.random() < 0.5)
+        """Restore the zone, and let users work before its differences are reclaimed."""
+        world = self.world
+        if self._happens("a disaster at rest", 0.3):
+            self.heal()
+            world.run(REST_SECONDS)
+        world.restore(point, has_former=self._happens("later data", 0.5))
+        if self._happens("a silent host", 0.5):
+            name = self._chance.choice(list(world.hosts))
+            world.note(f"{name} is silent")
+            world.driver.routes[name].is_cut = True
+        self.wait(CONVERGE_SECONDS, self.has_leader, "a leader is elected")
+        self._endanger_leader("a leader dies while comparing")
+        if self._happens("reclaiming at once", 0.3):
+            self.begin(self._administrator.reclaim("WAITING", "COMPARED"))
+        self._work()
+
+    def _endanger_leader(self, event: str) -> None:
+        """Perhaps kill the leader after one of its next entries."""
+        if self._happens(event, 0.3):
+            world = self.world
+            index = world.present().index + self._chance.randint(1, 8)
+            world.run(1.0, lambda: world.rules.ledger.last_committed >= index)
+            if leader := world.leader():
+                leader.crash(power_lost=True)
+                leader.start()
+
+    def _reclaim(self) -> None:
+        """Heal everything, take all differences in, and check the result."""
+        judge, administrator = self.world.judge, self._administrator
+        self.heal()
+        self.complete(administrator.differences("COMPARED"))
+        self.begin(administrator.reclaim("COMPARED"))
+        self._endanger_leader("a leader dies while reclaiming")
+        self.come_to_rest()
+        self.complete(administrator.reclaim("COMPARED"))  # for VMs that waited for an order
+        self.come_to_rest()
+        for consent in list(judge.guests.consents):
+            vm = judge.tables.vm_named(consent.vm)
+            if not (vm and judge.is_in_operation(vm)):
+                judge.guests.use_up(consent)
+        judge.require(outcome.check(self.world, administrator.obstacles))
+        judge.require(("a VM with a record is reclaimed", text) for text in administrator.obstacles.values())
+
+    def _boot_all(self) -> None:
+        """Start each VM that is off, so that its guest checks its disks."""
+        judge = self.world.judge
+        for vm in judge.tables.live_vms:
+            if vm.state in VERBS["resume"].states:
+                self.complete(self._people.act(vm, "resume"))
+        self.come_to_rest()
+
+    def _forget_a_disk(self) -> None:
+        """Unlock a VM without reclaiming its later disk, and have its files deleted."""
+        world, point = self.world, self.world.present()
+        running = [vm for vm in world.judge.tables.live_vms if vm.state == "RUNNING"]
+        if running and self._happens("a forgotten disk", 0.4):
+            vm = self._chance.choice(running)
+            self.complete(self._people.act(vm, "disk-attach"))
+            self.come_to_rest()
+            world.restore(point, has_former=False)
+            self.complete(self._administrator.dismiss(vm.oid))
+            for verb in (self._chance.choice(_LEAVING), "terminate-hard"):
+                self.complete(self._people.act(vm, verb))
+                self.come_to_rest()

@@ -58,6 +58,8 @@ class RestoreWorld(CloudWorld):
         With ``has_former``, the restore can read the database that it replaces.
         """
         self.note(f"RESTORE to {point}, with{'' if has_former else 'out'} the former database")
+        for _, host, domain in self.judge.guests.running():
+            host.run_guest(domain)
         self._origin = Origin(point.tables(), self.present().tables() if has_former else None)
         for machine in self.machines.values():
             machine.wipe()
