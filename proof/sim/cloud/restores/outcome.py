@@ -5,7 +5,15 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from oned import fsck
-from proof.sim.cloud.checks import accounts, backups, devices, domains, firewall, placements, snapshots
+from proof.sim.cloud.checks import (
+    accounts,
+    backups,
+    devices,
+    domains,
+    firewall,
+    placements,
+    snapshots,
+)
 from proof.sim.cloud.evidence import Evidence, Findings
 from proof.sim.cloud.restores.guests import disk_name
 from proof.sim.cloud.restores.world import RestoreWorld

@@ -16,22 +16,41 @@ from proof.sim.cloud.users import Users
 VMS_MAX = 5
 
 _STOPPING = {
-    "poweroff": 1, "poweroff-hard": 2, "suspend": 1, "stop": 1, "undeploy-hard": 2,
-    "migrate": 2, "migrate-poweroff": 1, "migrate-disks": 1, "terminate": 1, "terminate-hard": 1,
+    "poweroff": 1,
+    "poweroff-hard": 2,
+    "suspend": 1,
+    "stop": 1,
+    "undeploy-hard": 2,
+    "migrate": 2,
+    "migrate-poweroff": 1,
+    "migrate-disks": 1,
+    "terminate": 1,
+    "terminate-hard": 1,
 }
 WEIGHTS = {
     **_STOPPING,
-
-        "release": 9,
-        "resume": 9,
-        "deploy-elsewhere": 6,
-        "live-migrate": 4,
-        "live-migrate-disks": 1
-    ,
-    "disk-attach": 3, "disk-attach-persistent": 3, "disk-detach": 1, "disk-resize": 1,
-    "nic-attach": 2, "nic-detach": 1, "alias-attach": 1, "grow": 1, "sg-detach": 1,
-    "disk-snapshot-create": 2, "disk-snapshot-delete": 1, "disk-snapshot-revert": 2,
-    "snapshot-create": 1, "snapshot-delete": 1, "disk-saveas": 1, "backup": 4, "restore": 2,
+    "release": 9,
+    "resume": 9,
+    "deploy-elsewhere": 6,
+    "live-migrate": 4,
+    "live-migrate-disks": 1,
+    "disk-attach": 3,
+    "disk-attach-persistent": 3,
+    "disk-detach": 1,
+    "disk-resize": 1,
+    "nic-attach": 2,
+    "nic-detach": 1,
+    "alias-attach": 1,
+    "grow": 1,
+    "sg-detach": 1,
+    "disk-snapshot-create": 2,
+    "disk-snapshot-delete": 1,
+    "disk-snapshot-revert": 2,
+    "snapshot-create": 1,
+    "snapshot-delete": 1,
+    "disk-saveas": 1,
+    "backup": 4,
+    "restore": 2,
 }
 """How often users choose each verb."""
 

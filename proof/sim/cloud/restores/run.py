@@ -7,19 +7,19 @@ from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
+from oned.storage.store import BOOTSTRAP_INDEX
 from proof.sim import faults
 from proof.sim.cloud import faults as cloud_faults
+from proof.sim.cloud.catalogue import VERBS
 from proof.sim.cloud.declarations import CEPH, LOCAL, ON_SAN, SHARED
 from proof.sim.cloud.operations.networks import UPDATES
+from proof.sim.cloud.restores import outcome
+from proof.sim.cloud.restores.administrator import Administrator
 from proof.sim.cloud.restores.people import People
 from proof.sim.cloud.restores.world import Point, RestoreWorld
 from proof.sim.cloud.trial import CloudTrial
 from proof.sim.run import Result, run_world
 from proof.sim.trial import CONVERGE_SECONDS, Fault
-from oned.storage.store import BOOTSTRAP_INDEX
-from proof.sim.cloud.catalogue import VERBS
-from proof.sim.cloud.restores import outcome
-from proof.sim.cloud.restores.administrator import Administrator
 
 SPAN_SECONDS = 4.0
 """Users work for this long at a time."""
@@ -37,7 +37,13 @@ KINDS = {
     )
 }
 EVENTS = (
-    *("a disaster at rest", "later data", "a silent host", "reclaiming at once", "a forgotten disk"),
+    *(
+        "a disaster at rest",
+        "later data",
+        "a silent host",
+        "reclaiming at once",
+        "a forgotten disk",
+    ),
     *("a second restore", "a restore after reclaiming"),
     *(f"a leader dies while {doing}" for doing in ("comparing", "reclaiming")),
     *(f"reclaimed {kind}" for kind in ("later", "moved", "changed", "ended", "backups")),
@@ -169,7 +175,9 @@ class RestoreTrial(CloudTrial):
             if not (vm and judge.is_in_operation(vm)):
                 judge.guests.use_up(consent)
         judge.require(outcome.check(self.world, administrator.obstacles))
-        judge.require(("a VM with a record is reclaimed", text) for text in administrator.obstacles.values())
+        judge.require(
+            ("a VM with a record is reclaimed", text) for text in administrator.obstacles.values()
+        )
 
     def _boot_all(self) -> None:
         """Start each VM that is off, so that its guest checks its disks."""
