@@ -8,11 +8,14 @@ import pytest
 
 from oned.agent.backups import survey
 from oned.model.calls.failures import Failure
+from oned.model.tables import zone_history
 from oned.resources.backups import chains
+from oned.resources.datastores import unverified
 from oned.resources.hosts import reports
 from oned.resources.images import Image, State
 from oned.resources.vms.model import Vm
-from tests.oned.resources.support.backup_zone import INCREMENTAL, VAULT, text
+from oned.resources.vms.records import building, envelope
+from tests.oned.resources.support.backup_zone import INCREMENTAL, RESTIC, VAULT, text
 from tests.oned.resources.support.decisions import ALICE
 from tests.oned.resources.support.life_cycle import REPORT
 from tests.oned.resources.support.restored_backups import RestoredBackups
@@ -148,6 +151,24 @@ def test_the_backups_of_a_vm_that_came_and_went_never_go_to_a_stranger(zone, is_
     assert zone.boot() > vm
     zone.reclaim()
     assert Image.load(zone, FIRST + 1).uid == (ALICE.uid if is_known else 0)
+
+
+def test_a_backups_record_names_its_owner_whatever_its_description_says(zone):
+    saved, vm = zone.save(), zone.boot()
+    zone.record = envelope.seal(zone.cipher, zone.decide(building.of, Vm.load(zone, vm), 1))
+    zone.admin("vm.chown", vm, 3, -1)
+    zone.back_up(vm)
+    zone.restore(saved)
+    zone.survey()
+    zone.reclaim()
+    assert Image.load(zone, FIRST + 1).uid == ALICE.uid
+
+
+def test_a_datastore_that_is_created_again_is_surveyed_but_not_awaited(zone):
+    zone.write([zone_history.rebuilt(zone, now=2, token=lambda size: "ab" * size)])
+    created = zone.admin("datastore.allocate", text(RESTIC.replace("=vault ", "=later ")), -1)
+    assert unverified.load(zone, created)
+    assert chains.awaited(zone) == []
 
 
 def test_the_backups_of_another_vm_with_the_same_id_are_left_alone(zone):

@@ -26,7 +26,7 @@ class Chosen(NamedTuple):
 
     Attributes:
         source: a table with another form of the bodies, to read instead of the pool.
-        index: the end of the index's name.
+        index_suffix: the end of the index's name.
     """
 
     kind: Kind
@@ -35,16 +35,16 @@ class Chosen(NamedTuple):
     order: str
     parameters: tuple[Value, ...]
     source: str = ""
-    index: str = "access"
+    index_suffix: str = "access"
 
     def only_live(self) -> Chosen:
         """Leave out the objects that have ended, without visiting them."""
         condition = f"{self.condition or ' WHERE 1'} AND {self.kind.live}"
-        return self._replace(condition=condition, index="live") if self.kind.live else self
+        return self._replace(condition=condition, index_suffix="live") if self.kind.live else self
 
     @property
     def _rows(self) -> str:
-        return f"{self.kind.table} INDEXED BY {self.kind.table}_{self.index}{self.condition}"
+        return f"{self.kind.table} INDEXED BY {self.kind.table}_{self.index_suffix}{self.condition}"
 
     def objects(self) -> Statement:
         """Build the query for ids and bodies. It streams rows without sorting or buffering."""

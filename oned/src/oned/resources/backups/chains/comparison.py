@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from datetime import UTC, datetime
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -20,6 +19,7 @@ from oned.resources.backups.chains.stored import Stored
 from oned.resources.datastores import Datastore, unverified
 from oned.resources.images import Image, State, backups
 from oned.resources.images.increments import Increment
+from oned.resources.vms.backups.images import backup_name
 from oned.resources.vms.backups.rows import BACKUPS
 from oned.resources.vms.model import Vm
 
@@ -165,12 +165,11 @@ def _compare(
             yield Change(f"backup {image.oid} has lost its full copy", image.oid)
         else:
             yield Change(f"backup {image.oid} was deleted", image.oid, has_files=False)
-    for chain in sorted(
-        unknown, key=lambda chain: (chain[-1].increment.date, chain[-1].label[10:])
-    ):
-        if chain[-1].origin:  # The others are what an interrupted merge was about to delete.
-            date = datetime.fromtimestamp(chain[-1].increment.date, UTC)
-            yield _change(f"a backup of {date:%Y-%m-%d %H:%M} UTC is new", NO_OID, chain)
+    for chain in sorted(unknown, key=lambda chain: chain[-1].increment.date):
+        if origin := chain[-1].origin:  # The others are what a merge was about to delete.
+            change = _change("", NO_OID, chain)
+            name = backup_name(origin.vm, change.increments[0].date)
+            yield replace(change, reason=f'backup "{name}" is new')
 
 
 def _remaining(image: Image, labels: Mapping[str, str]) -> Iterator[Stored]:

@@ -137,11 +137,15 @@ def _create(draft: Draft, vm: Vm, datastore: Datastore, size_mb: int) -> Image:
     return image
 
 
+def backup_name(vm: int, date: int) -> str:
+    time = datetime.fromtimestamp(date, UTC)
+    return f"{vm} {time:%d}-{_MONTHS[time.month - 1]} {time:%H.%M.%S}"
+
+
 def build(vm: int, datastore: Datastore, date: int) -> Image:
     """Return the image for a VM's backup, still without an owner and a size."""
-    time = datetime.fromtimestamp(date, UTC)
     return Image(
-        name=f"{vm} {time:%d}-{_MONTHS[time.month - 1]} {time:%H.%M.%S}",
+        name=backup_name(vm, date),
         type=Type.BACKUP,
         persistent=True,
         regtime=date,
