@@ -13,7 +13,7 @@ from oned.controller.links import Links
 from oned.model.access.callers import SERVER
 from oned.model.tables import counters, orders
 from oned.model.tables.orders import SSH, OpenOrder, Target
-from oned.resources.reactions import journals
+from oned.resources.zone import journals
 from oned.transactions.changes import Changes
 
 SETTLING_SECONDS, PAUSE_SECONDS = 3600, 23 * 3600
