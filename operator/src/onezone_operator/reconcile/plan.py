@@ -38,6 +38,7 @@ from onezone_operator.reconcile.bootstrap.restore import (
     restore_storage,
 )
 from onezone_operator.reconcile.bootstrap.seed import plan_bootstrap, plan_record, plan_secrets
+from onezone_operator.reconcile.bootstrap.source_check import checked_storages
 from onezone_operator.reconcile.bootstrap.unsealing import plan_after_bundle, plan_unsealing
 from onezone_operator.reconcile.diagnosis import explain
 from onezone_operator.reconcile.identity import is_bootstrapped, zone_uuid
@@ -307,7 +308,7 @@ def _shape(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Shape
         restore_storage=restore_storage(zone, observed),
         recovery_key=source.key if (source := mounted_source(zone, observed)) else None,
         import_digest=approved_digest(zone, observed),
-        backup_storages=backup_storages(zone, observed),
+        backup_storages=backup_storages(zone, observed) + checked_storages(zone, observed),
         keeps_volumes=(
             keeps_volumes(observed) or zone.spec.hibernated or lacks_pods(zone, diagnosis, replicas)
         ),

@@ -5,13 +5,18 @@ from __future__ import annotations
 from dataclasses import replace
 
 from onezone_operator import naming
+from onezone_operator.models.backups import BackupStorage
 from onezone_operator.models.observed import ObservedZone, ServerReport
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonetask import OneZoneTask
 from onezone_operator.models.sealing import RECOVERY_KEY
 from onezone_operator.reconcile.allowlist import Use, find_refused
 from onezone_operator.reconcile.bootstrap.point_in_time import pinned_history
-from onezone_operator.reconcile.bootstrap.restore_sources import Source, source_of_task
+from onezone_operator.reconcile.bootstrap.restore_sources import (
+    Source,
+    source_of_task,
+    source_of_zone,
+)
 from onezone_operator.reconcile.steps import CreateObject, Wait
 from onezone_operator.reconcile.verdict import TEXT_MAX
 from onezone_operator.resources.metadata import digest
@@ -42,6 +47,15 @@ def checked_source(zone: OneZone, observed: ObservedZone, task: OneZoneTask) -> 
     if source is None or not (source.key or (zone.spec.sealing and source.storage)):
         return None
     return source
+
+
+def checked_storages(zone: OneZone, observed: ObservedZone) -> tuple[BackupStorage, ...]:
+    """Return the storages that the Jobs of pending checks must reach."""
+    tasks = (task for task in observed.tasks if not task.is_finished)
+    sources = [checked_source(zone, observed, task) for task in tasks]
+    if not zone.status.bootstrapped and zone.recovery_key is not None:
+        sources.append(source_of_zone(zone, observed))
+    return tuple(source.storage for source in sources if source and source.storage)
 
 
 def plan_task_check(

@@ -16,6 +16,7 @@ from onezone_operator.reconcile.bootstrap.restore_sources import Source, source_
 from onezone_operator.reconcile.bootstrap.source_check import (
     REFUSED,
     check_job_name,
+    checked_storages,
     find_key_problem,
     plan_check,
 )
@@ -36,11 +37,13 @@ def plan_unsealing(zone: OneZone, observed: ObservedZone) -> Step | None:
         return None
     if problem := find_key_problem(source, observed):
         return Wait("RecoveryKeyMissing", problem, is_trouble=True)
-    if source.key is None or zone.unsealed or (observed.statefulset and not zone.is_unsealing):
+    # The CA is created next, so it shows that the check of an archive has passed.
+    if source.key is None or zone.unsealed or (observed.authority and not zone.is_unsealing):
         return None
     if zone.is_unsealing and observed.sealing.has_bundle:
         return RestoreSettings()
-    policies = build_policies(zone, backup_storages=backup_storages(zone, observed))
+    storages = backup_storages(zone, observed) + checked_storages(zone, observed)
+    policies = build_policies(zone, backup_storages=storages)
     needed = map(with_digest, (*build_access(zone), *policies))
     return plan_drift(zone, observed, needed) or _plan_job(zone, observed, source)
 

@@ -5,25 +5,17 @@ from __future__ import annotations
 from onezone_operator.models.backups import BackupStorage
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
-from onezone_operator.reconcile.bootstrap.restore_sources import source_of_zone
-from onezone_operator.reconcile.bootstrap.source_check import checked_source
 from onezone_operator.reconcile.steps import DeleteObject, Step
 from onezone_operator.resources.policies import POLICY, policy_names
 
 
 def backup_storages(zone: OneZone, observed: ObservedZone) -> tuple[BackupStorage, ...]:
-    """Return the storages that Jobs need, to take, delete or verify a backup."""
+    """Return the storages that backup Jobs need: of future backups, and of those to be deleted."""
     schedule = zone.spec.backup
     found = [schedule.storage if schedule is not None else None]
     for backup in observed.backups:
         if backup.zone == zone.name:
             found += [backup.spec.storage, backup.status.storage]
-    sources = [
-        checked_source(zone, observed, task) for task in observed.tasks if not task.is_finished
-    ]
-    if not zone.status.bootstrapped and zone.recovery_key is not None:
-        sources.append(source_of_zone(zone, observed))
-    found += [source.storage for source in sources if source is not None]
     return tuple(each for each in found if each is not None)
 
 
