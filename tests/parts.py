@@ -237,6 +237,8 @@ SLOW = (
             "tests/oned/processes/test_awaited_deposit.py",
             "tests/oned/processes/test_ageing_zone.py",
             "tests/oned/processes/test_later_data.py",
+            "tests/oned/processes/test_encrypted_archive.py",
+            "tests/oned/server/enrolment/test_sealed_zone.py",
             "tests/cloud/test_takeover.py",
             "tests/cloud/test_reclaiming.py",
             "proof/tests/test_vm_records.py",

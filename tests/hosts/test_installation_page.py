@@ -290,7 +290,7 @@ def test_a_followers_nightly_backup_brings_the_zone_back_on_a_new_machine(
     wait_until(lambda: installed_lab.has("server-3", FLOATING), "it has the floating IP", 60)
     client = f"ONE_XMLRPC=https://{FLOATING}:2633/RPC2 ONE_CERT_DIR=/etc/one/tls"
     assert "carol" in new.shell(f"{client} oneuser list")
-    address = second.shell("hostname -I").split()[0]
+    address = installed_lab.address("server-4")
     added = new.shell(
         f"onezone server-add 0 --name server-4 --rpc https://{address}:2633/RPC2 2>&1"
     )

@@ -26,6 +26,7 @@ def test_a_standby_and_a_restore_need_the_key(tmp_path):
         primary.run("onedb", "seal", "--new-key", key, "--ca", primary.directory / "authority")
         until(lambda: list(archive.glob("*/base/*.bck")), "a base")
 
+        primary.run("onedb", "backup", tmp_path / "zone.bck")
         restore = ("onedb", "restore", archive, "--first-server")
         assert "--recovery-key" in standby.run(*restore, "--latest", "--standby", code=255)
         standby.run(*restore, "--latest", "--standby", "--recovery-key", key)
@@ -45,6 +46,8 @@ def test_a_standby_and_a_restore_need_the_key(tmp_path):
         assert "are whole" in primary.run(
             "onedb", "archive-list", "--verify", "--recovery-key", key
         )
+        preview = ("onedb", "restore", tmp_path / "zone.bck", "--dry-run", "--recovery-key", key)
+        assert "Warning" not in primary.run(*preview), "the key opens the later entries too"
         primary.run(*restore, "--force", "--index", index, "--recovery-key", key)
         primary.up()
         assert list(primary.documents().values()) == ["early"]

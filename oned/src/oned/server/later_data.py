@@ -43,10 +43,12 @@ class Search:
                     if log.name.origin == self._own.origin:
                         self.future.add(log.reader, log.applied)
 
-    def read_configured_archive(self, config: Config, scratch: Path) -> None:
+    def read_configured_archive(
+        self, config: Config, scratch: Path, keyring: Keyring | None = None
+    ) -> None:
         if config.archive is not None:
             with self._optional("the archive in oned.conf"):
-                archive = Archive(config.archive.location, Keyring.of(config.path))
+                archive = Archive(config.archive.location, keyring or Keyring.of(config.path))
                 self.read_archive(archive, archive.histories(), scratch)
 
     def read_archive(self, archive: Archive, histories: list[History], scratch: Path) -> None:

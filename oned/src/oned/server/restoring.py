@@ -84,6 +84,8 @@ class Source:
     histories: tuple[History, ...] = ()
     route: Route | None = None
     target: Target = Target()
+    keyring: Keyring | None = None
+    """Opens the archive in oned.conf too; None for the server's own keys."""
 
 
 def from_archive(
@@ -106,7 +108,9 @@ def from_archive(
         except StorageError as error:  # replay from an earlier base instead
             failure = error
         else:
-            return Source(path, archive, tuple(histories), route._replace(base=base), target)
+            return Source(
+                path, archive, tuple(histories), route._replace(base=base), target, keyring
+            )
     raise failure
 
 
@@ -218,7 +222,7 @@ def _future(
     if not (
         source.archive and config.archive and source.archive.location == config.archive.location
     ):
-        search.read_configured_archive(config, scratch)
+        search.read_configured_archive(config, scratch, source.keyring)
     return search.future
 
 

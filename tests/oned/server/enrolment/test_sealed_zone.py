@@ -56,7 +56,11 @@ class Server(Machine):
         assert self.running or self.files() == before
 
     def files(self):
-        paths = (path for path in self.home.rglob("*") if not path.name.startswith("one.db-"))
+        paths = (
+            path
+            for path in self.home.rglob("*")
+            if not path.name.startswith(("one.db-", "one.db.lock"))
+        )
         return {path: path.is_file() and path.read_bytes() for path in paths}
 
     def edit(self, pattern, replacement):
@@ -90,7 +94,8 @@ class Server(Machine):
 
     def join(self, first):
         add = ("onezone", "server-add", 0, "--name", self.home.name, "--rpc", self.url)
-        token = re.search(r"echo (\S+) \|", first.succeeds(*add))[1]
+        peer = f"{self.address}:{self.ports[1]}"
+        token = re.search(r"echo (\S+) \|", first.succeeds(*add, "--peer", peer))[1]
         # On real machines, both have the same paths.
         first.edit(str(first.etc), str(self.etc))
         self.succeeds("oned", "join", "--no-start", first.ca_port, given=f"{token}\n")

@@ -27,7 +27,9 @@ BYTES_MAX = 32 << 20
 ENTRIES_MAX = 5000
 DEPTH_MAX = 16
 
-_SKIPPED = re.compile(r"^\.\.|^\.(join\.key|first-server)$|\.(before-|backup-\d)|^__pycache__$")
+_SKIPPED = re.compile(
+    r"^\.\.|^\.(join\.key|first-server)$|\.before-|(^|\.)backup-\d{8}-\d{6}|^__pycache__$"
+)
 """The internals of Kubernetes' mounts, unfinished work, and the copies of replaced files."""
 
 

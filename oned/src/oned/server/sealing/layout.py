@@ -10,7 +10,6 @@ from pathlib import Path
 
 from oned.config import Config, Environment, ldap
 from oned.errors import ConfigError
-from oned.server.enrolment import hook_scripts
 
 SETTINGS = "etc/oned.conf"
 VARIABLES = "etc/oned.env"
@@ -42,7 +41,7 @@ class Layout:
             "peers": self.config.peer.directory,
             "credentials": self.environment.var / ".one",
             "ssh": self.environment.ssh_directory,
-            "hooks": hook_scripts.folder(self.environment.var),
+            "hooks": self.environment.var / "remotes" / "hooks",
             "etc": self.etc,
             "named": Path("/"),
         }

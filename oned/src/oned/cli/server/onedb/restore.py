@@ -291,7 +291,7 @@ def _fetch(
             f"{location} is a directory: for an archive, give --time, --index or --latest"
         )
     path, manifest = open_backup(location, directory, keyring)
-    return restoring.Source(path), manifest
+    return restoring.Source(path, keyring=keyring), manifest
 
 
 def _settings_if_any(config_path: Path) -> tuple[Config, Environment | None]:
