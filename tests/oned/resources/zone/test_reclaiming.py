@@ -16,7 +16,7 @@ from oned.resources.vms.schedules.model import SCHEDULES
 from oned.resources.zone.reclaiming import decision
 from tests.oned.resources.support.decisions import ALICE
 from tests.oned.resources.support.fencing_zone import CEPH, LOCAL, SHARED, A, B, C, parse
-from tests.oned.resources.support.reclaiming_zone import ReclaimingZone
+from tests.oned.resources.support.reclaiming_zone import VAULT, ReclaimingZone
 from tests.oned.resources.support.restored_backups import RestoredBackups
 from tests.oned.resources.support.restored_zone import GUEST
 
@@ -118,6 +118,16 @@ def test_an_operation_that_is_open_in_the_record_stops_no_guest(zone, change):
         assert not {"destroy@a", "shutdown@a", "release@a", "delete@a"} & sent.keys()
         zone.answer(min(sent), running=min(sent).endswith("a"))
     assert zone.where() == ("RUNNING", "a")
+    zone.assert_manageable()
+
+
+def test_an_interrupted_backup_is_cleaned_up(zone):
+    backup = zone.back_up()
+    start_full_vm(zone)
+    zone.call("vm.backup", 0, zone.add_datastore(VAULT), False)
+    zone.go_back(backup)
+    assert "must be repeated" in zone.reclaim()
+    assert zone.run() == "discard-capture@a"
     zone.assert_manageable()
 
 

@@ -56,7 +56,7 @@ def _reclaim(call: Call, oid: int, vm_id: int, check_only: bool, mode: str) -> s
     if mode == _DISMISS:
         return _dismiss(call, vm_id, difference, check_only=check_only)
     backups = chains.differences(call.reader, vm_id)
-    lines, trial = [], None
+    lines, trial = decision.Decision([])
     if difference:
         lines, trial = decision.decide(call, difference, is_forced=mode == _FORCE)
     effects, obstacles = (lines, []) if trial else ([], lines)

@@ -15,7 +15,7 @@ from oned.resources.hosts.records import LEFTOVERS
 from oned.resources.vms.capacity import vnc_ports
 from oned.resources.vms.guest import guest_commands
 from oned.resources.vms.lifecycle import engine, store
-from oned.resources.vms.lifecycle.declaration import KINDS, create
+from oned.resources.vms.lifecycle.declaration import ABORT, KINDS, create
 from oned.resources.vms.lifecycle.placements import PLACEMENTS, Placement, Role
 from oned.resources.vms.lifecycle.run import OpenOperation, Run
 from oned.resources.zone.reclaiming.intake import Intake
@@ -105,7 +105,6 @@ def book(intake: Intake, placements: list[Placement], sightings: Sequence[Sighti
         if operation := intake.record.operation:
             _recover(intake, run, operation, running_on)
         has_domain = any(sighting.domain for sighting in sightings)
-        # An inspection also cleans up after a backup that was running.
         is_unsure = operation is not None or has_domain != (run.state is State.RUNNING)
         if is_unsure and run.open is None and (inspection := create("inspect")).may_begin(run):
             engine.impose(run, inspection)
@@ -129,6 +128,11 @@ def _recover(intake: Intake, run: Run, operation: OpenOperation, running_on: set
         run.error(f"Reclaimed after a restore: {text}")
         if kind.startswith("exec"):
             guest_commands.fail(run.draft, vm, "The zone was restored")
+        run.open = operation
+        cleanup = engine.operation_of(run).afterwards(ABORT)  # It thaws a guest after a backup.
+        run.open = None
+        if cleanup:
+            engine.impose(run, cleanup)
     elif not KINDS[kind].KIND.is_hidden:
         run.open = _renewed(run, operation)
         target = run.placement(Role.TARGET) if run.has(Role.TARGET) else None
