@@ -240,6 +240,7 @@ SLOW = (
             "tests/oned/processes/test_encrypted_archive.py",
             "tests/oned/server/enrolment/test_sealed_zone.py",
             "tests/cloud/test_takeover.py",
+            "tests/cloud/test_total_loss.py",
             "tests/cloud/test_reclaiming.py",
             "proof/tests/test_vm_records.py",
             *_files("tests/oned/processes", "federation_keys federation_recovery"),

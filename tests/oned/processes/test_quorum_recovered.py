@@ -132,6 +132,7 @@ def test_one_command_recovers_on_the_best_of_two_survivors(tmp_path):
         zone.kill(best)
         course.inside.start(behind["name"])
         course.inside.save()
+        until(lambda: zone.status(behind), "the other survivor answers")
         code, preview = recover(best)
         assert (code, preview.count("does not answer"), "--confirm" in preview) == (0, 3, True)
 
