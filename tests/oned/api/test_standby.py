@@ -220,4 +220,9 @@ async def test_it_stores_no_audit_record_of_its_own_until_its_promotion(
     await one("zone.promote", 0, "force")
     await one("group.allocate", "shop")
     calls = [DECODER.decode(it.details).call for it in RECORDS.find(database)]
-    assert calls == [*["of the primary"] * 2, "one.zone.promote", "one.group.allocate"]
+    assert calls == [
+        *["of the primary"] * 2,
+        "zone.restore",
+        "one.zone.promote",
+        "one.group.allocate",
+    ]

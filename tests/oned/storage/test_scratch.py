@@ -17,6 +17,7 @@ with scratch_directory(pathlib.Path(sys.argv[1])) as directory:
 
 def test_a_directory_lasts_as_long_as_its_process(tmp_path):
     (tmp_path / "backup-of-mine").mkdir()
+    (tmp_path / f"{scratch.PREFIX}killed-before-its-lock").mkdir()
     command = [sys.executable, "-c", HOLDER, tmp_path]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
         copy = Path(holder.stdout.readline().decode().strip(), "one.db")

@@ -6,32 +6,38 @@ place, or the server at its start, removes those whose lock is free.
 
 from __future__ import annotations
 
+import errno
 import fcntl
 import os
 import shutil
 import tempfile
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
 PREFIX = ".onezone-scratch-"
 _LOCK, _CONTENT = "lock", "content"
+_ATTEMPTS = 8
 
 
 @contextmanager
 def scratch_directory(parent: Path) -> Iterator[str]:
     """Yield a private, empty directory below ``parent``, and remove it afterwards."""
     remove_abandoned(parent)
-    top = Path(tempfile.mkdtemp(prefix=PREFIX, dir=parent))
-    try:
-        with (top / "unlocked").open("wb") as lock:
-            with suppress(OSError):  # On a file system without locks, it never counts as abandoned.
-                fcntl.flock(lock, fcntl.LOCK_EX)
-                (top / "unlocked").rename(top / _LOCK)
-            (top / _CONTENT).mkdir(0o700)
+    for _ in range(_ATTEMPTS):
+        with ExitStack() as stack:
+            top = Path(tempfile.mkdtemp(prefix=PREFIX, dir=parent))
+            stack.callback(shutil.rmtree, top, ignore_errors=True)
+            try:
+                lock = stack.enter_context((top / _LOCK).open("ab"))
+                with suppress(OSError):  # Without locks, no directory counts as abandoned.
+                    fcntl.flock(lock, fcntl.LOCK_EX)
+                (top / _CONTENT).mkdir(0o700)
+            except FileNotFoundError:  # Another command removed it before it was locked.
+                continue
             yield str(top / _CONTENT)
-    finally:
-        _remove(top)
+            return
+    raise OSError(errno.EBUSY, "temporary directories keep disappearing", str(parent))
 
 
 def remove_abandoned(parent: Path) -> None:
@@ -39,12 +45,7 @@ def remove_abandoned(parent: Path) -> None:
     for top in parent.glob(f"{PREFIX}*"):
         with suppress(OSError):
             if top.lstat().st_uid == os.geteuid() and not top.is_symlink():
-                with (top / _LOCK).open("r+b") as lock:
+                with (top / _LOCK).open("ab") as lock:
                     fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-                _remove(top)
-
-
-def _remove(top: Path) -> None:
-    """Remove the lock file last, so that an interrupted removal is finished later."""
-    shutil.rmtree(top / _CONTENT, ignore_errors=True)
-    shutil.rmtree(top, ignore_errors=True)
+                    shutil.rmtree(top, ignore_errors=True)
+                top.rmdir()  # NFS keeps an open file, and so its directory.
