@@ -37,7 +37,7 @@ MUTANTS = (
     Mutant(
         "takeover-during-deletion-missed",
         "The owner of a shared directory is checked again after its rename.",
-        (Edit(DIRECTORIES, "await check_unused(scratch)", "pass"),),
+        (Edit(DIRECTORIES, "await check_unused(new_name)", "pass"),),
         runs=_AGENT.format("a_takeover_just_before_a_deletion_keeps_the_disks"),
     ),
     Mutant(

@@ -119,7 +119,7 @@ def of_quorum(zone: Overview) -> Iterator[Concern]:
     counted = f"{up} of {len(voters)} voters can vote, and a quorum needs {needed}"
     remedy = f"Bring back {listed(absent)}."
     if absent and up < needed:
-        remedy += " If they are lost, see docs/how-to/recover-from-lost-quorum.md."
+        remedy += " If they are lost, see docs/how-to/recover-from-a-disaster.md."
         yield problems.NO_QUORUM.concern(f"The zone refuses changes: {counted}", remedy=remedy)
         return
     if leader_of(zone) is None:

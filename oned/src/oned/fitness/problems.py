@@ -100,8 +100,7 @@ NO_QUORUM = Problem(
     Severity.CRITICAL,
     Subject.ZONE,
     "Fewer than a majority of the voters can vote",
-    "Bring back the missing servers. If they are lost, see"
-    " docs/how-to/recover-from-lost-quorum.md.",
+    "Bring back the missing servers. If they are lost, see docs/how-to/recover-from-a-disaster.md.",
     failover=True,
     runbook="OneZoneQuorumLost",
 )

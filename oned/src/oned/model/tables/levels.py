@@ -34,7 +34,7 @@ class Level(IntEnum):
     FITNESS = 6
     """A kept leader, a confirmed clock, forgotten guests, revocations, guests' machine types."""
     SHARED_FAULTS = 7
-    """Failures of VM backups, the deadline of the zone's backup, and leaps of the clocks."""
+    """Failures and deadlines of backups, leaps of clocks, VM records, and expectations of orders."""
 
 
 FIRST = min(Level).value
