@@ -144,6 +144,17 @@ def is_written_by_the_next_leader(cloud: Cloud) -> None:
     assert cloud.current().vm().template.get("NOTE") == "late"
 
 
+def is_first_written_when_the_zone_has_the_level(cloud: Cloud) -> None:
+    cloud.home.files.remove(cloud.records()[0][0])
+    with patch.object(writer, "LEVEL", 1000):
+        cloud.fail_over()
+        cloud.perform("poweroff")
+        cloud.perform("resume")
+        assert not cloud.records()
+    cloud.world.run(writer.KEY_SECONDS + 1)
+    cloud.current()
+
+
 def is_deleted_by_the_next_leader_if_detached(cloud: Cloud) -> None:
     cloud.perform("undeploy")
     ((path, record),) = cloud.records()
@@ -213,6 +224,7 @@ def process() -> Iterator[ProcessPoolExecutor]:
         (follows_changes_without_orders, "local"),
         (is_left_alone_in_an_idle_zone, "local"),
         (is_written_by_the_next_leader, "local"),
+        (is_first_written_when_the_zone_has_the_level, "local"),
         (is_deleted_by_the_next_leader_if_detached, "ceph"),
         (is_rewritten_with_a_new_key_at_a_bounded_rate, "local"),
         (fails_no_operation_and_is_retried, "local"),
