@@ -155,6 +155,15 @@ def is_first_written_when_the_zone_has_the_level(cloud: Cloud) -> None:
     cloud.current()
 
 
+def follows_the_first_boot_when_many_vms_start(cloud: Cloud) -> None:
+    with patch.object(writer, "FIRST_BOOTS", 1), patch.object(writer, "ROUND_SECONDS", 15):
+        cloud.fail_over()
+        cloud.perform("create fill-host")
+        assert len(cloud.records()) == 2
+    cloud.world.run(16)
+    assert [record.operation for _, record in cloud.records()] == [None] * 3
+
+
 def is_deleted_by_the_next_leader_if_detached(cloud: Cloud) -> None:
     cloud.perform("undeploy")
     ((path, record),) = cloud.records()
@@ -225,6 +234,7 @@ def process() -> Iterator[ProcessPoolExecutor]:
         (is_left_alone_in_an_idle_zone, "local"),
         (is_written_by_the_next_leader, "local"),
         (is_first_written_when_the_zone_has_the_level, "local"),
+        (follows_the_first_boot_when_many_vms_start, "local"),
         (is_deleted_by_the_next_leader_if_detached, "ceph"),
         (is_rewritten_with_a_new_key_at_a_bounded_rate, "local"),
         (fails_no_operation_and_is_retried, "local"),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections import deque
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
@@ -27,6 +28,7 @@ from oned.model.tables.orders import SSH, OpenOrder, Target
 from oned.resources.hosts import outlines
 from oned.resources.hosts.model import ERROR, OFFLINE, Host
 from oned.resources.vms.lifecycle.store import OPERATIONS
+from oned.resources.vms.operations.deploy import Deploy
 from oned.resources.vms.records import envelope, sites
 from oned.resources.vms.records.building import Builder
 from oned.resources.vms.records.sites import Site
@@ -38,6 +40,9 @@ ROUND_SECONDS = 0.5
 """Changes within this time share a write."""
 PER_SECOND = 100
 """Records of unchanged VMs that are rewritten: after an upgrade, an election or a new key."""
+FIRST_BOOTS, FIRST_BOOTS_SECONDS = 10, 60.0
+"""So many first boots in this time carry a record. A further new VM gets one only once it runs,
+because two records would add more than 5 % to the CPU time of starting many VMs."""
 BATCH = 16
 ANSWER_SECONDS = 60.0
 KEY_SECONDS = 5.0
@@ -65,17 +70,28 @@ class RecordWriter:
         self._listed: set[str] = set()
         """The hosts that have listed their detached records."""
         self._builder = Builder(self._call())
+        self._first_boots: deque[float] = deque(maxlen=FIRST_BOOTS)
         self._serials = count()
         self._has_work = asyncio.Event()
 
     def attach(self, row: OpenOrder, order: Order) -> Order:
         """Return the order with its VM's present record, or as it is if it gets none."""
-        if sites.may_carry(row) and (call := self._call()).has(LEVEL):
+        if sites.may_carry(row) and self._admit(row) and (call := self._call()).has(LEVEL):
             site = sites.of_order(call, row)
             self._builder.advance(call)
             if site and (deposit := self._deposit(call, row.oid, site)):
                 return {**order, "record": deposit}
         return order
+
+    def _admit(self, row: OpenOrder) -> bool:
+        """Count a first boot, or return False if there were too many. Other orders always pass."""
+        if row.purpose != Deploy.KIND.name:
+            return True
+        now, times = self._changes.services.sources.now(), self._first_boots
+        if len(times) == times.maxlen and now - times[0] < FIRST_BOOTS_SECONDS:
+            return False
+        times.append(now)
+        return True
 
     async def run(self) -> None:
         """Queue all VMs now and after each new key, and pass those that are due to their hosts."""
