@@ -37,7 +37,7 @@ class Export:
     Attributes:
         checksum: SHA-256 of the file, in hexadecimal.
         size: of the file, in bytes.
-        warnings: for whoever asked for it.
+        warnings: for the client that asked for it.
     """
 
     header: snapshot.Header

@@ -143,11 +143,11 @@ class Agenda:
             if self._held and str(key).startswith(comparison.PREFIX):
                 self.add(self._held)
                 self._held.clear()
-        elif before and (after is None or _is_described_anew(table, before, after)):
+        elif before and (after is None or _affects_records(table, before, after)):
             self._changed_objects.add((_REFERENCED[table].root, int(key or 0)))
 
 
-def _is_described_anew(table: str, before: Columns, after: Columns) -> bool:
+def _affects_records(table: str, before: Columns, after: Columns) -> bool:
     """Whether a change of an object shows in the records of the VMs that use it."""
     kind = _REFERENCED[table]
     if kind is Image.KIND:

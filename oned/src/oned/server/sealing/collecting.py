@@ -85,7 +85,7 @@ class Collector:
         default = self._machine.folders["credentials"]
         places = stored_settings.key_files(config, environment)
         folders = [default]
-        # Otherwise ONE_AUTH names the login of whoever runs this command, not the server's.
+        # Otherwise ONE_AUTH names the login of this command's user, not the server's.
         if any(map(os.path.exists, places)) or not os.access(default / "one_auth", os.F_OK):
             folders.insert(0, environment.auth_file.parent)
             self._add(layout.LOGIN, environment.auth_file)

@@ -36,7 +36,7 @@ def turn_on(machine: Layout, key: SealingKey, authority: Path) -> None:
 
 
 def refresh(machine: Layout, authority: Path) -> None:
-    """Deposit this machine's files anew, if it seals and this user may; raises OnedError."""
+    """Deposit this machine's files again, if it seals and this user may; raises OnedError."""
     keyring = Keyring.of(machine.config.path)
     if not keyring.seals() or not os.access(keyring.folder, os.W_OK):
         return

@@ -79,7 +79,7 @@ def opened(path: Path, keyring: Keyring) -> Manifest | None:
 
     Raises:
         StorageError: see ``unseal``. A plain file is refused if the user has named a key, because
-            whoever can replace a sealed file could otherwise avoid the signature.
+            anyone who can replace a sealed file could otherwise avoid the signature.
     """
     if envelope.is_sealed(path):
         return unseal(path, path, keyring.recovery_key(path.name))

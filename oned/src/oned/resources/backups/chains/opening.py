@@ -46,7 +46,7 @@ def give_up(draft: Draft, datastore: int) -> None:
 
 
 def _requeue_running(draft: Draft) -> None:
-    """Start running backups anew, and withdraw their orders. The survey finds what they stored.
+    """Queue running backups again, and withdraw their orders. The survey finds what they stored.
 
     Their next steps would discard or merge files on which later increments may depend.
     """

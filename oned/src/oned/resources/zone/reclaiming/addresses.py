@@ -91,7 +91,7 @@ def _connect(intake: Intake, nic: dict[str, str], router: VirtualRouter | None) 
 
 
 def _rename(intake: Intake, network: Network, nic: dict[str, str]) -> None:
-    """Set the items that name a NIC's network. Hosts count its versions anew in each history."""
+    """Set the items that name a NIC's network. Hosts count its versions for each history."""
     items = {
         "NETWORK": network.name,
         "NETWORK_ID": str(network.oid),

@@ -86,7 +86,7 @@ class Sites:
 
 
 def begin(draft: Draft, later_hosts: Iterable[Source]) -> bool:
-    """Await every source anew, and return whether there is any."""
+    """Await every source again, and return whether there is any."""
     reader = draft.call.reader
     for source in (*comparison.sources(reader), *COMPARED.values(reader)):
         COMPARED.put(draft, host_key(source.name), None)
