@@ -78,6 +78,7 @@ sim: deps # simulate 2,000 seeds without VMs and with them, federations, then th
 	$(RUN) proof.sim --seeds $(or $(SEEDS),0:2000)
 	$(RUN) proof.sim --cloud --seeds $(or $(SEEDS),0:2000)
 	$(RUN) proof.sim --series --seeds $(or $(SEEDS),0:500)
+	$(RUN) proof.sim --restores --seeds $(or $(SEEDS),0:500)
 	$(RUN) proof.sim --federation --seeds $(or $(SEEDS),0:500)
 	$(RUN) proof.sim --fitness --seeds $(or $(SEEDS),0:500)
 	$(RUN) proof.sim --fitness --cloud --seeds $(or $(SEEDS),0:200)

@@ -12,7 +12,10 @@ from proof.chaos.__main__ import Report
 from proof.chaos.table import write_table
 from proof.sim.__main__ import main
 
-KINDS = ("", "--cloud", "--series", "--federation", "--fitness", "--fitness --cloud", "--shared")
+KINDS = (
+    *("", "--cloud", "--series", "--restores", "--federation"),
+    *("--fitness", "--fitness --cloud", "--shared"),
+)
 
 
 @pytest.fixture

@@ -68,6 +68,13 @@ def test_series_keep_to_their_targets(seeds: str) -> None:
     assert "0 violations" in python("-m", "proof.sim", "--series", "--seeds", seeds, "--jobs", "1")
 
 
+@pytest.mark.parametrize("seeds", ["1:5", "5:65"], ids=["few", "many"])
+def test_restores_lose_nothing(seeds: str) -> None:
+    output = python("-m", "proof.sim", "--restores", "--seeds", seeds, "--jobs", "1")
+    assert " 0 violations" in output
+    assert "reclaimed later" in output
+
+
 def test_a_sample_of_the_sweep_reaches_every_step_and_breaks_no_rule() -> None:
     output = python("-m", "proof.sim.cloud.sweep", "--every", "499")
     assert sum(map(int, re.findall(r"(\d+) runs\n", output))) > 70

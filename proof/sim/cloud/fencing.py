@@ -57,7 +57,7 @@ async def _protect(trial: CloudTrial, policy: str = "RESTART") -> None:
         await trial.users.administer("one.host.update", _id(world, host.name), device, 1)
 
 
-async def _declare_fenced(trial: CloudTrial, host: Hypervisor) -> None:
+async def declare_fenced(trial: CloudTrial, host: Hypervisor) -> None:
     """Take a host offline for the call, which saves waiting for its connection to time out."""
     oid, call = _id(trial.world, host.name), trial.users.administer
     await call("one.host.status", oid, _OFFLINE)
@@ -68,7 +68,7 @@ async def _declare_fenced(trial: CloudTrial, host: Hypervisor) -> None:
 
 async def _fence_home(trial: CloudTrial) -> None:
     faults.lose_power(trial.world, host := _home(trial.world))
-    await _declare_fenced(trial, host)
+    await declare_fenced(trial, host)
 
 
 async def _cut_home(trial: CloudTrial) -> None:
@@ -127,7 +127,7 @@ def fence(trial: CloudTrial, index: int) -> None:
     _expect_restarts(world, "RESTART")
     faults.lose_power(world, host := world.hosts[names[index]])
     trial.complete(_protect(trial))
-    trial.complete(_declare_fenced(trial, host))
+    trial.complete(declare_fenced(trial, host))
     for _ in range(int(MOVE_SECONDS / QUIET_SECONDS)):
         before = judge.tables
         world.run(QUIET_SECONDS)

@@ -55,6 +55,7 @@ class Administrator:
         """Keep the database's version of a VM, whatever its host has."""
         await self.differences("COMPARED")
         await self._insist("one.zone.reclaim", oid, False, "dismiss")
+        self.obstacles.pop(oid, None)
 
     async def _insist(self, method: str, *arguments: object) -> ET.Element:
         while True:

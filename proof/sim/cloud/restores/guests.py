@@ -23,7 +23,7 @@ class Consent:
     """What one call allows until its operation has ended.
 
     Attributes:
-        vm: the VM's name; empty in a call for an image.
+        vm: the VM's name.
         disks: the names of those that may be deleted or overwritten.
         is_tracked: the call was accepted in this history, so the tables show when it ends.
     """
@@ -53,11 +53,13 @@ class Guests:
 
     Attributes:
         names: of VMs, by the UUID of their domain.
+        booted: the names of all domains that have ever run.
         last_writes: by the name of the disk. No two disks get the same number.
     """
 
     def __init__(self, hosts: Mapping[str, Hypervisor]) -> None:
         self.names: dict[str, str] = {}
+        self.booted: set[str] = set()
         self.last_writes: dict[str, int] = {}
         self.consents: list[Consent] = []
         self._hosts = hosts
@@ -105,6 +107,14 @@ class Guests:
         for disk in self.last_writes:
             if self._is_missing(disk, stored):
                 yield "no disk is lost", disk
+
+    def is_open(self, disk: str) -> bool:
+        """Whether a running guest has this disk."""
+        return any(
+            self._disk_names[name, target] == disk
+            for name, _, domain in self.running()
+            for target in domain.disks
+        )
 
     def may_stop(self, name: str) -> bool:
         return any(consent.may_stop for consent in self.consents if consent.vm == name)

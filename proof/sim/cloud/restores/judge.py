@@ -107,6 +107,7 @@ class RestoreJudge(Judge):
     @override
     def started(self, host: Hypervisor, domain: Domain) -> None:
         name = self.guests.names[domain.uuid] = self._ordered_for[JOB.get().order["id"]].name
+        self.guests.booted.add(domain.name)
         self._world.note(f"{name} starts on {host.name}")
 
     @override

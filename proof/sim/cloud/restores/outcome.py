@@ -47,3 +47,11 @@ def check(world: RestoreWorld, named: Collection[int]) -> Findings:
     evidence = Evidence(tables, world.hosts, judge.requests)
     for rules in _OF_ANY_ZONE:
         yield from ((rule, text) for rule, text in rules(evidence) if rule not in _WAIVED)
+
+
+def unbootable(world: RestoreWorld) -> Findings:
+    """Find the VMs that have data, and neither run nor wait for a host although they should."""
+    for vm in world.judge.tables.live_vms:
+        has_data = any(disk.endswith(f" of {vm.name}") for disk in world.judge.guests.last_writes)
+        if has_data and vm.state not in ("RUNNING", "PENDING", "HOLD"):
+            yield "a reclaimed VM can start", f"{vm}: {vm.xml.findtext('USER_TEMPLATE/ERROR')}"

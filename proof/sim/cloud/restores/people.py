@@ -7,7 +7,7 @@ import random
 
 from proof.linearizability import Outcome
 from proof.sim.cloud.catalogue import VERBS
-from proof.sim.cloud.declarations import OS_IMAGE
+from proof.sim.cloud.declarations import OS_IMAGE, PERSISTENT_IMAGE
 from proof.sim.cloud.restores.guests import Consent, disk_name
 from proof.sim.cloud.restores.world import RestoreWorld
 from proof.sim.cloud.tables import Vm, image_state, is_backup
@@ -86,6 +86,8 @@ class People:
             ]
             if chance.random() < 0.05:
                 await self._users.create_image(empty=chance.random() < 0.7)
+            elif chance.random() < 0.04:
+                await self._delete_image(chance)
             elif len(vms) < VMS_MAX and chance.random() < 0.5 / (1 + len(vms)):
                 await self._create(chance)
             elif idle:
@@ -107,6 +109,15 @@ class People:
         if outcome is Outcome.FAILED:
             self._judge.guests.consents.remove(consent)
         return outcome
+
+    async def _delete_image(self, chance: random.Random) -> None:
+        """Delete an image that the tables show as unused. Its owner may be wrong about that."""
+        guests = self._judge.guests
+        oid, image = chance.choice(list(self._judge.tables.images.items()))
+        if oid > PERSISTENT_IMAGE and image_state(image) == "READY":
+            if not guests.is_open(name := image.findtext("NAME", "")):
+                guests.last_writes.pop(name, None)
+            await self._users.delete_image(oid)
 
     async def _create(self, chance: random.Random) -> None:
         free = [

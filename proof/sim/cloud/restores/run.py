@@ -10,6 +10,7 @@ from pathlib import Path
 from oned.storage.store import BOOTSTRAP_INDEX
 from proof.sim import faults
 from proof.sim.cloud import faults as cloud_faults
+from proof.sim.cloud import fencing
 from proof.sim.cloud.catalogue import VERBS
 from proof.sim.cloud.declarations import CEPH, LOCAL, ON_SAN, SHARED
 from proof.sim.cloud.operations.networks import UPDATES
@@ -18,6 +19,7 @@ from proof.sim.cloud.restores.administrator import Administrator
 from proof.sim.cloud.restores.people import People
 from proof.sim.cloud.restores.world import Point, RestoreWorld
 from proof.sim.cloud.trial import CloudTrial
+from proof.sim.cloud.world import HYPERVISORS
 from proof.sim.run import Result, run_world
 from proof.sim.trial import CONVERGE_SECONDS, Fault
 
@@ -44,7 +46,7 @@ EVENTS = (
         "reclaiming at once",
         "a forgotten disk",
     ),
-    *("a second restore", "a restore after reclaiming"),
+    *("a second restore", "a restore after reclaiming", "automatic restarts", "a fenced host"),
     *(f"a leader dies while {doing}" for doing in ("comparing", "reclaiming")),
     *(f"reclaimed {kind}" for kind in ("later", "moved", "changed", "ended", "backups")),
 )
@@ -119,6 +121,8 @@ class RestoreTrial(CloudTrial):
         await call("one.vn.update", 0, UPDATES["use-fw"], 1)
         await call("one.vn.add_ar", 0, "AR = [ TYPE = IP4, IP = 10.0.1.1, SIZE = 12 ]")
         await call("one.user.quota", 2, "VM = [ VMS = 4, CPU = 6 ]")
+        if self._happens("automatic restarts", 0.5):
+            await call("one.cluster.update", 0, "HA_POLICY = RESTART", 1)
 
     def _work(self) -> None:
         """Let two users work for one span, under the next faults of the plan."""
@@ -144,6 +148,10 @@ class RestoreTrial(CloudTrial):
             name = self._chance.choice(list(world.hosts))
             world.note(f"{name} is silent")
             world.driver.routes[name].is_cut = True
+            if world.storage == SHARED and name in HYPERVISORS:
+                if self._happens("a fenced host", 0.5):
+                    cloud_faults.lose_power(world, world.hosts[name])
+                    self.begin(fencing.declare_fenced(self, world.hosts[name]))
         self.wait(CONVERGE_SECONDS, self.has_leader, "a leader is elected")
         self._endanger_leader("a leader dies while comparing")
         if self._happens("reclaiming at once", 0.3):
@@ -170,6 +178,10 @@ class RestoreTrial(CloudTrial):
         self.come_to_rest()
         self.complete(administrator.reclaim("COMPARED"))  # for VMs that waited for an order
         self.come_to_rest()
+        for oid in list(administrator.obstacles):
+            # A VM gets its first record when it boots.
+            if f"one-{oid}" not in judge.guests.booted and oid not in judge.tables.vms:
+                self.complete(administrator.dismiss(oid))
         for consent in list(judge.guests.consents):
             vm = judge.tables.vm_named(consent.vm)
             if not (vm and judge.is_in_operation(vm)):
@@ -182,10 +194,14 @@ class RestoreTrial(CloudTrial):
     def _boot_all(self) -> None:
         """Start each VM that is off, so that its guest checks its disks."""
         judge = self.world.judge
-        for vm in judge.tables.live_vms:
-            if vm.state in VERBS["resume"].states:
-                self.complete(self._people.act(vm, "resume"))
-        self.come_to_rest()
+        for _ in range(2):
+            for vm in judge.tables.live_vms:
+                if vm.has_failed or vm.state in VERBS["resume"].states:
+                    self.complete(
+                        self._people.act(vm, "recover-retry" if vm.has_failed else "resume")
+                    )
+            self.come_to_rest()
+        judge.require(outcome.unbootable(self.world))
 
     def _forget_a_disk(self) -> None:
         """Unlock a VM without reclaiming its later disk, and have its files deleted."""
