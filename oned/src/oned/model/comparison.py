@@ -105,6 +105,9 @@ _STANDINGS = JsonRows(f"{PREFIX}VMS_", str)
 CLAIMS = JsonRows(f"{PREFIX}ADDRESS_", list[int])
 """The differing VMs that use an address, by ``address_key``."""
 
+IMAGE_HOLD = f"{PREFIX}IMAGE_"
+"""With an image's ID, names the row that exists while differing VMs use the image."""
+
 LOST_DATASTORES = JsonRows(f"{PREFIX}LOST_DATASTORE_", int)
 """The IDs of datastores that only records name, by the ``host_key`` of their names."""
 

@@ -262,18 +262,6 @@ def test_vms_that_have_swapped_addresses_and_images_are_reclaimed_together(zone,
     zone.assert_manageable()
 
 
-def test_an_address_is_not_taken_from_a_vm_that_does_not_differ(zone):
-    zone.call("vm.allocate", parse(f"CPU=1 MEMORY=64 {NIC.format(1)}"), True)
-    backup = zone.back_up()
-    zone.do("vm.action", "terminate", 0)
-    zone.deploy(NIC.format(1))
-    zone.go_back(backup)
-    assert "is leased to VM 0" in zone.obstacles(1)
-    zone.do("vm.action", "terminate", 0)
-    zone.reclaim(1)
-    zone.assert_manageable()
-
-
 def test_a_vm_that_may_be_on_a_given_up_host_is_not_ended(zone):
     zone.deploy()
     backup = zone.back_up()

@@ -9,6 +9,8 @@ from oned.model.calls.draft import UNLOCKED, Draft
 from oned.model.calls.failures import action_error
 from oned.model.calls.json_rows import JsonRows
 from oned.model.comparison import Source, Standing
+from oned.model.tables import attributes
+from oned.resources.networks import ranges
 from oned.resources.networks.model import Network
 from oned.resources.vms.model import Vm
 
@@ -19,10 +21,43 @@ RECOVERABLE = JsonRows(f"{comparison.PREFIX}RECOVERABLE_", bool)
 """Marks the VMs that differ only in that their open operation has gone on."""
 
 _HARMLESS = ("inspect", "hold", "release")
+_STARTS = (
+    *("deploy", "deploy-stopped", "deploy-undeployed", "resume", "restore"),
+    *("restart", "relocate", "rebuild"),
+)
 
 
 def objection(call: Call, vm: Vm, kind: str) -> str:
     """Say why an operation of this kind must neither begin nor go on; empty if it may."""
+    return _doubt(call, vm, kind) or _clash(call, vm, kind)
+
+
+def passed_on(call: Call, vm: Vm) -> str:
+    """Name an address or persistent image of a VM that a differing VM uses; empty if none."""
+    for nic in (nic for name in ("NIC", "NIC_ALIAS", "PCI") for nic in vm.spec.vectors(name)):
+        if "AR_ID" in nic and (network := call.peek(Network, int(nic["NETWORK_ID"]))):
+            for lease in ranges.matching(network.ranges, {"MAC": nic["MAC"]}):
+                key = comparison.address_key(network.oid, lease.range.id, lease.offset)
+                if set(comparison.CLAIMS.get(call.reader, key) or ()) - {vm.oid}:
+                    return f"address {nic.get('IP') or nic['MAC']}"
+    for disk in vm.spec.vectors("DISK"):
+        hold = f"{comparison.IMAGE_HOLD}{disk.get('IMAGE_ID')}"
+        if disk.get("PERSISTENT") == "YES" and attributes.read(call.reader, hold):
+            return f"persistent image {disk['IMAGE_ID']}"
+    return ""
+
+
+def _clash(call: Call, vm: Vm, kind: str) -> str:
+    """Object to starting a VM with what it has given up without leaving a record of that."""
+    if kind in _STARTS and comparison.was_restored(call.reader) and (used := passed_on(call, vm)):
+        return (
+            f"Another VM has got the {used} of VM {vm.oid} since the zone's restored point."
+            " See: onezone reclaim"
+        )
+    return ""
+
+
+def _doubt(call: Call, vm: Vm, kind: str) -> str:
     standing = comparison.standing(call.reader, vm.oid)
     if standing is Standing.CONFIRMED or kind in _HARMLESS:
         return ""
@@ -75,9 +110,11 @@ def check(call: Call, vm: Vm, kind: str) -> None:
 
 
 def check_start(draft: Draft, vm: Vm, kind: str) -> None:
-    """Like ``check``, unless the draft itself has confirmed the VM."""
+    """Like ``check``, but the draft itself may have confirmed the VM."""
     if comparison.drafted_standing(draft, vm.oid) is not Standing.CONFIRMED:
         check(draft.call, vm, kind)
+    elif reason := _clash(draft.call, vm, kind):
+        raise action_error(reason)
 
 
 def load_for_recovery(draft: Draft, vm_id: int, right: Right) -> Vm:

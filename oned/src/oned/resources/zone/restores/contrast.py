@@ -54,7 +54,7 @@ class Version(NamedTuple):
         if home is None or home.vm_mad == DUMMY or self.vm.read_only:
             return False
         if self.activity in ("deploy", "adopt", "recreate", "rebuild"):
-            return False
+            return self.vm.lifecycle_state is State.BOOT
         is_stored = any(place.is_stored for place in self.placements)
         return not is_stored or self.keeps_files_when_undeployed
 

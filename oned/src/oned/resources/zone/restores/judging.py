@@ -131,12 +131,20 @@ class Judge:
 
     def _is_gone(self, case: Difference, expected: Version, *, is_known: bool) -> bool:
         is_unseen = case.standing is Standing.UNSEEN or not is_known
-        if case.is_terminated or not is_unseen or not expected.must_have_files:
+        if case.is_terminated or not is_unseen:
+            return False
+        if not (expected.must_have_files or (is_known and self._was_succeeded(case, expected))):
             return False
         for sighting in case.sightings:
             if sighting.domain or not all(map(is_detached, sighting.directories)):
                 return False
         return all(sources.has_compared(self._call, place) for place in expected.placements)
+
+    def _was_succeeded(self, case: Difference, expected: Version) -> bool:
+        """Whether a VM without a trace has left its address or persistent image to another."""
+        if case.record or case.sightings:
+            return False
+        return case.kind is Kind.ENDED or bool(restore_guard.passed_on(self._call, expected.vm))
 
     def _version(self, oid: int) -> Version | None:
         """Return the database's version of a VM; None if it has none, or the VM has ended."""

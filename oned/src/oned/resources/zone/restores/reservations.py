@@ -53,7 +53,7 @@ class _ImageHold(Struct):
     lock: Lock | None
 
 
-_IMAGES = JsonRows(f"{comparison.PREFIX}IMAGE_", _ImageHold)
+_IMAGES = JsonRows(comparison.IMAGE_HOLD, _ImageHold)
 
 
 def needed(
