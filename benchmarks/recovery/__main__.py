@@ -47,7 +47,9 @@ def build_table(runs: list[Recovery]) -> Table:
 
 def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.recovery", description=__doc__)
-    parser.add_argument("--vms", type=int, nargs="+", default=[1000, 10_000], help="default: %(default)s")
+    parser.add_argument(
+        "--vms", type=int, nargs="+", default=[1000, 10_000], help="default: %(default)s"
+    )
     parser.add_argument("--vms-per-host", type=int, default=40, help="default: %(default)s")
     parser.add_argument("--write-table", action="store_true", help="into benchmarks/results")
     asked = parser.parse_args()

@@ -413,3 +413,11 @@ async def test_an_unknown_system_snapshot_keeps_its_disks(pair: Pair, backend: B
     await do(host, vm.order("release"))
     await do(host, order := vm.order("delete", expected={"disks": {"disk.0": 0}, "files": []}))
     assert pair.exists(f"{vm.directory}.aside-{order['id']}/disk.0")
+
+
+@where(lambda it: not is_outside(it))
+async def test_a_disk_whose_id_is_used_again_is_reported(pair: Pair, backend: Backend) -> None:
+    host, vm = pair.hosts[0], Guest(backend, pair.new_image())
+    await do(host, vm.create())
+    result = await send(host, vm.change("create-disk"))
+    assert pair.exists(result["warning"].removeprefix(f"Kept an unknown {vm.disk} as "))

@@ -134,7 +134,9 @@ async def _review(leader: _Leader, vm: int | None, mode: str, *, confirm: bool) 
     is_compared = _show_sources(leader.zone, listing)
     if not ids:
         subject = "Nothing differs" if vm is None else f"VM {vm} does not differ"
-        click.echo(f"{subject}{'' if is_compared else ' so far'}.")
+        click.echo(
+            f"{subject}." if is_compared else "No difference is known until more is compared."
+        )
     elif "ready" in results.values():
         confirm = confirm or (sys.stdin.isatty() and click.confirm("Go on?", err=True))
         if not confirm:

@@ -85,6 +85,7 @@ def test_a_later_change_is_listed_and_stops_operations(zone, evidence, change, k
         (("vm.disksnapshotcreate", 0, 0, "one"), "it has gained snapshot 0 of disk 0"),
         (("vm.diskresize", 0, 0, "2"), "disk 0 has changed"),
         (("vm.action", "suspend", 0), "it has gained saved memory"),
+        (("vm.chown", 0, 1, -1), "it was given to serveradmin"),
     ],
 )
 def test_a_record_shows_what_no_domain_does(zone, change, reason):

@@ -152,6 +152,7 @@ def test_a_followers_backup_and_the_key_bring_the_zone_back(first, machine, tmp_
 
     new = machine("new")
     restore = ("onedb", "restore", file, "--recovery-key", key)
+    new.refuses("give --recovery-key", *restore[:3])
     assert "sealed by follower" in new.succeeds(*restore)
     new.refuses("-f puts it aside", *restore)
     assert "Files written: 0" in new.succeeds(*restore, "--force")

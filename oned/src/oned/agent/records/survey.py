@@ -88,15 +88,21 @@ async def _list_directories(mounts: Mounts, query: Survey, page: Page) -> list[s
             paths = [f"{datastore}/{name}" for name in entries if name.isdecimal()]
             for folder, pattern in _NESTED.items():
                 nested = await names(f"{datastore}/{folder}") if folder in entries else []
-                paths += [f"{datastore}/{folder}/{name}" for name in filter(pattern.fullmatch, nested)]
+                paths += [
+                    f"{datastore}/{folder}/{name}" for name in filter(pattern.fullmatch, nested)
+                ]
         except (Failed, Stalled) as error:
             page["errors"][datastore] = str(error)
             return ()
         return paths
 
     root = query["root"].rstrip("/")
-    datastores = {f"{root}/{name}" for name in await names(root) if name.isdecimal()} if root else set()
-    datastores = datastores.union(query["local"]).difference(query["skipped"]).union(query["shared"])
+    datastores = (
+        {f"{root}/{name}" for name in await names(root) if name.isdecimal()} if root else set()
+    )
+    datastores = (
+        datastores.union(query["local"]).difference(query["skipped"]).union(query["shared"])
+    )
     listed = await asyncio.gather(*map(list_datastore, sorted(datastores)))
     return [path for paths in listed for path in paths]
 

@@ -84,6 +84,13 @@ async def report(attempt: Attempt, names: list[str], place: str) -> None:
     await attempt.warn(f"Kept what the zone does not know in {place}: {summary(names)}")
 
 
+async def new_name(attempt: Attempt, name: str, infix: str) -> str:
+    """Return a unique name for unknown data that is in the way, and add a warning that says so."""
+    renamed = f"{name}{infix}{attempt.unique_name()}"
+    await attempt.warn(f"Kept an unknown {name} as {renamed}")
+    return renamed
+
+
 def summary(names: list[str]) -> str:
     """Join the first few names, and count the others."""
     more = len(names) - _NAMES_SHOWN

@@ -7,6 +7,7 @@ from functools import partial
 from oned.agent.errors import Failed
 from oned.agent.execution.attempt import Attempt
 from oned.agent.protocol import Location
+from oned.agent.storage import unexpected
 from oned.agent.storage.ceph.rbd import EXPORT, RbdImage
 from oned.agent.storage.guest import Guest
 
@@ -38,8 +39,9 @@ class RbdContent:
         # A restored zone gives out IDs again.
         if not attempt.noted("vacated"):
             if str(number) in await self._cluster.snapshots(self._name):
+                stale = await unexpected.new_name(attempt, name, ".stale-")
                 await attempt.check()
-                await self._cluster.rename(name, f"{name}.stale-{attempt.unique_name()}")
+                await self._cluster.rename(name, stale)
             await attempt.note("vacated", True)
         await self._capture(name)
 

@@ -18,7 +18,7 @@ from oned.agent.facets.disk_files import DISK_FILES
 from oned.agent.facets.trees import TREES
 from oned.agent.facets.volumes import VOLUMES
 from oned.agent.protocol import Location
-from oned.agent.storage import disks
+from oned.agent.storage import disks, unexpected
 from oned.agent.storage.files import inspection, snapshot_files
 from oned.agent.storage.guest import Guest
 
@@ -54,8 +54,9 @@ class FileContent:
         # A restored zone gives out IDs again.
         if not attempt.noted("vacated"):
             if await self._system.exists(path):
+                stale = await unexpected.new_name(attempt, path, ".stale-")
                 await attempt.check()
-                await files.rename(self._system, path, f"{path}.stale-{attempt.unique_name()}")
+                await files.rename(self._system, path, stale)
             await attempt.note("vacated", True)
         if not await disks.is_published(self._system, path):
             await self._system.make_directory(self._directory)

@@ -6,6 +6,7 @@ from oned.agent import files
 from oned.agent.execution.attempt import Attempt
 from oned.agent.facets.backups import DiskFile
 from oned.agent.protocol import Disk, Machine
+from oned.agent.storage import unexpected
 from oned.agent.storage.content import Content
 from oned.agent.storage.files import inspection, snapshot_files
 from oned.agent.storage.files.backups import FileReplacement, TrackedFile
@@ -37,8 +38,9 @@ class FileVolume(Volume):
             if name in present:
                 path = self._store.path(name)
                 await require_closed(attempt, path)
+                stale = await unexpected.new_name(attempt, path, ".stale-")
                 await attempt.check()
-                await files.rename(attempt.system, path, f"{path}.stale-{attempt.unique_name()}")
+                await files.rename(attempt.system, path, stale)
 
     async def delete(self) -> None:
         if self._disk.get("kind") == "link":

@@ -75,7 +75,7 @@ def reclaim(
     is_compared = _show_sources(listing)
     if not ids:
         subject = "Nothing differs" if vm is None else f"VM {vm} does not differ"
-        echo(f"{subject}{'' if is_compared else ' so far'}.")
+        echo(f"{subject}." if is_compared else "No difference is known until more is compared.")
     elif "ready" in results.values():
         confirm = confirm or (sys.stdin.isatty() and click.confirm("Go on?", err=True))
         if not confirm:

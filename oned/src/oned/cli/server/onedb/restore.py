@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+from contextlib import suppress
 from dataclasses import asdict
 from functools import partial
 from pathlib import Path
@@ -39,6 +40,7 @@ from oned.server.sealing.replacements import Replacements
 from oned.storage import backup
 from oned.storage.archive import targets
 from oned.storage.scratch import scratch_directory
+from oned.storage.sealed import envelope
 from oned.storage.sealed.backups import Manifest
 from oned.storage.sealed.keys import Keyring
 from oned.storage.snapshot import Header
@@ -206,6 +208,7 @@ def restore_backup(
     with --first-server and --roll-back-accounts.
     """
     keyring, target = Keyring.of(config_path, recovery_key), targets.parse(**point)
+    _require_key(location, keyring)
     if keyring.given and not (database or target):  # The backup will bring oned.conf.
         place = load_environment(Config()).var / "one.db"
         first_server = first_server or not has_peers(place)
@@ -268,6 +271,13 @@ def restore_backup(
         assert outcome.header is not None
         # Read again, because the restored database may know this server's name.
         echo(_what_next(outcome.header, outcome.zone_id, *_settings_if_any(config_path)))
+
+
+def _require_key(location: str, keyring: Keyring) -> None:
+    """Refuse a sealed file without a key now, before an empty machine is asked for oned.conf."""
+    with suppress(OSError):
+        if Path(location).is_file() and envelope.is_sealed(Path(location)):
+            keyring.recovery_key(location)
 
 
 def _check_role(*, first_server: bool, inactive: bool) -> None:

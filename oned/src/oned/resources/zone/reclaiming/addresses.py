@@ -111,12 +111,14 @@ def _listed(nic: Items, keys: tuple[str, ...], prefix: str = "") -> str:
 
 
 def _describe_network(intake: Intake, nic: Items) -> str:
-    name = intake.reference(Network, int(nic["NETWORK_ID"])).name or nic.get("NETWORK", "")
+    recorded = intake.reference(Network, int(nic["NETWORK_ID"]))
+    name = recorded.name or nic.get("NETWORK", "")
     address = _listed(nic, _ADDRESS, _FLOATING if interfaces.takes_no_lease(nic) else "")
     if parent := nic.get("PARENT_NETWORK_ID"):
         return (
             f'reserve the network "{name}" again from the former network {parent}, with the address'
-            f" {address} (onevnet reserve, with --ip or --mac)"
+            f" {address} (onevnet reserve, with --address_range and --ip or --mac), and then give it"
+            f" to {intake.heir(recorded).name} (onevnet chown)"
         )
     return (
         f'create the network "{name}" again, with {_listed(nic, _SEGMENT) or "its VLAN"} and an'

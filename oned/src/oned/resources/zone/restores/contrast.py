@@ -88,7 +88,7 @@ def _site(place: Placement | None) -> tuple[int, int, str] | None:
 
 
 def of_content(known: Version, later: Version) -> Iterator[str]:
-    """Yield the disks, snapshots and NICs that differ, and saved memory or a console that does."""
+    """Yield how the disks, snapshots, NICs, saved memory, console and owner differ."""
     before, after = _parts(known.vm), _parts(later.vm)
     for name in before | after:
         if name not in before:
@@ -100,6 +100,8 @@ def of_content(known: Version, later: Version) -> Iterator[str]:
     old, new = known.home, later.home
     if old and new and _site(old) == _site(new) and old.port != new.port:
         yield "its console has another port"
+    if known.vm.uname != later.vm.uname:  # The former owner must not get the new one's data.
+        yield f"it was given to {later.vm.uname}"
 
 
 def _parts(vm: Vm) -> dict[str, object]:
