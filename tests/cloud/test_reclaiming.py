@@ -86,6 +86,7 @@ def test_a_guest_keeps_its_traffic_and_its_filter_until_it_is_reclaimed(
     assert_only_web_passes()
     assert onezone("reclaim", "--confirm") == "Nothing differs.\n"
     assert "zone.reclaim" in cloud.call("zone.audit", "0", -1, "vm", later.vm)
+    assert "BLOCKED" in cloud.call("zone.audit", "0", -1, "vm", changed.vm)
     assert {run.start for run in cloud.lab.runs() if run.stop == math.inf} == running
 
     for guest in (changed, later):

@@ -117,7 +117,7 @@ def _describe_network(intake: Intake, nic: Items) -> str:
     if parent := nic.get("PARENT_NETWORK_ID"):
         return (
             f'reserve the network "{name}" again from the former network {parent}, with the address'
-            f" {address} (onevnet reserve, with --address_range and --ip or --mac), and then give it"
+            f" {address} (onevnet reserve, with --address_range and --ip or --mac), then give it"
             f" to {intake.heir(recorded).name} (onevnet chown)"
         )
     return (
