@@ -128,7 +128,7 @@ def test_one_command_recovers_on_the_best_of_two_survivors(tmp_path):
         for server in lost:
             zone.kill(server)
         assert f"{best['name']} has a newer log" in refusal(behind)
-        assert "another oned uses" in refusal(best)
+        assert "stop the server first" in refusal(best)
         zone.kill(best)
         course.inside.start(behind["name"])
         course.inside.save()
@@ -143,6 +143,8 @@ def test_one_command_recovers_on_the_best_of_two_survivors(tmp_path):
         course.inside.save()
         until(lambda: zone.leader()["name"] == best["name"], "the survivor leads")
         allocate(zone, best, "new")
+        trail = course.inside.client(best["endpoint"]).call("one.zone.audit", "0")
+        assert "lost quorum" in trail
         course.join(behind["name"])  # It needs no command of its own.
         until(lambda: documents(zone, behind) == ["kept", "new"], "it has a fresh copy")
     finally:

@@ -59,7 +59,9 @@ async def test_a_silent_host_is_named_and_can_be_given_up(run, zone):
     zone.compare(silent=["kvm-c"])
     command = ("reclaim", "zone", "--timeout", "0")
     assert "kubectl onezone reclaim zone --give-up kvm-c" in (await run(*command)).stdout
-    wrong = await run(*command, "--give-up", "kvm-x")
+    wrong = await run(*command, "--give-up", "kvm-x", "--confirm")
     assert (wrong.exit_code, "does not wait for" in wrong.stderr) == (1, True)
-    assert "host kvm-c (given up)" in (await run(*command, "--give-up", "kvm-c")).stdout
+    for options, status in (((), "awaited"), (("--confirm",), "given up")):
+        await run(*command, "--give-up", "kvm-c", *options)
+        assert f"host kvm-c ({status})" in (await run(*command)).stdout
     assert (await run(*command, "--dismiss")).exit_code == 2

@@ -76,7 +76,7 @@ DATABASE = Impairment(
     "database",
     Severity.CRITICAL,
     "Its database cannot be written, or its file was deleted",
-    "Free or repair the disk. The server then recovers by itself.",
+    "Free or repair the disk, and the server recovers by itself. Add a removed server again.",
     counts_as="disk_space",
 )
 

@@ -31,7 +31,7 @@ _ID_MAX = 2**31 - 1
     "--give-up",
     metavar="HOST",
     multiple=True,
-    help="Stop waiting for a host or datastore, at once. Make sure that it runs no guest.",
+    help="Only stop waiting for a host or datastore. Make sure that it runs no guest.",
 )
 @click.option(
     "--force", is_flag=True, help="With --vm: take its record, although its host differs."
@@ -65,6 +65,8 @@ def reclaim(
     """
     if (force or dismiss) and (vm is None or (force and dismiss)):
         raise click.UsageError("--force and --dismiss need --vm, and exclude each other")
+    if give_up and vm is not None:
+        raise click.UsageError("--give-up and --vm exclude each other")
     mode = "force" if force else "dismiss" if dismiss else ""
     login = login_from(options)
 
@@ -72,8 +74,9 @@ def reclaim(
         async with login.open() as (kube, namespace):
             leader = _Leader(kube, namespace, zone, seconds)
             try:
-                for name in give_up:
-                    await leader.call("one.zone.giveup", name)
+                if give_up:
+                    await _give_up(leader, give_up, confirm=confirm)
+                    return 0
                 return 0 if await _review(leader, vm, mode, confirm=confirm) else 1
             except ZoneRefused as error:
                 click.echo(f"error: {error}", err=True)
@@ -121,6 +124,25 @@ class _Leader:
             await asyncio.sleep(POLL_SECONDS)
 
 
+async def _give_up(leader: _Leader, names: tuple[str, ...], *, confirm: bool) -> None:
+    """End the zone's wait for these hosts or datastores, if that is confirmed."""
+    click.echo(
+        f"Guests that still run on {', '.join(names)} could run twice, or lose their addresses."
+    )
+    if _is_confirmed(confirm=confirm):
+        for name in names:
+            await leader.call("one.zone.giveup", name)
+            click.echo(f"The zone no longer waits for {name}. Preview the differences again.")
+
+
+def _is_confirmed(*, confirm: bool) -> bool:
+    """Ask on a terminal, unless --confirm was given. Say so if nothing is to change."""
+    if confirm or (sys.stdin.isatty() and click.confirm("Go on?", err=True)):
+        return True
+    click.echo("This was a preview. To carry it out, add --confirm.")
+    return False
+
+
 async def _review(leader: _Leader, vm: int | None, mode: str, *, confirm: bool) -> bool:
     """Show the preview, and carry it out if that is confirmed. Return whether all went well."""
     listing = await leader.wait_for_comparison()
@@ -138,9 +160,7 @@ async def _review(leader: _Leader, vm: int | None, mode: str, *, confirm: bool) 
             f"{subject}." if is_compared else "No difference is known until more is compared."
         )
     elif "ready" in results.values():
-        confirm = confirm or (sys.stdin.isatty() and click.confirm("Go on?", err=True))
-        if not confirm:
-            click.echo("This was a preview. To carry it out, add --confirm.")
+        if not (confirm := _is_confirmed(confirm=confirm)):
             return True
         blocked = await _carry_out(leader, ids, mode)
         for vm_id, answer in blocked.items():

@@ -29,7 +29,7 @@ _ID_MAX = 2**31 - 1
     "--give-up",
     metavar="host",
     multiple=True,
-    help="Stop waiting for a host or datastore, at once. Make sure that it runs no guest",
+    help="Only stop waiting for a host or datastore. Make sure that it runs no guest",
 )
 @click.option("--force", is_flag=True, help="With --vm: take its record, although its host differs")
 @click.option("--dismiss", is_flag=True, help="With --vm: keep the database as it is, and unlock")
@@ -58,6 +58,8 @@ def reclaim(
     """
     if (force or dismiss) and (vm is None or (force and dismiss)):
         raise CommandError("--force and --dismiss need --vm, and exclude each other")
+    if give_up and vm is not None:
+        raise CommandError("--give-up and --vm exclude each other")
     mode = "force" if force else "dismiss" if dismiss else ""
     zone = outages.through_outages(session.zone_id)
 
@@ -65,8 +67,9 @@ def reclaim(
         call = partial(session.document, "one.zone.reclaim", zone, vm_id, check_only, mode)
         return outages.through_outages(call)
 
-    for name in give_up:
-        outages.through_outages(partial(session.call, "one.zone.giveup", zone, name))
+    if give_up:
+        _give_up(session, zone, give_up, confirm=confirm)
+        return
     listing = _wait_for_comparison(session, zone, wait)
     listed = (*listing.iterfind("VM/ID"), *listing.iterfind("BACKUPS/VM_ID"))
     ids = sorted({int(element.text or 0) for element in listed}) if vm is None else [vm]
@@ -77,9 +80,7 @@ def reclaim(
         subject = "Nothing differs" if vm is None else f"VM {vm} does not differ"
         echo(f"{subject}." if is_compared else "No difference is known until more is compared.")
     elif "ready" in results.values():
-        confirm = confirm or (sys.stdin.isatty() and click.confirm("Go on?", err=True))
-        if not confirm:
-            echo("This was a preview. To carry it out, add --confirm.")
+        if not (confirm := _is_confirmed(confirm=confirm)):
             return
         blocked = _carry_out(ids, partial(ask, check_only=False))
         for vm_id, answer in blocked.items():
@@ -92,6 +93,23 @@ def reclaim(
         raise CommandError(f"Not reclaimed: VM {', '.join(map(str, ids))}. See 'To do' above")
     if confirm and vm is None and not is_compared:
         raise CommandError("The comparison is incomplete. Repeat this command once it has ended")
+
+
+def _give_up(session: Session, zone: int, names: tuple[str, ...], *, confirm: bool) -> None:
+    """End the zone's wait for these hosts or datastores, if that is confirmed."""
+    echo(f"Guests that still run on {', '.join(names)} could run twice, or lose their addresses.")
+    if _is_confirmed(confirm=confirm):
+        for name in names:
+            outages.through_outages(partial(session.call, "one.zone.giveup", zone, name))
+            echo(f"The zone no longer waits for {name}. Preview the differences again.")
+
+
+def _is_confirmed(*, confirm: bool) -> bool:
+    """Ask on a terminal, unless --confirm was given. Say so if nothing is to change."""
+    if confirm or (sys.stdin.isatty() and click.confirm("Go on?", err=True)):
+        return True
+    echo("This was a preview. To carry it out, add --confirm.")
+    return False
 
 
 def _wait_for_comparison(session: Session, zone: int, seconds: int) -> _Element:

@@ -17,8 +17,10 @@ from oned.cli.server.onedb.restore import carry_out
 from oned.cli.settings import settings
 from oned.cli.terminal import echo
 from oned.config.environment import DEFAULT_VAR
+from oned.errors import StorageError
 from oned.server import forced_bootstrap, identity, survivors
 from oned.server.survivors import Server
+from oned.storage import backup
 
 
 @onedb.command("recover")
@@ -55,6 +57,7 @@ def recover(config_path: Path, *, confirm: bool, force: bool) -> None:
         _check(asyncio.run(survivors.find(database)), force=force)  # Servers may be back by now.
     is_service = os.geteuid() == 0 and environment.var == DEFAULT_VAR and systemctl("stop", UNIT)
     try:
+        _require_stopped(database)
         request = forced_bootstrap.Request(id=str(uuid.uuid4()), server=environment.server_name)
         carry_out(request, config, environment)
         zone_id = identity.zone_id(database)
@@ -72,6 +75,14 @@ def _check(servers: list[Server], *, force: bool) -> None:
         if not force:
             raise click.ClickException(f"Nothing was changed: {objection}. --force overrules this.")
         echo(f"Warning: {objection}.", err=True)
+
+
+def _require_stopped(database: Path) -> None:
+    try:
+        with backup.claimed(database):
+            pass
+    except StorageError as error:
+        raise StorageError(f"{error}. Nothing was changed: stop the server first") from None
 
 
 def _describe(server: Server) -> str:
