@@ -55,7 +55,7 @@ def read_lock(path: Path) -> list[Package]:
 
 
 def licence(package: Package) -> str:
-    """Return the package's SPDX expression, else its classifiers, else its licence field."""
+    """Return the package's SPDX expression, else its classifiers, else its licence's title."""
     try:
         metadata = importlib.metadata.metadata(package.name)
     except importlib.metadata.PackageNotFoundError:
@@ -68,7 +68,8 @@ def licence(package: Package) -> str:
         for each in metadata.get_all("Classifier") or []
         if each.startswith("License :: ") and each.count("::") > 1
     ]
-    words = str(metadata.json.get("license") or "").strip().splitlines()
+    text = importlib.metadata.distribution(package.name).read_text("licenses/LICENSE")
+    words = str(metadata.json.get("license") or text or "").strip().splitlines()
     return " AND ".join(classifiers) or (words[0] if words else UNKNOWN)
 
 

@@ -271,10 +271,10 @@ def test_an_order_gets_its_rules_first_while_other_rule_sets_queue(leader, monke
 def test_an_order_does_not_wait_for_the_builds_of_other_hosts(leader, monkeypatch):
     built, build = [], enforcement.build
 
-    def counted(call, host_id, compiler):
+    def counted(call, host_id, *others):
         yield 0
         built.append(host_id)
-        return (yield from build(call, host_id, compiler))
+        return (yield from build(call, host_id, *others))
 
     async def order_amid_the_builds():
         while not built:

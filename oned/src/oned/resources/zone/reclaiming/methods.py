@@ -68,8 +68,8 @@ def _reclaim(call: Call, oid: int, vm_id: int, check_only: bool, mode: str) -> s
     elif check_only:
         result = Result.READY
     elif trial:
+        Draft(call).commit(*trial.changes)
         call.ids.update(trial.ids)
-        call.change(*trial.changes)
         result = Result.PARTLY if backups else Result.DONE
     else:  # A VM that stays locked must still be restorable from its backups.
         with Draft(call) as draft:
