@@ -180,7 +180,7 @@ class RestoreTrial(CloudTrial):
         self.come_to_rest()
         for oid in list(administrator.obstacles):
             # A VM gets its first record when it boots.
-            if f"one-{oid}" not in judge.guests.booted and oid not in judge.tables.vms:
+            if f"one-{oid}" not in judge.guests.booted:
                 self.complete(administrator.dismiss(oid))
         for consent in list(judge.guests.consents):
             vm = judge.tables.vm_named(consent.vm)

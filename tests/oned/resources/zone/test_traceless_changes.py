@@ -1,10 +1,10 @@
-"""After the restored point, a VM has given something up, and no host has a record of that."""
+"""After the restored point, a VM has changed, and no host has a record of that."""
 
 import pytest
 
 from oned.model.calls.failures import Failure
 from tests.oned.resources.support.fencing_zone import LOCAL, A, parse
-from tests.oned.resources.support.restored_zone import RestoredZone
+from tests.oned.resources.support.reclaiming_zone import ReclaimingZone
 from tests.oned.resources.support.storage_zone import ready
 
 NIC = "NIC=[NETWORK_ID=0, IP=10.0.0.1]"
@@ -12,7 +12,7 @@ NIC = "NIC=[NETWORK_ID=0, IP=10.0.0.1]"
 
 @pytest.fixture
 def zone(known):
-    return RestoredZone(known)
+    return ReclaimingZone(known)
 
 
 @pytest.mark.parametrize("device", [NIC, "DISK=[IMAGE_ID={}]"])
@@ -49,3 +49,28 @@ def test_a_vm_with_an_outdated_record_does_not_start_with_anothers_address(zone)
     zone.call("zone.reclaim", 0, later, False, "")
     assert zone.kinds() == {}
     assert zone.where(off) == ("RUNNING", "a")
+
+
+@pytest.mark.parametrize("steps", [None, 0, 1, 2], ids=["before", "reserve", "halt", "store"])
+@pytest.mark.parametrize(("action", "state"), [("stop", "STOPPED"), ("undeploy", "UNDEPLOYED")])
+def test_stored_files_are_kept_although_their_record_is_of_the_first_step(
+    zone, action, state, steps
+):
+    vm = zone.deploy("DISK=[TYPE=fs, SIZE=2]")
+    backups = {None: zone.back_up()}
+    zone.call("vm.action", action, vm)
+    zone.leave_traces()
+    (first,) = zone.page("kvm-a")["directories"]
+    for step in range(3):
+        backups[step] = zone.back_up()
+        zone.answer(min(zone.sent()), running=False)
+    zone.run()
+    zone.lose_database(backups[steps])
+    (stored,) = zone.page("kvm-b")["directories"]
+    stored["record"] = first["record"]
+    stored["files"] += ["checkpoint"] * (action == "stop")
+    assert list(zone.compare()) == [vm]
+    assert zone.held() == set(zone.sent())
+    zone.reclaim(vm)
+    assert (zone.vm().lifecycle_state.name, zone.sent()) == (state, {})
+    zone.assert_manageable()

@@ -51,9 +51,9 @@ def may_begin(run: Run, operation: Operation) -> bool:
     return False
 
 
-def conclude(run: Run, outcome: Next) -> None:
-    """Commit or abort the open operation without waiting for its order."""
-    _continue(run, operation_of(run), outcome)
+def conclude(run: Run, outcome: Next, changed: Operation | None = None) -> None:
+    """Commit or abort the open operation, or its ``changed`` copy, without awaiting its order."""
+    _continue(run, changed or operation_of(run), outcome)
 
 
 def _displaces(run: Run, operation: Operation) -> bool:

@@ -78,6 +78,13 @@ class _Leave(Operation):
             return COMMIT
         return self.delete
 
+    def complete(self, run: Run, *, has_checkpoint: bool) -> Next:
+        """End with the stored copy, because a restored zone has found the host's copy deleted."""
+        self.has_checkpoint = has_checkpoint
+        storage.move_in(run)
+        run.unplace(Role.SOURCE)
+        return COMMIT
+
     @step(None, on=Role.SOURCE)
     def delete(self, run: Run) -> Work:
         """Delete the host's copy."""

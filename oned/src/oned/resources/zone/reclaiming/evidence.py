@@ -47,7 +47,7 @@ def choose_record(call: Call, difference: Difference, *, is_forced: bool) -> VmR
             f" onevm unlock {oid}; onevm recover --delete-db {oid}"
         )
     if record is None and stored and difference.kind is Kind.MOVED:
-        record = _follow_guest(call, stored, difference)
+        record = _follow_guest(call, stored, difference) or _follow_files(call, stored, difference)
     if record is None or (stored and record.subject != subject_of(stored)):
         raise blocked(_without_record(difference, is_managed=difference.is_managed))
     for sighting in difference.sightings:
@@ -112,6 +112,16 @@ def _follow_guest(call: Call, vm: Vm, difference: Difference) -> VmRecord | None
     moved.lock = difference.former_lock
     vnc_ports.show(moved, port)
     return replace(record, body=moved.body(), placements=(home,), operation=None)
+
+
+def _follow_files(call: Call, vm: Vm, difference: Difference) -> VmRecord | None:
+    """Build the record of a VM that was being stored, if no host has a newer one."""
+    record = building.of(call, vm, applied=0)
+    version = contrast.Version.of(record)
+    if version.storing_to is None or difference.conflicts:
+        return None
+    version.vm.lock = difference.former_lock
+    return replace(record, body=version.vm.body())
 
 
 def _without_record(difference: Difference, *, is_managed: bool) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Sequence
 
+from oned.agent.protocol import CHECKPOINT
 from oned.model.access.callers import ONEADMIN
 from oned.model.pools import objects
 from oned.model.tables import attributes
@@ -18,8 +19,10 @@ from oned.resources.vms.lifecycle import engine, store
 from oned.resources.vms.lifecycle.declaration import ABORT, KINDS, create
 from oned.resources.vms.lifecycle.placements import PLACEMENTS, Placement, Role
 from oned.resources.vms.lifecycle.run import OpenOperation, Run
+from oned.resources.vms.operations.undeploy import Stop, Undeploy
 from oned.resources.zone.reclaiming.intake import Intake
-from oned.resources.zone.restores.sightings import Sighting
+from oned.resources.zone.restores import sources
+from oned.resources.zone.restores.sightings import Sighting, is_detached
 
 _NOT_RECORDED = ("backup", "backup-restore", "disk-saveas", "exec", "exec-cancel")
 """Operations that need an image or a row which no record has. They change no placement."""
@@ -103,7 +106,10 @@ def book(intake: Intake, placements: list[Placement], sightings: Sequence[Sighti
             if place.role == Role.RETIRED:
                 run.continue_retirement(place, json.loads(place.remaining or "[]"))
         if operation := intake.record.operation:
-            _recover(intake, run, operation, running_on)
+            if not running_on and (files := _moved_files(intake, sightings)):
+                _complete_move(intake, run, operation, files)
+            else:
+                _recover(intake, run, operation, running_on)
         has_domain = any(sighting.domain for sighting in sightings)
         is_unsure = operation is not None or has_domain != (run.state is State.RUNNING)
         if is_unsure and run.open is None and (inspection := create("inspect")).may_begin(run):
@@ -111,6 +117,34 @@ def book(intake: Intake, placements: list[Placement], sightings: Sequence[Sighti
     for place in run.placements:
         if place.role == Role.RETIRED and not place.is_stored and place.hostname in running_on:
             _block_stray(intake, place)
+
+
+def _moved_files(intake: Intake, sightings: Sequence[Sighting]) -> list[str]:
+    """Return the files at the target of a move, if no sighting has them at its origin."""
+    directories = {
+        place.role: directory
+        for place in intake.record.placements
+        for sighting in sightings
+        if (directory := sighting.directory_of(place)) and not is_detached(directory)
+    }
+    target = directories.get(Role.TARGET)
+    if target is None or target["is_incoming"] or Role.HOME in directories:
+        return []
+    return target["files"]
+
+
+def _complete_move(intake: Intake, run: Run, operation: OpenOperation, files: list[str]) -> None:
+    """End a move that has got further than its record. Aborting it would delete the last copy."""
+    run.open = _renewed(run, operation)
+    move, home = engine.operation_of(run), run.placement(Role.HOME)
+    if isinstance(move, Stop | Undeploy) and sources.has_compared(intake.call, home):
+        intake.note(f"its operation {operation.kind} has ended: the storage host has its files")
+        engine.conclude(run, move.complete(run, has_checkpoint=CHECKPOINT in files), move)
+    else:
+        intake.block(
+            f"its files were only found at the target of its operation {operation.kind}. Bring"
+            f" {home.hostname} back, or copy its directory there"
+        )
 
 
 def _recover(intake: Intake, run: Run, operation: OpenOperation, running_on: set[str]) -> None:

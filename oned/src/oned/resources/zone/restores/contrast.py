@@ -42,6 +42,12 @@ class Version(NamedTuple):
         return next((place for place in self.placements if place.role == Role.HOME), None)
 
     @property
+    def storing_to(self) -> Placement | None:
+        """The directory to which a stop or undeploy copies its files, if there is one."""
+        targets = (place for place in self.placements if place.role == Role.TARGET)
+        return next((place for place in targets if place.directory), None)
+
+    @property
     def activity(self) -> str:
         """The kind of its open operation; empty if there is none, or only a hidden one."""
         kind = self.operation.kind if self.operation else ""

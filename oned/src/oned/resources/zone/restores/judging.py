@@ -174,6 +174,8 @@ class Judge:
             return before
         runs = sighting.domain is not None and sighting.is_on(home)
         has_files = any(map(sighting.directory_of, known.placements))
+        if known.storing_to:  # Only its host can show that the copy is not the last one.
+            has_files = sighting.directory_of(home) is not None
         if len(known.placements) > 1:
             return Standing.DOUBTED if runs or has_files else before
         if sighting.source.is_shared and has_files and sighting.has_record and not home.directory:

@@ -40,6 +40,9 @@ class Verdicts:
             moves += contrast.of_place(known, expected)
             changes += contrast.of_content(known, expected)
             steps += contrast.of_operation(restored, expected)
+        elif (target := known.storing_to) and case.standing is Standing.UNSEEN:
+            if any(sighting.directory_of(target) for sighting in case.sightings):
+                moves.append("only the storage host is known to have its files")
         is_found = not moves and case.standing is not Standing.UNSEEN
         strays = list(self._strays(case, expected, is_found=is_found))
         surprises = list(self._surprises(case, expected))
