@@ -104,7 +104,7 @@ class People:
         self._judge.guests.consents.append(consent)
         self._in_call.add(vm.name)
         outcome = await self._users.act(vm, verb)
-        self._in_call.remove(vm.name)
+        self._in_call.discard(vm.name)
         consent.is_tracked = outcome is Outcome.OK and history == self._world.restores
         if outcome is Outcome.FAILED:
             self._judge.guests.consents.remove(consent)

@@ -18,6 +18,7 @@ from proof.sim.cloud.restores import outcome
 from proof.sim.cloud.restores.administrator import Administrator
 from proof.sim.cloud.restores.people import People
 from proof.sim.cloud.restores.world import Point, RestoreWorld
+from proof.sim.cloud.tables import Placement
 from proof.sim.cloud.trial import CloudTrial
 from proof.sim.cloud.world import HYPERVISORS
 from proof.sim.run import Result, run_world
@@ -39,6 +40,7 @@ KINDS = {
     )
 }
 EVENTS = (
+    "a disaster late in a move",
     *(
         "a disaster at rest",
         "later data",
@@ -50,6 +52,7 @@ EVENTS = (
     *(f"a leader dies while {doing}" for doing in ("comparing", "reclaiming")),
     *(f"reclaimed {kind}" for kind in ("later", "moved", "changed", "ended", "backups")),
 )
+_MOVES = ("stop", "undeploy-hard", "migrate", "migrate-disks", "live-migrate", "deploy-elsewhere")
 _LEAVING = ("migrate-poweroff", "undeploy-hard", "poweroff-hard")
 _STORAGES = [storage for variant in ON_SAN for storage in (LOCAL, SHARED, CEPH, variant)]
 
@@ -143,6 +146,8 @@ class RestoreTrial(CloudTrial):
         if self._happens("a disaster at rest", 0.3):
             self.heal()
             world.run(REST_SECONDS)
+        elif self._happens("a disaster late in a move", 0.5):
+            self._move_all()
         world.restore(point, has_former=self._happens("later data", 0.5))
         if self._happens("a silent host", 0.5):
             name = self._chance.choice(list(world.hosts))
@@ -157,6 +162,20 @@ class RestoreTrial(CloudTrial):
         if self._happens("reclaiming at once", 0.3):
             self.begin(self._administrator.reclaim("WAITING", "COMPARED"))
         self._work()
+
+    def _move_all(self) -> None:
+        """Move all idle VMs, until shortly after one has a new home. Records lag most then."""
+        judge, homes = self.world.judge, self._homes()
+        for vm in judge.tables.live_vms:
+            verbs = [verb for verb in _MOVES if vm.state in VERBS[verb].states]
+            if verbs and not judge.is_in_operation(vm):
+                self.begin(self._people.act(vm, self._chance.choice(verbs)))
+        self.world.run(SPAN_SECONDS, lambda: self._homes() != homes)
+        self.world.run(0.3 * self._chance.random())
+
+    def _homes(self) -> list[Placement]:
+        placements = self.world.judge.tables.placements.values()
+        return [place for places in placements for place in places if place.role == "home"]
 
     def _endanger_leader(self, event: str) -> None:
         """Perhaps kill the leader after one of its next entries."""

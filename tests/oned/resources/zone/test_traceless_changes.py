@@ -3,7 +3,7 @@
 import pytest
 
 from oned.model.calls.failures import Failure
-from tests.oned.resources.support.fencing_zone import LOCAL, A, parse
+from tests.oned.resources.support.fencing_zone import LOCAL, A, B, parse
 from tests.oned.resources.support.reclaiming_zone import ReclaimingZone
 from tests.oned.resources.support.storage_zone import ready
 
@@ -74,3 +74,20 @@ def test_stored_files_are_kept_although_their_record_is_of_the_first_step(
     zone.reclaim(vm)
     assert (zone.vm().lifecycle_state.name, zone.sent()) == (state, {})
     zone.assert_manageable()
+
+
+@pytest.mark.parametrize("first", ["kvm-a", "kvm-b"])
+def test_the_directory_that_a_migration_has_left_does_not_hide_the_newer_record(zone, first):
+    vm = zone.deploy("DISK=[TYPE=fs, SIZE=2]")
+    zone.call("cluster.update", 0, parse("HA_POLICY=NONE"), 1)
+    backup = zone.back_up()
+    zone.call("vm.migrate", vm, B, False, False, -1, 0)
+    zone.leave_traces()
+    left = zone.page("kvm-a")["directories"]
+    zone.run()
+    zone.lose_database(backup)
+    zone.page("kvm-a")["directories"] = left
+    zone.compare(first)
+    assert zone.compare() == {vm: "moved"}
+    zone.reclaim(vm)
+    assert zone.where(vm) == ("RUNNING", "b")

@@ -89,7 +89,7 @@ class Judge:
         case = replace(case, strangers=foreign.opened(oid, None)[0].replacing(case.strangers))
         sighting, record = sighting.opened(oid, self._cipher)
         # A guest at its home, or a record on shared storage, is newer than any record elsewhere.
-        is_live = known and case.standing is Standing.CONFIRMED and _is_up(known.vm)
+        is_live = known and case.standing is Standing.CONFIRMED and _runs_at_home(known, case)
         is_leftover = case.standing is Standing.RECORDED and not (case.reasons or sighting.domain)
         is_newest = record and (case.newest is None or record.stamp > case.newest)
         if record and is_newest and not (is_live or is_leftover):
@@ -250,5 +250,9 @@ def _shortened(clauses: tuple[str, ...]) -> tuple[str, ...]:
     return tuple(xml.printable(clause[:REASON_LENGTH]) for clause in islice(clauses, REASONS_MAX))
 
 
-def _is_up(vm: Vm) -> bool:
-    return vm.lcm_state != 0
+def _runs_at_home(known: Version, case: Difference) -> bool:
+    """Whether a guest runs at its home. The database tells that only of a VM that agrees."""
+    if not (case.reasons and case.is_managed and (home := known.home)):
+        return known.vm.lcm_state != 0
+    domains = (sighting.domain for sighting in case.sightings if sighting.is_on(home))
+    return known.vm.lcm_state != 0 and any(domain and not domain["halted"] for domain in domains)
