@@ -170,6 +170,9 @@ class Loop(asyncio.AbstractEventLoop):
         for task in list(self._tasks):
             task._log_destroy_pending = False  # type: ignore[attr-defined]
             coroutine: Any = task.get_coro()
+            # Unlike ``close``, this also reaches an asynchronous generator that is being awaited.
+            with contextlib.suppress(Exception, asyncio.CancelledError):
+                coroutine.throw(asyncio.CancelledError())
             with contextlib.suppress(Exception):
                 while inspect.getcoroutinestate(coroutine) != _CLOSED:
                     coroutine.close()

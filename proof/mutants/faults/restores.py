@@ -5,11 +5,14 @@ from __future__ import annotations
 from proof.mutants.mutant import RESTORES, Edit, Mutant
 
 _COMPARISON = "oned.resources.zone.restores"
+_SILENT_HOSTS = "tests/oned/resources/zone/test_silent_hosts.py"
 _RECLAIMING = "oned.resources.zone.reclaiming"
 
 
-def _mutant(name: str, breaks: str, module: str, old: str, new: str) -> Mutant:
-    return Mutant(name, breaks, (Edit(module, old, new),), runs=RESTORES)
+def _mutant(
+    name: str, breaks: str, module: str, old: str, new: str, *, runs: str = RESTORES
+) -> Mutant:
+    return Mutant(name, breaks, (Edit(module, old, new),), runs=runs)
 
 
 MUTANTS = (
@@ -60,7 +63,8 @@ MUTANTS = (
         "No VM starts that may be running on a silent host.",
         "oned.resources.vms.lifecycle.restore_guard",
         "if not comparison.is_open(call.reader):",
-        "if comparison.is_at_rest(call.reader):",
+        "if comparison.is_open(call.reader):",
+        runs=f"{_SILENT_HOSTS}::test_only_a_vm_that_could_run_there_waits",
     ),
     _mutant(
         "reclaimed-without-its-leases",
