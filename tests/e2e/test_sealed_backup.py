@@ -90,7 +90,7 @@ def test_a_zone_returns_in_an_empty_namespace_from_the_file_and_the_key(
     client = https.Client(lost, lost.url().replace("http:", "https:"))
     kube.wait_until("the zone answers", client.is_served, timeouts.STEP)
     client.call("one.hook.allocate", HOOK)
-    client.call("one.user.allocate", "alice", "her password", "core", [])
+    client.call("one.user.allocate", "alice", "her-password", "core", [])
     location = back_up(lost, "last")
     spec, identity = lost.get()["spec"], lost.python("first-0", IDENTITY)
     kube.kubectl("delete", "namespace", doomed, seconds=timeouts.ZONE_READY)
@@ -126,7 +126,7 @@ def test_a_zone_returns_in_an_empty_namespace_from_the_file_and_the_key(
     kube.wait_until(
         "the hook ran", lambda: output in client.call("one.hook.info", 0), timeouts.STEP
     )
-    client.session = "alice:her password"
+    client.session = "alice:her-password"
     assert "alice" in client.call("one.user.info", -1)
 
     following = back_up(zone, "next")
