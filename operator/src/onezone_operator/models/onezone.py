@@ -342,7 +342,7 @@ class OneZone(Model):
 
     @property
     def is_unsealing(self) -> bool:
-        """Whether the zone is yet to get them."""
+        """Whether the zone has yet to get the spec and Secrets of its sealed backup."""
         if self.status.bootstrapped or (restore := self.restore) is None or restore.archive:
             return False
         return self.recovery_key is not None and self.unsealed is None

@@ -48,7 +48,10 @@ def seal(config_path: Path, plain: Path, target: Path, *, start: bool) -> export
 
 
 def main() -> int:
-    """Seal for ``export.run``. The arguments are oned.conf, both files, and perhaps "started"."""
+    """Seal a backup, print its description as JSON for ``export.run``, and return the exit code.
+
+    The arguments are oned.conf, the plain file, the sealed file, and perhaps "started".
+    """
     config_path, plain, target = map(Path, sys.argv[1:4])
     os.nice(export.NICE)
     try:

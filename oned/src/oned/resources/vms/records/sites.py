@@ -67,7 +67,7 @@ def _is_read_only(call: Call, oid: int) -> bool:
 
 
 def may_carry(row: OpenOrder) -> bool:
-    """A test without reads that rules out most orders."""
+    """Return whether an order could carry its VM's record. This reads no table."""
     work = row.order["work"]
     return (
         row.kind == Vm.KIND.root

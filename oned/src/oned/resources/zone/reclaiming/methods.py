@@ -11,7 +11,6 @@ from oned.model.calls.draft import Draft
 from oned.model.calls.failures import wrong_parameter
 from oned.model.calls.registry import Parameter, Registry, Type, boolean, integer
 from oned.model.common import verbs
-from oned.model.pools import xml
 from oned.model.tables.levels import Level
 from oned.model.zones import Zone
 from oned.resources.backups import chains
@@ -19,7 +18,7 @@ from oned.resources.vms.model import Vm
 from oned.resources.zone.reclaiming import decision
 from oned.resources.zone.restores import differences, holds
 from oned.resources.zone.restores.differences import Difference
-from oned.resources.zone.restores.methods import authorize
+from oned.resources.zone.restores.methods import authorize, build_element
 
 _FORCE, _DISMISS = "force", "dismiss"
 
@@ -109,5 +108,4 @@ def _dismiss(call: Call, vm_id: int, difference: Difference | None, *, check_onl
 def _answer(vm_id: int, name: str, result: Result, **lines: Iterable[str]) -> str:
     fields = [("VM_ID", str(vm_id)), ("NAME", name), ("RESULT", result.value)]
     fields += [(tag.upper(), text) for tag, texts in lines.items() for text in texts]
-    inner = "".join(f"<{tag}>{xml.escape(xml.printable(text))}</{tag}>" for tag, text in fields)
-    return f"<RECLAIM>{inner}</RECLAIM>"
+    return build_element("RECLAIM", fields)

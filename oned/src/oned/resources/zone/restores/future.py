@@ -131,7 +131,11 @@ class Future:
         self.known[name] = max(applied, self.known.get(name, 0))
 
     def _add_vms(self, reader: Reader, stamp: Stamp) -> None:
-        """A copy that was restored itself speaks only for the VMs that its hosts have confirmed."""
+        """Add a copy's records, terminations and differences to ``evidence``.
+
+        A copy that was restored itself gives no new record for a VM that its hosts have not
+        confirmed.
+        """
         for difference in differences.ROWS.values(reader):
             self._offer(difference, difference.record.vm() if difference.record else None)
         for (oid,) in reader.scan("SELECT oid FROM vm_pool WHERE state = ?", (_DONE,)):

@@ -66,11 +66,11 @@ def _render(call: Call) -> Steps[str]:
         if vm := differences.load(call.reader, oid):
             fields = [("ID", oid), ("NAME", vm.name), ("KIND", vm.kind)]
             fields += [("RUNNING_ON", name) for name in vm.running_on]
-            parts.append(_element("VM", fields, vm.reasons))
+            parts.append(build_element("VM", fields, vm.reasons))
         yield OBJECT
     for chain in chains.differences(call.reader):
         fields = [("VM_ID", chain.vm), ("NAME", chain.vm_name), ("DATASTORE_ID", chain.datastore)]
-        parts.append(_element("BACKUPS", fields, chain.reasons))
+        parts.append(build_element("BACKUPS", fields, chain.reasons))
     return f"<DIFFERENCES>{''.join(parts)}</DIFFERENCES>"
 
 
@@ -78,10 +78,10 @@ def _sources(call: Call) -> Iterator[str]:
     labelled = partial(zip, ("NAME", "KIND", "STATUS", "ERROR"), strict=True)
     for source in comparison.sources(call.reader):
         kind = "shared datastore" if source.is_shared else "host"
-        yield _element("SOURCE", labelled((source.name, kind, source.status, source.error)))
+        yield build_element("SOURCE", labelled((source.name, kind, source.status, source.error)))
     for name, survey in _backup_datastores(call).items():
         status = Status.GIVEN_UP if survey.is_given_up else Status.AWAITED
-        yield _element("SOURCE", labelled((name, "backup datastore", status, survey.error)))
+        yield build_element("SOURCE", labelled((name, "backup datastore", status, survey.error)))
 
 
 def _backup_datastores(call: Call) -> dict[str, chains.Awaited]:
@@ -89,7 +89,10 @@ def _backup_datastores(call: Call) -> dict[str, chains.Awaited]:
     return {call.view(Datastore, survey.datastore).name: survey for survey in surveys}
 
 
-def _element(tag: str, fields: Iterable[tuple[str, object]], reasons: Iterable[str] = ()) -> str:
+def build_element(
+    tag: str, fields: Iterable[tuple[str, object]], reasons: Iterable[str] = ()
+) -> str:
+    """Return an XML element with a child for each field and reason. Names may repeat."""
     children = (*fields, *(("REASON", reason) for reason in reasons))
     inner = "".join(
         f"<{name}>{xml.escape(xml.printable(str(value)))}</{name}>" for name, value in children
