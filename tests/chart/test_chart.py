@@ -52,7 +52,9 @@ def test_lint():
 )
 def test_rules_are_the_operators(namespaces: list[str], expected: list[str | None]):
     """Granted is what the operator needs: in the release's namespace unless more is asked for."""
-    objects = render(f"watchNamespaces={json.dumps(namespaces)}", "rbac.aggregate=false")
+    objects = render(
+        f"watchNamespaces={json.dumps(namespaces)}", "rbac.aggregate=false", "rbac.readNodes=false"
+    )
     roles = [each for each in objects if each["kind"] in ("Role", "ClusterRole")]
     lease = roles.pop()
     assert lease["metadata"]["name"] == "here-onezone-operator-lease"
@@ -63,6 +65,24 @@ def test_rules_are_the_operators(namespaces: list[str], expected: list[str | Non
     assert [role["metadata"].get("namespace") for role in roles] == expected
     for role in roles:
         assert role["rules"] == [dict(rule) for rule in naming.RBAC_RULES]
+
+
+@needs_helm
+@pytest.mark.parametrize(
+    ("settings", "is_granted", "is_read"),
+    [
+        ([], True, True),
+        (["rbac.readNodes=false"], False, False),
+        (["rbac.aggregate=false"], False, False),
+        (["rbac.aggregate=false", "rbac.readNodes=true"], True, True),
+        (["rbac.aggregate=false", 'watchNamespaces=["*"]'], True, True),
+        (["rbac.create=false", "rbac.readNodes=true"], False, True),
+    ],
+)
+def test_reading_nodes(settings: list[str], is_granted: bool, is_read: bool):
+    objects = render(*settings)
+    assert (list(naming.CLUSTER_RULES) in [role.get("rules") for role in objects]) == is_granted
+    assert ("ONEZONE_READ_NODES" not in json.dumps(objects)) == is_read
 
 
 @needs_helm

@@ -299,6 +299,8 @@ def build_rbac() -> str:
         "# RBAC permissions of the operator\n",
         "The chart grants this in each watched namespace (a Role) or everywhere (a ClusterRole).\n",
         *_rule_table(naming.RBAC_RULES),
+        "\nEverywhere, with the chart's `rbac.readNodes`:\n",
+        *_rule_table(naming.CLUSTER_RULES),
         "\nIn each of the chart's `tenantNamespaces`, unless it has the ClusterRole above:\n",
         *_rule_table(TENANT_RULES["operator"]),
         "\nAlso everywhere, to [release a deleted one](../how-to/tenants.md#remove-a-tenant):\n",

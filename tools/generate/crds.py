@@ -19,7 +19,11 @@ from tools import commands
 from tools.generate import config_rules
 
 CHART = commands.ROOT / "charts" / "onezone-operator"
-RULES = {"rules.yaml": "RBAC_RULES", "lease-rules.yaml": "LEASE_RULES"}
+RULES = {
+    "rules.yaml": "RBAC_RULES",
+    "lease-rules.yaml": "LEASE_RULES",
+    "cluster-rules.yaml": "CLUSTER_RULES",
+}
 """File of the chart -> name in ``onezone_operator.naming``."""
 
 

@@ -54,6 +54,15 @@ app.kubernetes.io/component: operator
 {{- end -}}
 {{- end }}
 
+{{/* "true" or "false". By default, an installation that needed no ClusterRole still needs none. */}}
+{{- define "onezone-operator.readNodes" -}}
+{{- if kindIs "bool" .Values.rbac.readNodes -}}
+{{- .Values.rbac.readNodes -}}
+{{- else -}}
+{{- and .Values.rbac.create (or .Values.rbac.aggregate (has "*" .Values.watchNamespaces)) -}}
+{{- end -}}
+{{- end }}
+
 {{/* An image by digest, else by tag, else by the chart's own version. Call with (dict "image" … "default" …). */}}
 {{- define "onezone-operator.image" -}}
 {{- if .image.digest -}}

@@ -51,6 +51,10 @@ spec:
             - name: ONEZONE_PLATFORM_ASSIGNS_USERS
               value: "true"
             {{- end }}
+            {{- if ne (include "onezone-operator.readNodes" .) "true" }}
+            - name: ONEZONE_READ_NODES
+              value: "false"
+            {{- end }}
             - name: ONEZONE_POD_IP
               valueFrom:
                 fieldRef:

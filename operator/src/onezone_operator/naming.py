@@ -475,7 +475,13 @@ RBAC_RULES: Final[tuple[dict[str, list[str]], ...]] = (
     },
 )
 """The rules of the operator's Role in every namespace that it serves. Cluster-wide, the same
-rules go into a ClusterRole. Nothing else is needed: no access to nodes, namespaces or CRDs."""
+rules go into a ClusterRole."""
+
+CLUSTER_RULES: Final[tuple[dict[str, list[str]], ...]] = (
+    {"apiGroups": [""], "resources": ["nodes"], "verbs": ["list", "watch"]},
+    {"apiGroups": [""], "resources": ["persistentvolumes"], "verbs": ["get"]},
+)
+"""The rules of an optional ClusterRole, with which the operator sees where servers can run."""
 
 LEASE_RULES: Final[tuple[dict[str, list[str]], ...]] = (
     {"apiGroups": ["coordination.k8s.io"], "resources": ["leases"], "verbs": ["create"]},

@@ -17,6 +17,7 @@ from typing import Any
 
 from onezone_operator import naming
 from onezone_operator.errors import NotFound, NotWatched, Unavailable
+from onezone_operator.kube.cluster_cache import ClusterCache
 from onezone_operator.kube.informer import WATCHED
 from onezone_operator.kube.interface import KubeApi
 from onezone_operator.kube.store import Store, version_of
@@ -52,6 +53,7 @@ class CachedKube:
         doubt: called when a write does not appear in the store in time.
         may_write: raises if this process must not write.
         clock: monotonic seconds.
+        cluster: answers for Nodes and PersistentVolumes.
     """
 
     def __init__(
@@ -64,6 +66,7 @@ class CachedKube:
         doubt: Callable[[], None] = lambda: None,
         may_write: Callable[[], None] = lambda: None,
         clock: Callable[[], float] = time.monotonic,
+        cluster: ClusterCache | None = None,
     ) -> None:
         self._api = api
         self._store = store
@@ -72,10 +75,13 @@ class CachedKube:
         self._doubt = doubt
         self._may_write = may_write
         self._clock = clock
+        self._cluster = cluster
         self._awaited: dict[Key, Callable[[], bool]] = {}
         self._absent: dict[Key, float] = {}
 
     async def get(self, kind: str, namespace: str, name: str) -> Manifest:
+        if kind == "PersistentVolume" and self._cluster is not None:
+            return await self._cluster.get_volume(name)
         if not self._store.watches(kind, namespace):
             return await self._api.get(kind, namespace, name)
         key = (kind, namespace, name)
@@ -101,6 +107,8 @@ class CachedKube:
 
     async def list_objects(self, kind: str, namespace: str, *, selector: str) -> list[Manifest]:
         """List from the store if the selector is empty or a zone's label, else from the API."""
+        if kind == "Node" and self._cluster is not None:
+            return await self._cluster.list_nodes()
         label, _, zone = selector.partition("=")
         if label not in {"", naming.ZONE_LABEL} or not self._store.watches(kind, namespace):
             return await self._api.list_objects(kind, namespace, selector=selector)

@@ -14,7 +14,16 @@ def compacted(live: Manifest) -> Manifest:
     """Copy an object, sharing its keys and short values with others: most have the same ones."""
     # This is half of an object's size, and is never read.
     live["metadata"].pop("managedFields", None)
+    if "nodeInfo" in (live.get("status") or {}):  # List items do not name their kind.
+        live = _trim_node(live)
     return {_shared(key): _copy(value) for key, value in live.items()}
+
+
+def _trim_node(node: Manifest) -> Manifest:
+    """Drop a Node's annotations, and all of its status except readiness, such as its images."""
+    ready = [state for state in node["status"].get("conditions") or () if state["type"] == "Ready"]
+    metadata = {**node["metadata"], "annotations": {}}
+    return {**node, "metadata": metadata, "status": {"conditions": ready}}
 
 
 def _copy(value: Any) -> Any:

@@ -292,7 +292,7 @@ class Informers:
 
     async def _list(self, place: Place) -> str:
         kind, namespace = place
-        items, version = await self._client.list_all(kind, namespace, WATCHED[kind])
+        items, version = await self._client.list_all(kind, namespace, WATCHED.get(kind, []))
         self._store.replace(place, items, version)
         self._watches[place].heard_at = self._clock()
         self._watches[place].tried.set()
@@ -305,7 +305,7 @@ class Informers:
         async for event in self._client.watch(
             kind,
             namespace,
-            WATCHED[kind],
+            WATCHED.get(kind, []),
             version=version,
             seconds=_TRIAL_SECONDS if watch.failures else seconds,
         ):

@@ -15,13 +15,14 @@ class Resource:
 
     api_version: str
     plural: str
+    is_namespaced: bool = True
 
     def path(
         self, namespace: str | None, name: str | None = None, subresource: str | None = None
     ) -> str:
         """URL path of the collection (of all namespaces if None), an object or its subresource."""
         root = "/api" if "/" not in self.api_version else "/apis"
-        place = [] if namespace is None else ["namespaces", namespace]
+        place = [] if namespace is None or not self.is_namespaced else ["namespaces", namespace]
         parts = [root, self.api_version, *place, self.plural]
         return "/".join([*parts, *(part for part in (name, subresource) if part)])
 
@@ -40,6 +41,8 @@ KINDS = {
     "Job": Resource("batch/v1", "jobs"),
     "Lease": Resource("coordination.k8s.io/v1", "leases"),
     "NetworkPolicy": Resource("networking.k8s.io/v1", "networkpolicies"),
+    "Node": Resource("v1", "nodes", is_namespaced=False),
+    "PersistentVolume": Resource("v1", "persistentvolumes", is_namespaced=False),
     "PersistentVolumeClaim": Resource("v1", "persistentvolumeclaims"),
     "Pod": Resource("v1", "pods"),
     "PodDisruptionBudget": Resource("policy/v1", "poddisruptionbudgets"),
@@ -53,7 +56,7 @@ KINDS = {
 
 
 class KubeApi(Protocol):
-    """Six verbs on namespaced objects.
+    """Six verbs on objects. A kind that has no namespace ignores that argument.
 
     Each has a timeout, and raises a ``KubeError`` on failure.
     """

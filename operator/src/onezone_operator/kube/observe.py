@@ -29,6 +29,7 @@ from onezone_operator.kube.configuration import observe_config
 from onezone_operator.kube.federation import observe_token
 from onezone_operator.kube.importing import find_secret_problem
 from onezone_operator.kube.interface import KubeApi
+from onezone_operator.kube.nodes import observe_nodes, observe_volume_affinity
 from onezone_operator.kube.references import find_missing_reference
 from onezone_operator.kube.sealing import observe_sealing
 from onezone_operator.models.observed import (
@@ -152,6 +153,8 @@ async def observe_kubernetes(kube: KubeApi, zone: OneZone) -> Observation:
         token=await observe_token(kube, zone),
         unprotected=_unprotected(zone, objects, volumes),
         sealing=await observe_sealing(kube, zone, tasks),
+        nodes=await observe_nodes(kube, zone.namespace),
+        volume_affinity=await observe_volume_affinity(kube, zone.namespace, volumes),
     )
     return Observation(observed, credentials)
 

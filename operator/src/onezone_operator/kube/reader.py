@@ -1,7 +1,7 @@
 """The kubectl plugin's client: ``KubeApi`` with the user's kubeconfig, and some more calls.
 
 It adds lists across namespaces, logs, dry runs, and calls to servers through the pod proxy.
-Forbidden objects are treated as missing and their kinds recorded, except OneZones and pods.
+Forbidden objects are treated as missing and their kinds recorded, except ``_NEEDED``.
 """
 
 from __future__ import annotations
@@ -23,7 +23,8 @@ from onezone_operator.kube.interface import KINDS
 from onezone_operator.models.observed import Manifest
 
 _CHUNK = 64 * 1024
-_NEEDED = frozenset({naming.KIND, "Pod"})
+_NEEDED = frozenset({naming.KIND, "Pod", "Node", "PersistentVolume"})
+"""Kinds whose readers must see a refusal."""
 _ZONES_MAX = 2000
 """Most zones that are listed."""
 

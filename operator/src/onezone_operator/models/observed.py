@@ -13,6 +13,7 @@ from typing import Any, Literal
 
 from onezone_operator.config import Allowed
 from onezone_operator.models.companions import ObservedCompanions
+from onezone_operator.models.nodes import NodeSelectorTerm, ObservedNode
 from onezone_operator.models.onezonebackup import OneZoneBackup
 from onezone_operator.models.onezonetask import OneZoneTask
 from onezone_operator.models.sealing import ObservedSealing
@@ -397,6 +398,8 @@ class ObservedZone:
         zone_endpoint: the zone's ENDPOINT; read only while the API takes both protocols.
         zone_endpoint_problem: why it could not be read.
         unprotected: the kept Secrets and PVCs that lack ``naming.KEPT_ANNOTATIONS``.
+        nodes: all nodes of the cluster; empty if they cannot be read.
+        volume_affinity: by PVC, the nodes that can mount it: all if empty, unknown if absent.
     """
 
     objects: Mapping[ObjectKey, Manifest] = field(default_factory=dict)
@@ -429,6 +432,8 @@ class ObservedZone:
     zone_endpoint_problem: str = ""
     unprotected: tuple[ObjectKey, ...] = ()
     sealing: ObservedSealing = field(default_factory=ObservedSealing)
+    nodes: tuple[ObservedNode, ...] = ()
+    volume_affinity: Mapping[str, tuple[NodeSelectorTerm, ...]] = field(default_factory=dict)
 
     @property
     def ready_servers(self) -> frozenset[str]:
