@@ -47,7 +47,7 @@ allowed:
   # allowed.buckets: S3 buckets that store backups, which hold all password hashes of a zone: <URL of the store>/<bucket>.
   # Amazon's store is https://s3.amazonaws.com.
   buckets: []
-  # allowed.databases: MySQL servers that zones may import from, as <host>:<port>.
+  # allowed.databases: MySQL servers that zones may copy their tables to or import from, as <host>:<port>.
   databases: []
   # allowed.proxies: URLs of HTTP proxies, which see what the servers send to S3 and to marketplaces.
   proxies: []

@@ -178,13 +178,74 @@ spec:
               database:
                 description: Where the tables are kept.
                 type: object
+                x-kubernetes-validations:
+                - message: 'database.mysql and database.backend: mysql need each other'
+                  rule: (has(self.backend) && self.backend == 'mysql') == has(self.mysql)
                 properties:
                   backend:
                     default: sqlite
-                    description: 'Kind of database. sqlite: embedded, one file on the server''s own volume.'
-                    type: string
+                    description: 'Kind of database. sqlite: embedded, one file on the server''s own volume.
+                      mysql: that file, and a copy of its tables in MySQL or MariaDB.'
                     enum:
                     - sqlite
+                    - mysql
+                    type: string
+                  mysql:
+                    description: Where the copy is kept. A change restarts the servers one by one.
+                    required:
+                    - host
+                    - passwordSecretRef
+                    type: object
+                    properties:
+                      host:
+                        description: DNS name or IP address. The chart's allowed.databases must list host:port.
+                        maxLength: 253
+                        pattern: ^[A-Za-z0-9:][A-Za-z0-9.:-]*$
+                        type: string
+                      port:
+                        default: 3306
+                        description: TCP port, which spec.networkPolicy lets the servers reach at any
+                          address.
+                        maximum: 65535
+                        minimum: 1
+                        type: integer
+                      user:
+                        default: oneadmin
+                        description: User with all privileges on the schemas.
+                        maxLength: 128
+                        pattern: ^[A-Za-z0-9_][A-Za-z0-9_.@-]*$
+                        type: string
+                      passwordSecretRef:
+                        description: Secret with the key password, which allowed.secrets must list. Its
+                          content may change without a restart.
+                        required:
+                        - name
+                        type: object
+                        properties:
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                      caSecretRef:
+                        description: Secret with the key ca.crt, likewise. With it, the connection requires
+                          TLS and a certificate for host.
+                        required:
+                        - name
+                        type: object
+                        properties:
+                          name:
+                            description: Name of the Secret.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                      schemaPrefix:
+                        default: one
+                        description: Each server creates the schema <schemaPrefix>_<namespace>_<pod>.
+                          Clusters that share a MySQL server need different prefixes.
+                        maxLength: 24
+                        pattern: ^[a-z][a-z0-9_]*$
+                        type: string
                 default:
                   backend: sqlite
               retention:

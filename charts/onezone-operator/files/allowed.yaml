@@ -10,6 +10,15 @@ OneZone:
   - keys: [spec, credentialsSecretRef, name]
     list: secrets
     form: text
+  - keys: [spec, database, mysql]
+    list: databases
+    form: address
+  - keys: [spec, database, mysql, passwordSecretRef, name]
+    list: secrets
+    form: text
+  - keys: [spec, database, mysql, caSecretRef, name]
+    list: secrets
+    form: text
   - keys: [spec, ldap, secretRef, name]
     list: secrets
     form: text

@@ -48,7 +48,7 @@ class Allowed(BaseModel):
     is https://s3.amazonaws.com. A backup holds all password hashes of its zone."""
 
     databases: Patterns = ()
-    """MySQL servers that zones may import from, as host:port."""
+    """MySQL servers that zones may copy their tables to or import from, as host:port."""
 
     proxies: Patterns = ()
     """URLs of HTTP proxies. A proxy sees what the servers send to S3 and to marketplaces."""

@@ -71,6 +71,7 @@ def test_every_path_among_the_settings_is_accounted_for():
                 yield declared.name
 
     named = {"CERTIFICATE", "KEY", "CA", "CLIENT_SECRET_FILE", "CA_FILE", "TOKEN_FILE"}
+    named |= {"PASSWD_FILE"}
     directories = {"DIRECTORY", "DATASTORE_LOCATION", "NOVNC"}
     assert set(paths(Config)) == named | directories | {"LDAP_AUTH_CONF"}, "see named_files"
 

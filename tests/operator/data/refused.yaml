@@ -21,9 +21,12 @@
 - title: an unknown database
   spec: {database: {backend: oracle}}
   message: 'spec.database.backend: Unsupported value: "oracle": supported values: "sqlite"'
-- title: a database that is not supported yet
+- title: MySQL without a server
   spec: {database: {backend: mysql}}
-  message: 'supported values: "sqlite"'
+  message: need each other
+- title: a MySQL server that would not be used
+  spec: {database: {mysql: {host: localhost, passwordSecretRef: {name: login}}}}
+  message: need each other
 - title: a negative port
   spec: {endpoint: {type: NodePort, nodePort: -1}}
   message: spec.endpoint.nodePort

@@ -185,6 +185,8 @@ def test_no_field_that_names_something_is_forgotten():
         "spec.imagePullSecrets",
         "spec.credentialsSecretRef",
         "spec.hooks.configMapRef",
+        "spec.database.mysql.passwordSecretRef",
+        "spec.database.mysql.caSecretRef",
         "spec.ldap.secretRef",
         "spec.oidc.secretRef",
         "spec.cloudMetrics.tokenSecretRef",

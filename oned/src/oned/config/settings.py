@@ -85,6 +85,9 @@ class DatabaseSettings:
         schema: each server needs one of its own.
         connections: accepted; one is used, and one more while tables are compared.
         compare_binary: accepted; names are compared by their bytes.
+        password_file: has the password instead.
+        ca_file: requires TLS, with a certificate that this CA has signed.
+        is_shared: all servers use these settings, so ``schema`` is only a prefix.
     """
 
     backend: str = single(
@@ -98,6 +101,9 @@ class DatabaseSettings:
     schema: str = single("DB_NAME", kinds.Text(required=True), "opennebula")
     connections: int = single("CONNECTIONS", types.Integer(1), 25)
     compare_binary: bool = single("COMPARE_BINARY", types.BOOLEAN, False)
+    password_file: Path | None = lenient("PASSWD_FILE", kinds.OptionalPath(), None)
+    ca_file: Path | None = lenient("CA_FILE", kinds.OptionalPath(), None)
+    is_shared: bool = lenient("SHARED", types.BOOLEAN, False)
 
 
 @dataclass(frozen=True, slots=True)

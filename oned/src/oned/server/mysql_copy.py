@@ -18,6 +18,7 @@ def build(config: Config, environment: Environment) -> Mirror | None:
         environment.server_name,
         solo=config.federation.solo,
         creates_zone=environment.may_bootstrap and not forced_bootstrap.has_run(environment),
+        namespace=environment.namespace,
     )
 
 

@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
+import hashlib
 from collections.abc import Callable
+from dataclasses import replace
 from pathlib import Path
 
 from oned.config.settings import DatabaseSettings
 from oned.storage.mirror import Mirror
 from oned.storage.mirror_schema import Schema
 from oned.storage.store import Store
+
+SCHEMA_NAME_MAX = 64
+"""MySQL's limit."""
 
 
 def open_store(
@@ -28,11 +33,30 @@ def open_store(
 
 
 def build_mirror(
-    settings: DatabaseSettings, server: str, *, solo: bool, creates_zone: bool = False
+    settings: DatabaseSettings,
+    server: str,
+    *,
+    solo: bool,
+    creates_zone: bool = False,
+    namespace: str = "",
 ) -> Mirror | None:
     """Return a server's mirror, not yet connected; None if it uses only SQLite."""
-    schema = _schema(settings)
-    return None if schema is None else Mirror(schema, server, solo=solo, creates_zone=creates_zone)
+    if settings.is_shared:
+        settings = replace(settings, schema=shared_schema_name(settings.schema, namespace, server))
+    if (schema := _schema(settings)) is None:
+        return None
+    return Mirror(
+        schema, server, solo=solo, creates_zone=creates_zone, only_writes=settings.is_shared
+    )
+
+
+def shared_schema_name(prefix: str, namespace: str, server: str) -> str:
+    """Return the name of a server's schema with DB/SHARED. One that is too long ends in a hash."""
+    name = "_".join(filter(None, (prefix, namespace, server)))
+    if len(name) <= SCHEMA_NAME_MAX:
+        return name
+    ending = f"_{hashlib.sha256(name.encode()).hexdigest()[:12]}"
+    return name[: SCHEMA_NAME_MAX - len(ending)] + ending
 
 
 def check(settings: DatabaseSettings) -> None:

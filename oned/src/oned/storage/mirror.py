@@ -73,6 +73,7 @@ class Mirror:
     Args:
         solo: see ``Server``.
         creates_zone: see ``Server``. A solo server always does.
+        only_writes: see ``Server``.
 
     Attributes:
         on_progress: called in the mirror's thread when ``is_awaited`` may have become false.
@@ -85,12 +86,13 @@ class Mirror:
         *,
         solo: bool = False,
         creates_zone: bool = False,
+        only_writes: bool = False,
         sources: Sources = SYSTEM,
     ) -> None:
         self.on_progress: Callable[[], None] = lambda: None
         self._now = sources.now
         self._schema = schema
-        self._server = Server(server, solo, creates_zone or solo)
+        self._server = Server(server, solo, creates_zone or solo, only_writes)
         self._copier = Copier(schema, self._server, sources.now)
         self._thread: threading.Thread | None = None
         self._changed = threading.Condition()
@@ -131,7 +133,7 @@ class Mirror:
         That concerns only a server that never had a zone. If it would create one, it must first
         see that the schema holds none.
         """
-        if not MirrorSource(path).describe(None).fresh:
+        if self._server.only_writes or not MirrorSource(path).describe(None).fresh:
             return None
         try:
             return self.inspect(path)

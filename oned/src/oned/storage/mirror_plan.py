@@ -28,11 +28,13 @@ class Server:
     Attributes:
         solo: there is no leader that could send it the content.
         creates_zone: it creates a zone if it never had a database.
+        only_writes: it never loads the schema's content, and starts whatever that is.
     """
 
     name: str
     solo: bool = False
     creates_zone: bool = False
+    only_writes: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,9 +73,10 @@ def decide(replica: Replica | None, server: Server, local: Local, schema: str) -
     if replica is None or replica.index < 0:
         return Task.FILL if state.initialised else Task.NOTHING
     if not state.initialised:
-        if local.fresh and (replica.was_restored or server.solo):
+        may_load = local.fresh and not server.only_writes
+        if may_load and (replica.was_restored or server.solo):
             return Task.TAKE
-        if local.fresh and server.creates_zone:
+        if may_load and server.creates_zone:
             raise ForeignSchema(
                 f"the schema {schema} holds a zone up to entry {replica.index}, and this server is"
                 " to make a new one: give it an empty schema, or drop all tables there"

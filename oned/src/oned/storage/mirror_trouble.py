@@ -20,12 +20,23 @@ class Trouble(Enum):
     CROWDED = "MySQL has too many connections", "Allow more connections to MySQL"
     LOGIN = (
         "MySQL refuses the login",
-        "Repair the account in MySQL, or correct USER and PASSWD in oned.conf and restart oned",
+        (
+            "Repair the account in MySQL, correct the password's file or Secret, or correct USER"
+            " and PASSWD in oned.conf and restart oned"
+        ),
     )
+    FILES = (
+        "its password or CA cannot be read",
+        "Repair PASSWD_FILE and CA_FILE of oned.conf, or the Secrets of spec.database.mysql",
+    )
+    TLS = "MySQL has no TLS, or an untrusted certificate", "Check MySQL's certificate, and the CA"
     PRIVILEGES = "its user lacks privileges", "GRANT ALL on the schema to the USER of oned.conf"
     FOREIGN = (
         "the schema has content that it must not overwrite",
-        "Give the server a schema of its own (DB_NAME in oned.conf). Its log says what is there",
+        (
+            "Give the server a schema of its own (DB_NAME in oned.conf, or a OneZone's"
+            " schemaPrefix). Its log says what is there"
+        ),
     )
     DUMP = "the schema holds a dump", "Restart oned to load the dump"
     ALTERED = "the tables were altered", "Drop all tables of the schema: the server recreates them"

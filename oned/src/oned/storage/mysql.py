@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import hashlib
 import socket
+import ssl
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -26,6 +27,7 @@ from oned.storage import tables
 from oned.storage.literals import literal, written_out
 from oned.storage.mirror_schema import ForeignSchema, InUse, Replica, SchemaMismatch, Step
 from oned.storage.mirror_trouble import Trouble
+from oned.storage.mysql_login import read_login
 from oned.storage.server_state import decode_configuration, encode_configuration
 
 PORT = 3306
@@ -49,6 +51,9 @@ CLOSE_SECONDS = 0.1
 
 LOCK_SECONDS = 10
 """How long to wait for the lock after killing this server's stale session."""
+
+IDLE_SECONDS = 30
+"""A session that is idle for this long has lost its server, which uses it every two seconds."""
 
 YEAR_SECONDS = 31_536_000
 """The idle timeout. If MySQL closed an idle session, the schema's lock would be free."""
@@ -142,6 +147,9 @@ def translated(error: BaseException, doing: str) -> StorageError:
     trouble = next((trouble for trouble, codes in _CODES.items() if code in codes), Trouble.OTHER)
     if code == CR.CR_SERVER_LOST and isinstance(error.__context__, TimeoutError):
         trouble = Trouble.SLOW
+    is_untrusted = isinstance(error.__context__, ssl.SSLCertVerificationError)
+    if is_untrusted or code == CR.CR_SSL_CONNECTION_ERROR:
+        trouble = Trouble.TLS
     if isinstance(error, _LOST) and code not in _REFUSED:
         return DatabaseFailed(trouble.message(text))
     return StorageError(trouble.message(text))
@@ -169,8 +177,7 @@ class MySQL:
             place = {"unix_socket": str(SOCKET)}
         connection = pymysql.connect(
             **place,
-            user=settings.user,
-            password=settings.password.encode(),  # PyMySQL would encode a str as Latin-1.
+            **read_login(settings),
             database=settings.schema if in_schema else None,
             charset="utf8mb4",
             use_unicode=not as_bytes,
@@ -333,7 +340,9 @@ class MySQL:
             # The name counts, too: a clone of this machine has the same disk ID.
             is_owner = replica is not None and (replica.server, replica.disk) == (server, disk)
             if holder is not None:
-                if not is_owner and holder != marked:
+                # In a shared MySQL, a server's replacement has another disk, and its copy the same.
+                is_stale = self._is_idle(holder) if self._settings.is_shared else is_owner
+                if not is_stale and holder != marked:
                     raise InUse(self.name, replica, server)
                 with suppress(pymysql.Error):  # it has already ended
                     self._rows(f"KILL {int(holder)}")
@@ -342,6 +351,10 @@ class MySQL:
                     Trouble.SLOW.message(f"an earlier session still locks the schema {self.name}")
                 )
         self._rows("SELECT GET_LOCK(?, ?)", (self._mark, LOCK_SECONDS))
+
+    def _is_idle(self, session: int) -> bool:
+        idle = "SELECT ID FROM information_schema.PROCESSLIST WHERE COMMAND = 'Sleep' AND TIME >= ?"
+        return (session,) in self._rows(idle, (IDLE_SECONDS,))
 
     def create_tables(self) -> None:
         if self.layout().keys() >= {"replica", *tables.REPLICATED}:

@@ -13,6 +13,7 @@ from onezone_operator.errors import NotFound
 from onezone_operator.kube.interface import KubeApi
 from onezone_operator.models.onezone import OneZone, OneZoneSpec
 from onezone_operator.models.sealing import RECOVERY_KEY, SEALING_KEY
+from onezone_operator.resources.mysql import mysql_secret_keys
 
 
 async def find_missing_reference(kube: KubeApi, zone: OneZone) -> str:
@@ -35,6 +36,8 @@ def _of_logins(spec: OneZoneSpec) -> Iterator[tuple[str, str, str, str]]:
         yield "spec.ldap.secretRef", "Secret", spec.ldap.secret_ref.name, "ldap_auth.conf"
     if spec.oidc is not None and (client := spec.oidc.secret_ref) is not None:
         yield "spec.oidc.secretRef", "Secret", client.name, naming.OIDC_SECRET_KEY
+    for field, name, key in mysql_secret_keys(spec.database.mysql):
+        yield field, "Secret", name, key
 
 
 def _of_sealing(spec: OneZoneSpec) -> Iterator[tuple[str, str, str, str]]:

@@ -24,6 +24,7 @@ _OWNED = {
     "CLOUD_METRICS": "use spec.cloudMetrics",
     "CONSOLE/ENABLED": "use spec.console.enabled",
     "DB/BACKEND": "use spec.database.backend",
+    **dict.fromkeys(("DB/PASSWD_FILE", "DB/CA_FILE", "DB/SHARED"), "use spec.database.mysql"),
     "FEDERATION": "it identifies the zone and its servers; see spec.federation",
     "HM_MAD": "use spec.events",
     "LDAP_AUTH_CONF": "use spec.ldap",

@@ -2,24 +2,43 @@
 
 from __future__ import annotations
 
-from typing import Annotated, Literal
+from typing import Annotated, Literal, Self
 
-from pydantic import Field
+from pydantic import ConfigDict, Field, model_validator
 
 from onezone_operator.models.base import (
     Model,
     Name,
+    rules,
 )
+from onezone_operator.models.mysql import MySqlCopy
 from onezone_operator.models.quantity import Quantity
 
 _Days = Annotated[int, Field(ge=0, le=36500)]
+_BOTH_OR_NEITHER = "database.mysql and database.backend: mysql need each other"
 
 
 class Database(Model):
     """Where the zone's tables and log are kept."""
 
-    backend: Literal["sqlite"] = "sqlite"
-    """Kind of database. sqlite: embedded, one file on the server's own volume."""
+    model_config = ConfigDict(
+        json_schema_extra=rules(
+            ("(has(self.backend) && self.backend == 'mysql') == has(self.mysql)", _BOTH_OR_NEITHER)
+        )
+    )
+
+    backend: Literal["sqlite", "mysql"] = "sqlite"
+    """Kind of database. sqlite: embedded, one file on the server's own volume. mysql: that file,
+    and a copy of its tables in MySQL or MariaDB."""
+
+    mysql: MySqlCopy | None = None
+    """Where the copy is kept. A change restarts the servers one by one."""
+
+    @model_validator(mode="after")
+    def _check_backend(self) -> Self:
+        if (self.backend == "mysql") != (self.mysql is not None):
+            raise ValueError(_BOTH_OR_NEITHER)
+        return self
 
 
 class DataRetention(Model):

@@ -15,6 +15,7 @@ from onezone_operator.models.zone_config import Setting, parse_settings
 from onezone_operator.resources.archive import render_archive
 from onezone_operator.resources.cloud_metrics import render_cloud_metrics
 from onezone_operator.resources.metadata import build_metadata, digest
+from onezone_operator.resources.mysql import render_mysql
 from onezone_operator.resources.oidc import render_oidc
 from onezone_operator.resources.standby import render_standby
 
@@ -81,7 +82,7 @@ def _own_attributes(zone: OneZone, shared: Mapping[str, str]) -> str:
 LOG = [ SYSTEM = "std", DEBUG_LEVEL = {_LOG_LEVELS[zone.spec.log_level]}{shared["LOG"]} ]
 LISTEN_ADDRESS = "{address}"
 PORT = {naming.API_PORT}
-DB = [ BACKEND = "{zone.spec.database.backend}"{shared["DB"]} ]
+DB = [ BACKEND = "{zone.spec.database.backend}"{render_mysql(zone)}{shared["DB"]} ]
 FEDERATION = [ {_IDENTITY}{_advertised(zone)} ]
 RAFT = [
     LIMIT_PURGE = {raft.log_purge_limit},

@@ -24,6 +24,7 @@ from onezone_operator.resources.importing import (
     build_import_container,
     build_import_volumes,
 )
+from onezone_operator.resources.mysql import build_mysql_access
 from onezone_operator.resources.oidc import oidc_mounts, oidc_volumes
 from onezone_operator.resources.outbound import build_outbound_access
 from onezone_operator.resources.pod_settings import adapt_pod, build_affinity, build_spread
@@ -87,7 +88,7 @@ def build_pod_template(
 
 def _container(zone: OneZone) -> dict[str, Any]:
     access = build_outbound_access(zone.spec.outbound) + build_archive_access(zone)
-    access += build_standby_access(zone) + _keys(zone)
+    access += build_standby_access(zone) + _keys(zone) + build_mysql_access(zone)
     onegate = {"name": "onegate", "containerPort": naming.ONEGATE_PORT, "protocol": "TCP"}
     events = {"name": "events", "containerPort": naming.EVENTS_PORT, "protocol": "TCP"}
     return {
@@ -220,6 +221,7 @@ def _volumes(zone: OneZone) -> list[dict[str, Any]]:
         {"name": "ssh", "secret": {"secretName": ssh, "defaultMode": 0o440, "optional": True}},
         *build_token_access().volumes,
         *_keys(zone).volumes,
+        *build_mysql_access(zone).volumes,
         {"name": "pod", "downwardAPI": {"defaultMode": 0o440, "items": [_fence_file()]}},
         {"name": "tmp", "emptyDir": {"sizeLimit": "64Mi"}},
     ]

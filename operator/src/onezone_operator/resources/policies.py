@@ -80,6 +80,7 @@ def build_policies(
             *_from_hooks(zone),
             *_to_marketplaces(zone),
             *_to_provider(zone),
+            *([_rule((mysql.port,))] if (mysql := zone.spec.database.mysql) else []),
             *([_rule(tuple(zone.spec.ldap.ports))] if zone.spec.ldap else []),
             # Only the zone's database knows the other zones' addresses.
             *([_rule(tuple(zone.spec.federation.ports))] if zone.spec.federation else []),

@@ -72,6 +72,8 @@ class Layout:
         tls = config.api_tls
         names: list[Path | str | None] = [
             *((tls.certificate, tls.key, tls.authority) if tls else ()),
+            config.database.password_file,
+            config.database.ca_file,
             config.oidc.client_secret_file,
             config.oidc.ca_file,
             config.cloud_metrics.token_file,

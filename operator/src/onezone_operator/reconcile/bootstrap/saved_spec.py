@@ -38,7 +38,10 @@ _EXCLUSIVE = (
 )
 """What a zone cannot share with its original. Any annotation of a Service may claim an address."""
 
-_WHOLE = (("endpoint",), ("backup", "storage"), ("archive", "storage"), ("scheduling", "affinity"))
+_WHOLE = (
+    *(("endpoint",), ("database",), ("scheduling", "affinity")),
+    *(("backup", "storage"), ("archive", "storage")),
+)
 """Fields whose parts are never mixed. The same holds for lists, and for attributes of config."""
 
 _ALTERNATIVES = (("tls", "secretRef"), ("tls", "issuerRef"))

@@ -15,6 +15,7 @@ from onezone_operator.reconcile.allowlist import NOT_ALLOWED, find_refused_setti
 from onezone_operator.reconcile.servers.rollout import outdated_pods
 from onezone_operator.reconcile.steps import Step, Wait, WriteConfigSecret
 from onezone_operator.resources.configuration import render_oned_conf
+from onezone_operator.resources.mysql import check_mysql_settings
 
 
 def choose_config(zone: OneZone, observed: ObservedZone) -> tuple[OneZone, Wait | None]:
@@ -26,6 +27,7 @@ def choose_config(zone: OneZone, observed: ObservedZone) -> tuple[OneZone, Wait 
         return zone, None
     try:
         settings = parse_settings(zone.spec.config)
+        check_mysql_settings(zone, settings)
     except BadConfig as error:
         return _with_live_config(zone, observed), _invalid(str(error))
     # This comes first: the status must reveal nothing about a Secret that is not allowed.
