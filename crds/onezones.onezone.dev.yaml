@@ -354,6 +354,18 @@ spec:
                   rule: '!has(self.loadBalancerIP) || !has(self.metallb) || !has(self.metallb.address)'
                 - message: endpoint.externalTrafficPolicy needs endpoint.type NodePort or LoadBalancer
                   rule: '!has(self.externalTrafficPolicy) || self.type != ''ClusterIP'''
+                - message: endpoint.loadBalancerClass needs endpoint.type LoadBalancer
+                  rule: '!has(self.loadBalancerClass) || self.type == ''LoadBalancer'''
+                - message: endpoint.loadBalancerSourceRanges needs endpoint.type LoadBalancer
+                  rule: '!has(self.loadBalancerSourceRanges) || self.type == ''LoadBalancer'''
+                - message: two endpoint.ipFamilies must differ, and cannot be SingleStack
+                  rule: '!has(self.ipFamilies) || size(self.ipFamilies) == 1 || self.ipFamilies[0] !=
+                    self.ipFamilies[1] && (!has(self.ipFamilyPolicy) || self.ipFamilyPolicy != ''SingleStack'')'
+                - message: 'MetalLB needs one address for each IP family: give endpoint.metallb.address
+                    one with SingleStack, or two with RequireDualStack'
+                  rule: '!has(self.metallb) || !has(self.metallb.address) || (has(self.ipFamilyPolicy)
+                    ? self.ipFamilyPolicy == (self.metallb.address.contains('','') ? ''RequireDualStack''
+                    : ''SingleStack'') : !has(self.ipFamilies) || size(self.ipFamilies) == 1 || self.metallb.address.contains('',''))'
                 properties:
                   type:
                     default: ClusterIP
@@ -372,6 +384,41 @@ spec:
                     maxLength: 45
                     type: string
                     description: 'Address to ask the cloud''s load balancer for (MetalLB: use metallb.address).'
+                  loadBalancerClass:
+                    maxLength: 317
+                    pattern: ^([-a-z0-9.]+/)?[-A-Za-z0-9_.]+$
+                    type: string
+                    description: 'The load balancer''s implementation. The chart''s allowed.loadBalancerClasses
+                      must list it. After a change, delete the Service: Kubernetes cannot change its class.'
+                  loadBalancerSourceRanges:
+                    maxItems: 64
+                    type: array
+                    description: Networks whose clients the load balancer admits, on all its ports; any
+                      when absent.
+                    x-kubernetes-list-type: atomic
+                    items:
+                      format: cidr
+                      maxLength: 43
+                      type: string
+                  ipFamilies:
+                    maxItems: 2
+                    type: array
+                    description: IP families of the Service; the pods' first when absent. After a change
+                      of the first one, delete the Service.
+                    x-kubernetes-list-type: atomic
+                    items:
+                      enum:
+                      - IPv4
+                      - IPv6
+                      type: string
+                  ipFamilyPolicy:
+                    enum:
+                    - SingleStack
+                    - PreferDualStack
+                    - RequireDualStack
+                    type: string
+                    description: 'Absent: RequireDualStack with two ipFamilies or two MetalLB addresses,
+                      else SingleStack. Adding or removing a family restarts the servers one by one.'
                   metallb:
                     description: Settings for MetalLB.
                     type: object
@@ -380,6 +427,7 @@ spec:
                         maxLength: 100
                         type: string
                         description: Address to pin, or two of them (IPv4,IPv6) separated by a comma.
+                          Two need a dual-stack cluster.
                       pool:
                         maxLength: 253
                         type: string
@@ -1714,6 +1762,92 @@ spec:
                         - message: must be a quantity such as 500m, 1 or 10Gi
                           rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
                         description: Bytes of the node's disk.
+              jobs:
+                description: Settings of new Jobs.
+                type: object
+                properties:
+                  resources:
+                    description: 'What a Job requests and may use. Absent: backups get the defaults below,
+                      and checks get spec.resources.'
+                    type: object
+                    properties:
+                      requests:
+                        description: 'Reserved for the server. Absent: 100m CPU and 128Mi.'
+                        type: object
+                        properties:
+                          cpu:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            maxLength: 32
+                            x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: must be a quantity such as 500m, 1 or 10Gi
+                              rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
+                            description: CPUs, such as 1 or 500m.
+                          memory:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            maxLength: 32
+                            x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: must be a quantity such as 500m, 1 or 10Gi
+                              rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
+                            description: Memory, such as 256Mi or 1Gi.
+                          ephemeral-storage:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            maxLength: 32
+                            x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: must be a quantity such as 500m, 1 or 10Gi
+                              rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
+                            description: Bytes of the node's disk.
+                      limits:
+                        description: 'Upper bounds. Absent: 1Gi of memory and no bound on CPU, whose throttling
+                          would look like a lost leader.'
+                        type: object
+                        properties:
+                          cpu:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            maxLength: 32
+                            x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: must be a quantity such as 500m, 1 or 10Gi
+                              rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
+                            description: CPUs, such as 1 or 500m.
+                          memory:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            maxLength: 32
+                            x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: must be a quantity such as 500m, 1 or 10Gi
+                              rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
+                            description: Memory, such as 256Mi or 1Gi.
+                          ephemeral-storage:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            maxLength: 32
+                            x-kubernetes-int-or-string: true
+                            x-kubernetes-validations:
+                            - message: must be a quantity such as 500m, 1 or 10Gi
+                              rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
+                            description: Bytes of the node's disk.
+              labels:
+                description: Labels of all the zone's objects, including pods. The chart's allowed.labels
+                  must list them. A change restarts the servers one by one.
+                maxProperties: 32
+                type: object
+                additionalProperties:
+                  maxLength: 4096
+                  type: string
               scheduling:
                 description: Where the servers run.
                 type: object
@@ -2372,9 +2506,15 @@ spec:
                   spread: Required
                   topologyKey: kubernetes.io/hostname
               pods:
-                description: Labels, annotations, variables, volumes and the user of all pods. A change
-                  restarts the servers one by one.
+                description: Labels, annotations, variables, volumes, DNS and the user of all pods. A
+                  change restarts the servers one by one.
                 type: object
+                x-kubernetes-validations:
+                - message: dnsPolicy None needs dnsConfig.nameservers, and the cluster's domain (usually
+                    cluster.local) in dnsConfig.searches
+                  rule: '!has(self.dnsPolicy) || self.dnsPolicy != ''None'' || has(self.dnsConfig) &&
+                    has(self.dnsConfig.nameservers) && size(self.dnsConfig.nameservers) > 0 && has(self.dnsConfig.searches)
+                    && size(self.dnsConfig.searches) > 0'
                 properties:
                   labels:
                     description: Labels. The chart's allowed.podLabels must list them.
@@ -2582,6 +2722,89 @@ spec:
                               x-kubernetes-validations:
                               - message: must be a quantity such as 500m, 1 or 10Gi
                                 rule: string(self).matches('^[0-9]+(\\.[0-9]+)?(m|k|M|G|T|P|E|Ki|Mi|Gi|Ti|Pi|Ei)?$')
+                  hostAliases:
+                    description: Additions to /etc/hosts, such as hypervisors that no DNS knows.
+                    maxItems: 1024
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - ip
+                    x-kubernetes-list-type: map
+                    items:
+                      description: A line of /etc/hosts.
+                      required:
+                      - ip
+                      - hostnames
+                      type: object
+                      properties:
+                        ip:
+                          description: The IP address.
+                          maxLength: 45
+                          pattern: ^[0-9A-Fa-f:.]+$
+                          type: string
+                        hostnames:
+                          description: Its names. The chart's allowed.hostAliases must list each as name=address.
+                          maxItems: 8
+                          type: array
+                          x-kubernetes-list-type: atomic
+                          items:
+                            maxLength: 253
+                            pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                            type: string
+                  dnsConfig:
+                    description: Additions to /etc/resolv.conf.
+                    type: object
+                    properties:
+                      nameservers:
+                        description: Addresses of name servers. The chart's allowed.nameservers must list
+                          them. Unless dnsPolicy is None, they are asked only if the cluster's DNS does
+                          not answer.
+                        maxItems: 3
+                        type: array
+                        x-kubernetes-list-type: atomic
+                        items:
+                          maxLength: 45
+                          pattern: ^[0-9A-Fa-f:.]+$
+                          type: string
+                      searches:
+                        description: Domains that complete short names. The chart's allowed.searchDomains
+                          must list them.
+                        maxItems: 8
+                        type: array
+                        x-kubernetes-list-type: atomic
+                        items:
+                          maxLength: 253
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*\.?$
+                          type: string
+                      options:
+                        description: Options of the resolver.
+                        maxItems: 16
+                        type: array
+                        x-kubernetes-list-map-keys:
+                        - name
+                        x-kubernetes-list-type: map
+                        items:
+                          description: An option of the resolver.
+                          required:
+                          - name
+                          type: object
+                          properties:
+                            name:
+                              description: Its name, such as ndots.
+                              maxLength: 32
+                              pattern: ^[-a-z0-9]+$
+                              type: string
+                            value:
+                              maxLength: 32
+                              pattern: ^[-a-z0-9]+$
+                              type: string
+                              description: Its value.
+                  dnsPolicy:
+                    enum:
+                    - ClusterFirst
+                    - None
+                    type: string
+                    description: 'None: use only dnsConfig, whose name servers must also resolve the cluster''s
+                      names. Absent: ClusterFirst.'
                   runAsUser:
                     maximum: 2147483647
                     minimum: 1

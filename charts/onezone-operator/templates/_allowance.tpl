@@ -45,6 +45,8 @@ Call with (dict "form" … "value" … "other" … "namespace" … "name" <of th
 {{- $entries = keys .value | sortAlpha }}
 {{- else if eq .form "pairs" }}
 {{- range $key, $value := .value }}{{ $entries = append $entries (printf "%s=%s" $key $value) }}{{ end }}
+{{- else if eq .form "hostAlias" }}
+{{- range .value.hostnames }}{{ $entries = append $entries (printf "%s=%s" . $.value.ip) }}{{ end }}
 {{- else if eq .form "otherImage" }}
 {{- if ne (include "onezone-operator.repository" .value) (include "onezone-operator.repository" .image) }}{{ $entries = list .value }}{{ end }}
 {{- else if eq .form "otherNamespace" }}

@@ -151,9 +151,10 @@ metadata:
     example.org/owner: cloud
     metallb.io/loadBalancerIPs: 192.0.2.10
     metallb.io/address-pool: front-end
-    onezone.dev/desired: 6c423c695a9b6cf8
+    onezone.dev/desired: f17626dfbc96d458
 spec:
   type: LoadBalancer
+  ipFamilyPolicy: SingleStack
   externalTrafficPolicy: Local
   ports:
   - name: api

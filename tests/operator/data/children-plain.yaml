@@ -147,9 +147,10 @@ metadata:
     controller: true
     blockOwnerDeletion: true
   annotations:
-    onezone.dev/desired: c6b29e79e82225fd
+    onezone.dev/desired: c931571a9844b9d4
 spec:
   type: ClusterIP
+  ipFamilyPolicy: SingleStack
   ports:
   - name: api
     port: 2633

@@ -30,6 +30,7 @@ from onezone_operator.kube.federation import observe_token
 from onezone_operator.kube.importing import find_secret_problem
 from onezone_operator.kube.interface import KubeApi
 from onezone_operator.kube.nodes import observe_nodes, observe_volume_affinity
+from onezone_operator.kube.patches import observe_label_patches, observe_spare_slice
 from onezone_operator.kube.references import find_missing_reference
 from onezone_operator.kube.sealing import observe_sealing
 from onezone_operator.models.observed import (
@@ -48,6 +49,7 @@ from onezone_operator.resources.console import INGRESS
 from onezone_operator.resources.metadata import has_zone_label, is_foreign
 from onezone_operator.resources.policies import POLICY, policy_names
 from onezone_operator.resources.sealing import SEALING_VOLUME
+from onezone_operator.resources.services import slice_names
 from onezone_operator.resources.tls import api_secret_name, read_pod_tls
 
 _VOLUME = "PersistentVolumeClaim"
@@ -115,7 +117,7 @@ async def observe_kubernetes(kube: KubeApi, zone: OneZone) -> Observation:
         found.append(certificate)
     objects = {key: value for key, value in zip(keys, found, strict=True) if value is not None}
     objects |= policies | await _foreign_volumes(kube, zone, volumes)
-    objects |= await read_companion_objects(kube, zone)
+    objects |= await read_companion_objects(kube, zone) | await observe_spare_slice(kube, zone)
     authority_secret = objects.get(("Secret", naming.authority_secret_name(zone.name)))
     peers_secret = objects.get(("Secret", naming.peers_secret_name(zone.name)))
     tls_secret = (
@@ -151,6 +153,7 @@ async def observe_kubernetes(kube: KubeApi, zone: OneZone) -> Observation:
         lacks_cert_manager=lacks,
         config=await observe_config(kube, zone),
         token=await observe_token(kube, zone),
+        label_patches=await observe_label_patches(kube, zone, volumes),
         unprotected=_unprotected(zone, objects, volumes),
         sealing=await observe_sealing(kube, zone, tasks),
         nodes=await observe_nodes(kube, zone.namespace),
@@ -281,7 +284,7 @@ def _object_keys(zone: OneZone) -> list[ObjectKey]:
         ("Service", naming.any_service_name(name)),
         ("Service", naming.servers_service_name(name)),
         ("Service", naming.console_name(name)),
-        ("EndpointSlice", naming.leader_slice_name(name)),
+        *(("EndpointSlice", route) for route in slice_names(zone)),
         ("PodDisruptionBudget", name),
         ("StatefulSet", name),
     ]
@@ -317,6 +320,7 @@ def parse_pod(live: Manifest) -> ObservedPod:
         created=_moment(metadata.get("creationTimestamp")),
         node=live.get("spec", {}).get("nodeName"),
         address=status.get("podIP"),
+        second_address=next((entry["ip"] for entry in (status.get("podIPs") or [])[1:]), None),
         is_terminating=metadata.get("deletionTimestamp") is not None,
         revision=(metadata.get("labels") or {}).get(naming.REVISION_LABEL),
         is_fenced=_annotations(live).get(naming.FENCED_ANNOTATION) == "true",

@@ -242,6 +242,8 @@ class ObservedPod:
     """What its API port takes, by its spec."""
     seals: bool = False
     """Whether it mounts the sealing key."""
+    second_address: str | None = None
+    """Its address of the other IP family, on a dual-stack cluster."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -398,6 +400,7 @@ class ObservedZone:
         zone_endpoint: the zone's ENDPOINT; read only while the API takes both protocols.
         zone_endpoint_problem: why it could not be read.
         unprotected: the kept Secrets and PVCs that lack ``naming.KEPT_ANNOTATIONS``.
+        label_patches: for the metadata of the Secrets and PVCs that differ from spec.labels.
         nodes: all nodes of the cluster; empty if they cannot be read.
         volume_affinity: by PVC, the nodes that can mount it: all if empty, unknown if absent.
     """
@@ -432,6 +435,7 @@ class ObservedZone:
     zone_endpoint_problem: str = ""
     unprotected: tuple[ObjectKey, ...] = ()
     sealing: ObservedSealing = field(default_factory=ObservedSealing)
+    label_patches: Mapping[ObjectKey, Manifest] = field(default_factory=dict)
     nodes: tuple[ObservedNode, ...] = ()
     volume_affinity: Mapping[str, tuple[NodeSelectorTerm, ...]] = field(default_factory=dict)
 

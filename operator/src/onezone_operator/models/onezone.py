@@ -19,6 +19,7 @@ from onezone_operator.models.base import (
     Model,
     NamespaceName,
     SecretReference,
+    StringMap,
     map_list,
     rules,
 )
@@ -29,12 +30,13 @@ from onezone_operator.models.console import Console
 from onezone_operator.models.endpoint import Endpoint
 from onezone_operator.models.federation import Federation
 from onezone_operator.models.hooks import Events, Hooks
+from onezone_operator.models.jobs import Jobs
 from onezone_operator.models.ldap import Ldap
 from onezone_operator.models.networkpolicy import Cidr, NetworkPolicy
 from onezone_operator.models.oidc import Oidc
 from onezone_operator.models.onegate import OneGate
 from onezone_operator.models.outbound import Outbound
-from onezone_operator.models.pods import Pods
+from onezone_operator.models.pods import ENTRIES_MAX, Pods
 from onezone_operator.models.raft import RaftSettings
 from onezone_operator.models.scheduling import Resources, Scheduling
 from onezone_operator.models.sealing import Sealing, Unsealed
@@ -154,11 +156,18 @@ class OneZoneSpec(Model):
     resources: Resources = Field(default_factory=Resources)
     """What a server requests and may use."""
 
+    jobs: Jobs | None = None
+    """Settings of new Jobs."""
+
+    labels: Annotated[StringMap, Field(max_length=ENTRIES_MAX)] = Field(default_factory=dict)
+    """Labels of all the zone's objects, including pods. The chart's allowed.labels must list them.
+    A change restarts the servers one by one."""
+
     scheduling: Scheduling = Field(default_factory=Scheduling)
     """Where the servers run."""
 
     pods: Pods = Field(default_factory=Pods)
-    """Labels, annotations, variables, volumes and the user of all pods. A change restarts the
+    """Labels, annotations, variables, volumes, DNS and the user of all pods. A change restarts the
     servers one by one."""
 
     update_strategy: UpdateStrategy = Field(default_factory=UpdateStrategy)
@@ -231,6 +240,10 @@ class OneZoneSpec(Model):
     """The operator updates the status and changes nothing else. The zone keeps running."""
 
     @property
+    def job_resources(self) -> Resources | None:
+        return self.jobs.resources if self.jobs else None
+
+    @property
     def has_companions(self) -> bool:
         return self.fire_edge is not None or self.one_flow is not None
 
@@ -295,6 +308,13 @@ class OneZone(Model):
         )
         cluster = {"address_type": address_type, "platform_assigns_users": platform_assigns_users}
         return self.model_copy(update={"spec": spec, **cluster})
+
+    @property
+    def has_second_family(self) -> bool:
+        """Whether the leader Service may use the IP family that is not ``address_type``."""
+        endpoint = self.spec.endpoint
+        families = endpoint.ip_families or [self.address_type]
+        return endpoint.family_policy != "SingleStack" or families != [self.address_type]
 
     @property
     def api(self) -> TlsStatus:

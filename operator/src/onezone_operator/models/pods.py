@@ -7,6 +7,7 @@ from typing import Annotated, Literal
 from pydantic import ConfigDict, Field
 
 from onezone_operator.models.base import Model, StringMap, map_list, rules
+from onezone_operator.models.dns import DnsConfig, HostAlias
 from onezone_operator.models.quantity import Quantity
 
 ENTRIES_MAX = 32
@@ -176,6 +177,22 @@ class Volume(Model):
 class Pods(Model):
     """Additions to every pod of the zone."""
 
+    model_config = ConfigDict(
+        json_schema_extra=rules(
+            (
+                (
+                    "!has(self.dnsPolicy) || self.dnsPolicy != 'None' || has(self.dnsConfig)"
+                    " && has(self.dnsConfig.nameservers) && size(self.dnsConfig.nameservers) > 0"
+                    " && has(self.dnsConfig.searches) && size(self.dnsConfig.searches) > 0"
+                ),
+                (
+                    "dnsPolicy None needs dnsConfig.nameservers, and the cluster's domain"
+                    " (usually cluster.local) in dnsConfig.searches"
+                ),
+            ),
+        )
+    )
+
     labels: _Map = Field(default_factory=dict)
     """Labels. The chart's allowed.podLabels must list them."""
 
@@ -195,6 +212,18 @@ class Pods(Model):
         list[Volume], Field(max_length=ENTRIES_MAX, json_schema_extra=map_list("name"))
     ] = Field(default_factory=list)
     """Volumes, which every container mounts."""
+
+    host_aliases: Annotated[
+        list[HostAlias], Field(max_length=1024, json_schema_extra=map_list("ip"))
+    ] = Field(default_factory=list)
+    """Additions to /etc/hosts, such as hypervisors that no DNS knows."""
+
+    dns_config: DnsConfig | None = None
+    """Additions to /etc/resolv.conf."""
+
+    dns_policy: Literal["ClusterFirst", "None"] | None = None
+    """None: use only dnsConfig, whose name servers must also resolve the cluster's names. Absent:
+    ClusterFirst."""
 
     run_as_user: Annotated[int, Field(ge=1, le=_ID_MAX)] | None = None
     """User ID, and the group that owns the volumes (fsGroup). Absent: 10001, or none with the

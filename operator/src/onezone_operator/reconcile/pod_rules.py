@@ -1,4 +1,4 @@
-"""What no allowlist permits in spec.pods and spec.scheduling.
+"""What no allowlist permits in spec.labels, spec.pods and spec.scheduling.
 
 Nothing here may get around another entry of the allowlist, or change what the operator sets.
 Kubernetes checks some fields only when it creates a pod, which is after the rollout has deleted the
@@ -7,6 +7,7 @@ old one, so they are checked here too.
 
 from __future__ import annotations
 
+import ipaddress
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from fnmatch import fnmatchcase
@@ -25,6 +26,13 @@ _RESERVED_LABELS = {
     "Kubernetes sets it": (
         *("apps.kubernetes.io/*", "batch.kubernetes.io/*", "statefulset.kubernetes.io/*"),
         *(naming.REVISION_LABEL, "pod-template-hash", "controller-uid", "job-name"),
+    ),
+}
+_ROUTING_LABELS = {
+    "it would change how Services are routed": (
+        naming.SERVICE_NAME_LABEL,
+        "endpointslice.kubernetes.io/*",
+        "service.kubernetes.io/*",
     ),
 }
 _RESERVED_ANNOTATIONS = {
@@ -65,7 +73,10 @@ def find_forbidden(zone: OneZone) -> str | None:
     pods = zone.spec.pods
     return next(
         chain(
+            _bad_labels("spec.labels", zone.spec.labels),
+            _reserved("spec.labels", zone.spec.labels, _ROUTING_LABELS),
             _bad_metadata(pods),
+            _bad_addresses(pods),
             _reserved("spec.pods.env", (it.name.upper() for it in pods.env), _RESERVED_VARIABLES),
             _private_objects(zone),
             _overlapping_mounts(pods),
@@ -104,12 +115,29 @@ def _bad_keys(path: str, keys: Iterable[str]) -> Iterator[str]:
             yield f"{path}: {key!r} is not a valid key: after any prefix and /, use {_NAME_RULE}"
 
 
-def _bad_metadata(pods: Pods) -> Iterator[str]:
-    yield from _bad_keys("spec.pods.labels", pods.labels)
-    yield from _reserved("spec.pods.labels", pods.labels, _RESERVED_LABELS)
-    for key, value in pods.labels.items():
+def _bad_labels(path: str, labels: Mapping[str, str]) -> Iterator[str]:
+    yield from _bad_keys(path, labels)
+    yield from _reserved(path, labels, _RESERVED_LABELS)
+    for key, value in labels.items():
         if not _VALUE.fullmatch(value):
-            yield f"spec.pods.labels: the value of {key} is not valid: use {_NAME_RULE}"
+            yield f"{path}: the value of {key} is not valid: use {_NAME_RULE}"
+
+
+def _bad_addresses(pods: Pods) -> Iterator[str]:
+    fields = {
+        "hostAliases": [alias.ip for alias in pods.host_aliases],
+        "dnsConfig.nameservers": pods.dns_config.nameservers if pods.dns_config else [],
+    }
+    for field, addresses in fields.items():
+        for address in addresses:
+            try:
+                ipaddress.ip_address(address)
+            except ValueError:
+                yield f"spec.pods.{field}: {address} is not an IP address"
+
+
+def _bad_metadata(pods: Pods) -> Iterator[str]:
+    yield from _bad_labels("spec.pods.labels", pods.labels)
     for path, entries in _annotations(pods):
         yield from _bad_keys(path, entries)
         yield from _reserved(path, entries, _RESERVED_ANNOTATIONS)

@@ -13,11 +13,13 @@ from onezone_operator.models.backups import BackupStorage
 from onezone_operator.models.observed import Manifest
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonebackup import OneZoneBackup
+from onezone_operator.models.scheduling import Resources
 from onezone_operator.models.sealing import SEALED_SUFFIX, deposit_name
 from onezone_operator.resources.containers import (
     build_auth_volume,
     build_confinement,
     build_job_pod,
+    build_resources,
 )
 from onezone_operator.resources.outbound import build_outbound_access
 from onezone_operator.resources.pod_settings import adapt_pod
@@ -110,6 +112,7 @@ def build_scheduled_backup(zone: OneZone, *, stamp: str, moment: str) -> Manifes
             "name": naming.scheduled_backup_name(zone.name, stamp),
             "namespace": zone.namespace,
             "labels": {
+                **zone.spec.labels,
                 naming.MANAGED_BY_LABEL: naming.OPERATOR,
                 naming.BACKUP_ZONE_LABEL: zone.name,
             },
@@ -147,6 +150,7 @@ def _job(  # noqa: PLR0917 - what the two have in common
             "name": name,
             "namespace": zone.namespace,
             "labels": {
+                **zone.spec.labels,
                 naming.MANAGED_BY_LABEL: naming.OPERATOR,
                 naming.ZONE_LABEL: zone.name,
                 naming.BACKUP_LABEL: backup.uid,
@@ -176,10 +180,7 @@ def _template(
             *access.environment,
         ],
         "terminationMessagePolicy": "FallbackToLogsOnError",
-        "resources": {
-            "requests": {"cpu": "100m", "memory": "128Mi"},
-            "limits": {"memory": "1Gi"},
-        },
+        "resources": build_resources(zone, zone.spec.job_resources or Resources()),
         "securityContext": build_confinement(),
         "volumeMounts": [
             {"name": "auth", "mountPath": "/etc/one/auth", "readOnly": True},

@@ -19,6 +19,7 @@ from onezone_operator.resources.services import (
     build_any_service,
     build_leader_service,
     build_leader_slice,
+    build_second_slice,
     build_servers_service,
 )
 
@@ -72,6 +73,7 @@ def build_children(zone: OneZone, shape: Shape) -> tuple[Manifest, ...]:
         build_any_service(zone),
         build_servers_service(zone),
         build_leader_slice(zone),
+        *([build_second_slice(zone)] if zone.has_second_family else []),
         build_disruption_budget(zone, voters=shape.voters),
         *build_policies(
             zone,

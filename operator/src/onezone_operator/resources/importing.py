@@ -54,13 +54,14 @@ def dry_run_name(zone: OneZone, source: ImportSource) -> str:
     """The Job's name, which changes with everything in the spec that can change its result."""
     described = source.model_dump(exclude={"storage": {"s3": {"web_identity"}}})
     inputs: list[object] = [zone.metadata.uid, described, zone.spec.image, config_digest(zone)]
-    inputs += [build_resources(zone), zone.spec.outbound.model_dump()]
+    inputs += [build_resources(zone, zone.spec.job_resources), zone.spec.outbound.model_dump()]
     # These count only if they are set, so that the Job of an older operator keeps its name.
     s3 = source.storage.s3 if source.storage else None
     optional = (
         s3.web_identity.model_dump() if s3 and s3.web_identity else None,
         zone.spec.pods.model_dump(exclude_defaults=True),
         build_affinity(zone, is_server=False),
+        zone.spec.labels,
         "runAsUser" not in build_user(zone),
     )
     inputs += filter(None, optional)
@@ -71,7 +72,9 @@ def build_dry_run_job(zone: OneZone, source: ImportSource) -> Manifest:
     """The Job whose termination message is the dry run's result."""
     volumes = [build_config_volume(zone), *build_import_volumes(source)]
     volumes += build_outbound_access(zone.spec.outbound).volumes
-    pod = build_job_pod(zone, _container(zone, source, "--dry-run"), volumes, source.storage)
+    container = _container(zone, source, "--dry-run")
+    container["resources"] = build_resources(zone, zone.spec.job_resources)
+    pod = build_job_pod(zone, container, volumes, source.storage)
     # With the label of backups, their NetworkPolicy applies, and no Service selects the pod.
     labels = {"app.kubernetes.io/name": "onezone-import", naming.BACKUP_ZONE_LABEL: zone.name}
     evicted = {"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget"}]}

@@ -23,6 +23,11 @@ def build_owner(zone: OneZone) -> dict[str, Any]:
     }
 
 
+def build_labels(zone: OneZone) -> dict[str, str]:
+    """Return the labels of an object of the zone: those of spec.labels, and the operator's."""
+    return zone.spec.labels | naming.object_labels(zone.name)
+
+
 def build_metadata(
     zone: OneZone, name: str, *, annotations: dict[str, str] | None = None
 ) -> dict[str, Any]:
@@ -30,7 +35,7 @@ def build_metadata(
     metadata: dict[str, Any] = {
         "name": name,
         "namespace": zone.namespace,
-        "labels": naming.object_labels(zone.name),
+        "labels": build_labels(zone),
         "ownerReferences": [build_owner(zone)],
     }
     if annotations:

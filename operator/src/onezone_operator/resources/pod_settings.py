@@ -10,7 +10,7 @@ from typing import Any
 from onezone_operator import naming
 from onezone_operator.models.base import Model
 from onezone_operator.models.onezone import OneZone
-from onezone_operator.models.pods import Volume
+from onezone_operator.models.pods import Pods, Volume
 from onezone_operator.resources.metadata import digest
 
 _VOLUME_PREFIX = "extra-"
@@ -20,7 +20,7 @@ _CLAIM = "persistentVolumeClaim"
 
 
 def adapt_pod(zone: OneZone, template: dict[str, Any]) -> dict[str, Any]:
-    """Return a pod template with the zone's labels, annotations, variables and volumes.
+    """Return a pod template with the zone's labels, annotations, variables, volumes and DNS.
 
     Its spec must start from ``containers.build_pod_basics``. ``reconcile.pod_rules`` has refused
     whatever would collide with the operator's own.
@@ -39,10 +39,23 @@ def adapt_pod(zone: OneZone, template: dict[str, Any]) -> dict[str, Any]:
     if pods.service_account_annotations and "serviceAccountName" in spec:
         annotations[naming.ACCOUNT_ANNOTATION] = digest(pods.service_account_annotations)
     metadata = dict(template["metadata"])
-    for field, added in (("labels", pods.labels), ("annotations", annotations)):
+    for field, added in (("labels", zone.spec.labels | pods.labels), ("annotations", annotations)):
         if added:
             metadata[field] = added | metadata.get(field, {})
-    return {"metadata": metadata, "spec": spec}
+    return {"metadata": metadata, "spec": spec | _resolution(pods, spec.get("hostAliases", []))}
+
+
+def _resolution(pods: Pods, own_aliases: list[dict[str, Any]]) -> dict[str, Any]:
+    """Return a pod's fields for name resolution. An address may appear in only one alias."""
+    names = {alias["ip"]: alias["hostnames"] for alias in own_aliases}
+    for alias in pods.host_aliases:
+        names[alias.ip] = [*names.get(alias.ip, ()), *alias.hostnames]
+    fields = {
+        "hostAliases": [{"ip": ip, "hostnames": hostnames} for ip, hostnames in names.items()],
+        "dnsConfig": pods.dns_config and _stated(pods.dns_config),
+        "dnsPolicy": pods.dns_policy,
+    }
+    return {field: value for field, value in fields.items() if value}
 
 
 def build_affinity(zone: OneZone, *, is_server: bool) -> dict[str, Any]:

@@ -58,7 +58,7 @@ def build_check_job(
         "imagePullPolicy": zone.spec.image_pull_policy,
         "command": command,
         "env": [{"name": "TMPDIR", "value": _SCRATCH}, *access.environment],
-        "resources": build_resources(zone),
+        "resources": build_resources(zone, zone.spec.job_resources),
         "securityContext": build_confinement(),
         "terminationMessagePolicy": "FallbackToLogsOnError",
         "volumeMounts": [{"name": "scratch", "mountPath": _SCRATCH}, *access.mounts],

@@ -9,7 +9,8 @@ from onezone_operator.models.backups import BackupStorage
 from onezone_operator.models.base import SecretReference
 from onezone_operator.models.observed import Manifest
 from onezone_operator.models.onezone import OneZone
-from onezone_operator.resources.metadata import build_metadata
+from onezone_operator.resources.labels import build_label_record
+from onezone_operator.resources.metadata import build_labels, build_metadata
 from onezone_operator.resources.pod import build_pod_template
 
 
@@ -105,8 +106,12 @@ def _claim(zone: OneZone, zone_uuid: str) -> dict[str, Any]:
     return {
         "metadata": {
             "name": naming.DATA_VOLUME,
-            "labels": naming.object_labels(zone.name),
-            "annotations": {naming.UUID_ANNOTATION: zone_uuid, **naming.KEPT_ANNOTATIONS},
+            "labels": build_labels(zone),
+            "annotations": {
+                naming.UUID_ANNOTATION: zone_uuid,
+                **naming.KEPT_ANNOTATIONS,
+                **build_label_record(zone),
+            },
         },
         "spec": spec,
     }

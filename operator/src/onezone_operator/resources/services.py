@@ -10,13 +10,14 @@ from onezone_operator.models.onezone import OneZone
 from onezone_operator.resources.metadata import build_metadata
 
 _METALLB = "metallb.io"
+_OTHER_FAMILY = {"IPv4": "IPv6", "IPv6": "IPv4"}
 
 
 def build_leader_service(zone: OneZone) -> Manifest:
     """Build the leader Service. It has no selector, because the leader writes its slice."""
     endpoint = zone.spec.endpoint
     annotations = dict(endpoint.annotations)
-    spec: dict[str, Any] = {"type": endpoint.type, **build_family(zone)}
+    spec: dict[str, Any] = {"type": endpoint.type, **_leader_families(zone)}
     port: dict[str, Any] = _port("api", naming.API_PORT, target=naming.API_PORT)
     onegate = _onegate(zone, targetPort=naming.ONEGATE_PORT)
     federation = _federation(zone, targetPort=naming.FEDERATION_PORT)
@@ -27,6 +28,10 @@ def build_leader_service(zone: OneZone) -> Manifest:
             annotations[f"{_METALLB}/address-pool"] = endpoint.metallb.pool
     if endpoint.load_balancer_ip:
         spec["loadBalancerIP"] = endpoint.load_balancer_ip
+    if endpoint.load_balancer_class:
+        spec["loadBalancerClass"] = endpoint.load_balancer_class
+    if endpoint.load_balancer_source_ranges:
+        spec["loadBalancerSourceRanges"] = list(endpoint.load_balancer_source_ranges)
     if endpoint.type != "ClusterIP":
         default = "Local" if endpoint.metallb is not None else "Cluster"
         spec["externalTrafficPolicy"] = endpoint.external_traffic_policy or default
@@ -52,6 +57,19 @@ def build_leader_service(zone: OneZone) -> Manifest:
             ],
         },
     }
+
+
+def _leader_families(zone: OneZone) -> dict[str, Any]:
+    """Return the leader Service's IP families and their policy.
+
+    The policy is always stated, because Kubernetes keeps the previous one if it is left out.
+    """
+    endpoint = zone.spec.endpoint
+    policy = endpoint.family_policy
+    families = endpoint.ip_families or build_family(zone).get("ipFamilies")
+    if families and policy == "RequireDualStack":
+        families = [families[0], _OTHER_FAMILY[families[0]]]
+    return {"ipFamilyPolicy": policy, **({"ipFamilies": list(families)} if families else {})}
 
 
 def build_any_service(zone: OneZone) -> Manifest:
@@ -140,13 +158,31 @@ def build_leader_slice(zone: OneZone) -> Manifest:
     }
 
 
+def second_slice_name(zone: OneZone) -> str:
+    """Return the name of the second IP family's slice, which the leader's hook derives likewise."""
+    return f"{naming.leader_slice_name(zone.name)}-{_OTHER_FAMILY[zone.address_type].lower()}"
+
+
+def slice_names(zone: OneZone) -> list[str]:
+    """Return the names of the leader's EndpointSlices: one for each IP family."""
+    second = [second_slice_name(zone)] if zone.has_second_family else []
+    return [naming.leader_slice_name(zone.name), *second]
+
+
+def build_second_slice(zone: OneZone) -> Manifest:
+    """Build the leader's EndpointSlice of the second IP family, without its endpoints."""
+    manifest = build_leader_slice(zone)
+    manifest["metadata"]["name"] = second_slice_name(zone)
+    return manifest | {"addressType": _OTHER_FAMILY[zone.address_type]}
+
+
 def service_account_name(zone: OneZone) -> str:
     """The account of the servers, and of Jobs that reach S3 by web identity."""
     return zone.name
 
 
 def build_access(zone: OneZone) -> tuple[Manifest, Manifest, Manifest]:
-    """ServiceAccount, Role and RoleBinding: one EndpointSlice, and nothing else.
+    """ServiceAccount, Role and RoleBinding: the leader's EndpointSlices, and nothing else.
 
     Before a zone from a sealed backup has servers, its Job may also fill one Secret.
     """
@@ -173,7 +209,7 @@ def build_access(zone: OneZone) -> tuple[Manifest, Manifest, Manifest]:
             {
                 "apiGroups": ["discovery.k8s.io"],
                 "resources": ["endpointslices"],
-                "resourceNames": [naming.leader_slice_name(zone.name)],
+                "resourceNames": slice_names(zone),
                 "verbs": ["get", "patch", "update"],
             },
             *([bundle] if zone.is_unsealing else []),

@@ -10,7 +10,7 @@ from onezone_operator.models.base import SecretReference
 from onezone_operator.models.observed import Manifest
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.tls import TlsStatus
-from onezone_operator.resources.metadata import build_metadata, with_digest
+from onezone_operator.resources.metadata import build_labels, build_metadata, with_digest
 
 _CLUSTER_DOMAIN = "cluster.local"
 
@@ -79,7 +79,7 @@ def build_certificate(zone: OneZone, hosts: tuple[str, ...]) -> Manifest:
         "spec": {
             "secretName": name,
             "secretTemplate": {
-                "labels": naming.object_labels(zone.name),
+                "labels": build_labels(zone),
                 "annotations": dict(naming.KEPT_ANNOTATIONS),
             },
             "dnsNames": [host for host in hosts if not is_address(host)],

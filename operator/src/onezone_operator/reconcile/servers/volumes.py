@@ -22,6 +22,7 @@ from onezone_operator.reconcile.servers.membership import known_size
 from onezone_operator.reconcile.steps import ExpandVolume, RecreateStatefulSet, Step, Wait
 from onezone_operator.reconcile.verdict import Verdict
 from onezone_operator.resources.children import Shape, build_sized_stateful_set
+from onezone_operator.resources.labels import build_label_patch
 
 CONDITION = "VolumesInSync"
 REFUSED = "ExpansionRefused"
@@ -60,6 +61,9 @@ def _template_difference(zone: OneZone, observed: ObservedZone) -> str | None:
             f"new volumes get storage class {name or 'default'}, storage.storageClassName is "
             f"{wanted}"
         )
+    claim = observed.objects["StatefulSet", zone.name]["spec"]["volumeClaimTemplates"][0]
+    if build_label_patch(zone, claim["metadata"]) is not None:
+        return "new volumes get other labels than spec.labels"
     return None
 
 

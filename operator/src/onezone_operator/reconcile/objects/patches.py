@@ -1,0 +1,61 @@
+"""Plans the changes that no manifest describes: labels of Secrets and PVCs, and a second route."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from onezone_operator import naming
+from onezone_operator.models.observed import Manifest, ObservedZone
+from onezone_operator.models.onezone import OneZone
+from onezone_operator.reconcile.steps import DeleteObject, Step
+from onezone_operator.resources.services import second_slice_name
+
+_SLICE = "EndpointSlice"
+
+
+@dataclass(frozen=True, slots=True)
+class PatchObject(Step):
+    """Change one part of an object with a merge patch."""
+
+    kind: str
+    name: str
+    part: str
+    change: Manifest
+
+    @property
+    def sentence(self) -> str:
+        return f"Updating the {self.part} of {self.kind} {self.name}"
+
+
+def plan_labels(observed: ObservedZone) -> Step | None:
+    """Give the next Secret or PVC the labels of the spec."""
+    if not observed.label_patches:
+        return None
+    key = min(observed.label_patches)
+    return PatchObject(*key, "labels", {"metadata": observed.label_patches[key]})
+
+
+def plan_second_route(zone: OneZone, observed: ObservedZone) -> Step | None:
+    """Point the second IP family's slice at the same pod as the first, or delete it if unused.
+
+    It has no term of its own, so whatever repairs or clears the first slice also reaches this one.
+    The leader's hook normally copies the route before the operator does.
+    """
+    name = second_slice_name(zone)
+    second = observed.objects.get((_SLICE, name))
+    first = observed.objects.get((_SLICE, naming.leader_slice_name(zone.name)))
+    if first is None or second is None or second["metadata"].get("deletionTimestamp"):
+        return None
+    if not zone.has_second_family:
+        return DeleteObject(_SLICE, name, second["metadata"]["uid"], "whose IP family is unused")
+    endpoints = [
+        {**endpoint, "addresses": [pod.second_address]}
+        for endpoint in first.get("endpoints") or ()
+        for pod in observed.pods
+        if pod.second_address and endpoint["addresses"] == [pod.address]
+    ]
+    present = [endpoint["addresses"] for endpoint in second.get("endpoints") or ()]
+    if present == [endpoint["addresses"] for endpoint in endpoints]:
+        return None
+    version = {"resourceVersion": second["metadata"].get("resourceVersion")}
+    return PatchObject(_SLICE, name, "endpoints", {"metadata": version, "endpoints": endpoints})
