@@ -14,6 +14,7 @@ from functools import singledispatchmethod
 from onezone_operator import naming
 from onezone_operator.errors import FactsChanged, Invalid, ZoneFailure
 from onezone_operator.execute.bundles import Bundles
+from onezone_operator.execute.routes import confirm_quorum
 from onezone_operator.kube.apply import (
     add_to_secret,
     annotate_secret,
@@ -56,6 +57,7 @@ from onezone_operator.kube.volumes import delete_stateful_set, expand_volume
 from onezone_operator.models.observed import Manifest, ObservedZone, ServerReport
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.sealing_steps import BundleStep
+from onezone_operator.reconcile.servers.routing import ResetRoute
 from onezone_operator.reconcile.steps import (
     AnnounceAuthority,
     ApplyObjects,
@@ -460,7 +462,13 @@ class Executor:
             await delete_pod(self.kube, self.zone, step.server, uid=step.pod_uid)
 
     @_do.register
-    async def _repair_route(self, step: RepairRoute) -> None:
+    async def _reset_route(self, step: ResetRoute) -> None:
+        await confirm_quorum(self.zone_api, self.zone, self.observed, step.repair)
+        seen = self.observed.objects["EndpointSlice", naming.leader_slice_name(self.zone.name)]
+        await self._repair_route(step.repair, seen["metadata"]["resourceVersion"])
+
+    @_do.register
+    async def _repair_route(self, step: RepairRoute, obsolete_version: str = "") -> None:
         await write_route(
             self.kube,
             self.zone,
@@ -469,4 +477,5 @@ class Executor:
             node=step.node,
             pod_uid=step.pod_uid,
             term=step.term,
+            obsolete_version=obsolete_version,
         )

@@ -248,8 +248,11 @@ async def write_route(
     node: str | None,
     pod_uid: str,
     term: int,
+    obsolete_version: str = "",
 ) -> None:
     """Point the leader's EndpointSlice at a pod, unless it was written in a later term.
+
+    A slice whose resourceVersion is ``obsolete_version`` is replaced whatever its term.
 
     Raises:
         FactsChanged: it was written meanwhile, or carries a later term.
@@ -258,7 +261,8 @@ async def write_route(
     live = await kube.get("EndpointSlice", zone.namespace, name)
     annotations = live["metadata"].get("annotations") or {}
     known = annotations.get(naming.TERM_ANNOTATION, "0")
-    if known.isdecimal() and int(known) > term:
+    is_obsolete = live["metadata"]["resourceVersion"] == obsolete_version
+    if known.isdecimal() and int(known) > term and not is_obsolete:
         raise FactsChanged(f"the route was written in term {known}, later than {term}")
     endpoint: dict[str, Any] = {
         "addresses": [address],

@@ -28,6 +28,7 @@ from onezone_operator.models.observed import (
 )
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.plan import plan
+from onezone_operator.reconcile.servers.routing import ResetRoute
 from onezone_operator.reconcile.steps import (
     ApplyObjects,
     CreateAuthority,
@@ -194,6 +195,11 @@ def _(step: ReplacePod, world: _World) -> ObservedZone:
 @_after.register
 def _(step: FenceServer, world: _World) -> ObservedZone:
     return _with_fence(world.observed, step.server, is_fenced=step.is_fenced)
+
+
+@_after.register
+def _(step: ResetRoute, world: _World) -> ObservedZone | None:
+    return _after(step.repair, world)
 
 
 @_after.register

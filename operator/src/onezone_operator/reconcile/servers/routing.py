@@ -1,20 +1,36 @@
 """Checks that the leader Service routes to the leader, and plans its repair.
 
 Normally the leader writes the route itself, within moments. The operator only repairs a route that
-stays wrong, and never overwrites one from a later term.
+stays wrong. Unlike a leader, it may also lower the route's term, after volumes went back in time.
 """
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from datetime import datetime, timedelta
 
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.quorum import Diagnosis
-from onezone_operator.reconcile.steps import RepairRoute, Step
+from onezone_operator.reconcile.steps import Notice, RepairRoute, Step
 
 GRACE = timedelta(seconds=3)
 """Time for the leader's own hook, which retries by itself."""
+
+
+@dataclass(frozen=True, slots=True)
+class ResetRoute(Step):
+    """Repair a route of a later term, if it is unchanged and a quorum still confirms the leader."""
+
+    repair: RepairRoute
+
+    @property
+    def sentence(self) -> str:
+        return f"{self.repair.sentence}: the zone has gone back from the route's later term"
+
+    @property
+    def notice(self) -> Notice:
+        return Notice("Warning", "RouteRepaired", self.sentence)
 
 
 def route_difference(observed: ObservedZone, diagnosis: Diagnosis) -> str | None:
@@ -30,6 +46,8 @@ def route_difference(observed: ObservedZone, diagnosis: Diagnosis) -> str | None
     if route.addresses != (pod.address,):
         led = route.leader or ", ".join(route.addresses)
         return f"the leader Service routes to {led}, not to {leader.name}"
+    if (route.term or 0) > leader.term:  # The next leaders could not write it.
+        return f"the route has term {route.term}, but {leader.name} leads in term {leader.term}"
     return None
 
 
@@ -42,11 +60,11 @@ def plan_route(
     pod = observed.pod(leader.name)
     if route_difference(observed, diagnosis) is None or pod is None or pod.address is None:
         return None
-    if observed.route is not None and (observed.route.term or 0) > leader.term:
-        return None
     known = zone.status.condition("RoutingInSync")
     if known is None or known.status == "True":
         return None
     if now - datetime.fromisoformat(known.last_transition_time) < GRACE:
         return None
-    return RepairRoute(leader.name, pod.address, pod.node, pod.uid, leader.term)
+    repair = RepairRoute(leader.name, pod.address, pod.node, pod.uid, leader.term)
+    is_later = observed.route is not None and (observed.route.term or 0) > leader.term
+    return ResetRoute(repair) if is_later else repair

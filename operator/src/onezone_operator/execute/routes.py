@@ -1,0 +1,28 @@
+"""Takes the leader Service's route back from a term that the zone has lost."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from onezone_operator.errors import FactsChanged
+from onezone_operator.models.observed import ObservedZone
+from onezone_operator.models.onezone import OneZone
+from onezone_operator.reconcile.identity import zone_uuid
+from onezone_operator.reconcile.quorum import diagnose
+from onezone_operator.reconcile.steps import RepairRoute
+from onezone_operator.zone.interface import ZoneApi
+
+
+async def confirm_quorum(
+    zone_api: ZoneApi, zone: OneZone, observed: ObservedZone, route: RepairRoute
+) -> None:
+    """Ask all servers again, and raise ``FactsChanged`` unless a quorum is in the route's term.
+
+    The slice was read before this. A majority voted for its writer, and terms only grow, so a
+    majority that is in a lower term afterwards has gone back in time.
+    """
+    addresses = {pod.name: pod.address for pod in observed.pods if pod.address}
+    current = replace(observed, reports=await zone_api.read_reports(addresses))
+    leader = diagnose(current, zone_uuid=zone_uuid(zone, observed)).leader
+    if leader is None or (leader.name, leader.term) != (route.leader, route.term):
+        raise FactsChanged(f"no quorum confirms {route.leader} in term {route.term} any more")
