@@ -208,6 +208,19 @@
   - events
   verbs:
   - create
+  - list
+- apiGroups:
+  - ''
+  resources:
+  - pods
+  verbs:
+  - create
+- apiGroups:
+  - ''
+  resources:
+  - resourcequotas
+  verbs:
+  - list
 - apiGroups:
   - networking.k8s.io
   resources:

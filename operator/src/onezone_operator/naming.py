@@ -71,6 +71,12 @@ REVISION_LABEL: Final = "controller-revision-hash"
 SERVICE_NAME_LABEL: Final = "kubernetes.io/service-name"
 SLICE_MANAGED_BY_LABEL: Final = "endpointslice.kubernetes.io/managed-by"
 
+REWRITTEN_ANNOTATION: Final = f"{GROUP}/rewritten"
+"""On an object: the fields that admission has rewritten, with the applied and the stored value."""
+
+SKIP_DRY_RUN_ANNOTATION: Final = f"{GROUP}/skip-dry-run"
+"""On a OneZone, "true": add and restart servers without a dry run of their pods."""
+
 DESIRED_ANNOTATION: Final = f"{GROUP}/desired"
 """Hash of the applied manifest. Only this reveals that a field was removed from it."""
 
@@ -460,7 +466,11 @@ RBAC_RULES: Final[tuple[dict[str, list[str]], ...]] = (
         "resources": ["networkpolicies"],
         "verbs": [*_CHILD],
     },
-    {"apiGroups": [""], "resources": ["events"], "verbs": ["create"]},
+    # Listed to find out why a pod or an address is missing: see kube.refusals.
+    {"apiGroups": [""], "resources": ["events"], "verbs": ["create", "list"]},
+    # Only for dry runs: see execute.admission.
+    {"apiGroups": [""], "resources": ["pods"], "verbs": ["create"]},
+    {"apiGroups": [""], "resources": ["resourcequotas"], "verbs": ["list"]},
     # Only for zones whose console has an Ingress.
     {
         "apiGroups": ["networking.k8s.io"],

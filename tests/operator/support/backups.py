@@ -43,6 +43,8 @@ class Backups(Servers):
                 del self.objects[(kind, name)]
                 self.job_pods.pop(name, None)
             elif "status" not in job:
+                if "left" not in job and not self.admits(job, "Pod", name, job["spec"]["template"]):
+                    continue
                 job["left"] = job.get("left", self.job_takes) - 1
                 if job["left"] < 0:
                     self._finish(name, job)

@@ -12,7 +12,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 from onezone_operator import naming
-from onezone_operator.errors import Conflict, Forbidden, Invalid, NotFound
+from onezone_operator.errors import Conflict, Forbidden, Invalid, KubeError, NotFound
 from onezone_operator.kube.interface import KINDS
 from onezone_operator.models.quantity import amount
 from onezone_operator.resources.metadata import digest
@@ -72,6 +72,8 @@ class Cluster:
     """Every call. Reads start with ``READING``."""
     job_pods: dict[str, dict[str, Any]] = field(default_factory=dict)
     """The pods of finished backup Jobs, kept apart from the servers' pods."""
+    policies: list[Any] = field(default_factory=list)
+    """Admission policies: see ``support.admission``."""
     cut_before: int | None = None
     cut_after: int | None = None
     is_dead: bool = False
@@ -146,6 +148,7 @@ class Cluster:
             raise Conflict(name)
         if live is not None and not conditions.items() <= live["metadata"].items():
             raise Conflict(name)
+        self._admit(kind, name, manifest)
         if (kind, name) == ("StatefulSet", ZONE):
             self.check_resize(manifest["spec"]["replicas"])
             if live is not None:
@@ -165,12 +168,49 @@ class Cluster:
         assert manager
         kind, name = manifest["kind"], manifest["metadata"]["name"]
         self._begin(f"create {kind}", writes=True)
+        manifest = _copy(manifest)
+        self._admit(kind, name, manifest)
         if (kind, name) in self.objects:
             raise Conflict(name)
         if kind != "Event":
             self.put(kind, name, _copy(manifest))
         self._end()
         return manifest
+
+    async def try_create(self, manifest: dict[str, Any]) -> None:
+        kind, name = manifest["kind"], manifest["metadata"]["name"]
+        self._begin(f"read admission of {kind} {name}")
+        self._end()
+        self._admit(kind, name, _copy(manifest))
+        if (kind, name) in self.objects:
+            raise Conflict(name)
+
+    async def list_warnings(self, namespace: str, *, uid: str) -> list[dict[str, Any]]:
+        events = await self.list_objects("Event", namespace, selector="")
+        return [event for event in events if event["involvedObject"].get("uid") == uid]
+
+    def _admit(self, kind: str, name: str, content: dict[str, Any]) -> None:
+        for policy in self.policies:
+            policy(kind, name, content)
+
+    def admits(self, owner: dict[str, Any], kind: str, name: str, template: dict[str, Any]) -> bool:
+        """Whether a controller may create an object. If not, its owner gets an Event."""
+        try:
+            if self.policies:
+                self._admit(kind, name, _copy(template))
+        except KubeError as error:
+            self.warn(owner, "FailedCreate", f"create {kind} {name} failed: {error}")
+            return False
+        return True
+
+    def warn(self, live: dict[str, Any], reason: str, message: str) -> None:
+        """Record a Warning Event of a controller, or its repetition."""
+        uid, moment = live["metadata"]["uid"], self.now.isoformat()
+        name = digest([uid, reason, message])
+        if ("Event", name) not in self.objects:
+            event = {"involvedObject": {"uid": uid}, "reason": reason, "message": message}
+            self.put("Event", name, {**event, "firstTimestamp": moment})
+        self.objects["Event", name]["lastTimestamp"] = moment
 
     async def patch(
         self,
@@ -320,6 +360,8 @@ class Cluster:
         for name in sorted(wanted):
             claim = f"{naming.DATA_VOLUME}-{name}"
             if ("PersistentVolumeClaim", claim) not in self.objects:
+                if not self.admits(live, "PersistentVolumeClaim", claim, {}):
+                    continue
                 self._make_claim(claim, live["spec"]["volumeClaimTemplates"][0])
                 self.disks[name] = Disk()
             owner = {"kind": "StatefulSet", "uid": live["metadata"]["uid"]}
@@ -327,7 +369,8 @@ class Cluster:
             self._claim(name)["metadata"]["ownerReferences"] = owners
             # Wait for a terminating PVC of an earlier pod.
             if ("Pod", name) not in self.objects and "condemned" not in self._claim(name):
-                self._make_pod(name, live["spec"]["template"], revision)
+                if self.admits(live, "Pod", name, live["spec"]["template"]):
+                    self._make_pod(name, live["spec"]["template"], revision)
 
     def _make_claim(self, name: str, template: dict[str, Any]) -> None:
         claim = _copy(template)
@@ -378,6 +421,7 @@ class Cluster:
             "founding": config.get(naming.FORCED_BOOTSTRAP_KEY, ""),
             "config": config[naming.CONFIG_KEY],
         }
+        self._admit("Pod", name, pod)
         self.put("Pod", name, pod)
 
     def run_pods(self, ready: set[str]) -> None:

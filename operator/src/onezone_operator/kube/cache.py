@@ -36,6 +36,9 @@ That is safe: such an object is only ever created, not updated, so a concurrent 
 conflict.
 """
 
+WARNINGS_SECONDS = 5.0
+"""How long an object's Events are cached. They are not watched: a cluster has too many."""
+
 REMEMBERED_MAX = 10_000
 """Pending writes and cached misses above which obsolete ones are pruned."""
 
@@ -78,6 +81,7 @@ class CachedKube:
         self._cluster = cluster
         self._awaited: dict[Key, Callable[[], bool]] = {}
         self._absent: dict[Key, float] = {}
+        self._warnings: dict[str, tuple[float, list[Manifest]]] = {}
 
     async def get(self, kind: str, namespace: str, name: str) -> Manifest:
         if kind == "PersistentVolume" and self._cluster is not None:
@@ -136,6 +140,17 @@ class CachedKube:
         written = await self._api.create(manifest, manager=manager)
         self._await_version(key, written)
         return written
+
+    async def try_create(self, manifest: Manifest) -> None:
+        await self._api.try_create(manifest)
+
+    async def list_warnings(self, namespace: str, *, uid: str) -> list[Manifest]:
+        oldest = self._clock() - WARNINGS_SECONDS
+        self._warnings = {key: entry for key, entry in self._warnings.items() if entry[0] > oldest}
+        if uid not in self._warnings:
+            events = await self._api.list_warnings(namespace, uid=uid)
+            self._warnings[uid] = self._clock(), events
+        return self._warnings[uid][1]
 
     async def patch(
         self,

@@ -46,6 +46,7 @@ KINDS = {
     "PersistentVolumeClaim": Resource("v1", "persistentvolumeclaims"),
     "Pod": Resource("v1", "pods"),
     "PodDisruptionBudget": Resource("policy/v1", "poddisruptionbudgets"),
+    "ResourceQuota": Resource("v1", "resourcequotas"),
     "Role": Resource("rbac.authorization.k8s.io/v1", "roles"),
     "RoleBinding": Resource("rbac.authorization.k8s.io/v1", "rolebindings"),
     "Secret": Resource("v1", "secrets"),
@@ -56,7 +57,7 @@ KINDS = {
 
 
 class KubeApi(Protocol):
-    """Six verbs on objects. A kind that has no namespace ignores that argument.
+    """The verbs on objects. A kind that has no namespace ignores that argument.
 
     Each has a timeout, and raises a ``KubeError`` on failure.
     """
@@ -79,6 +80,14 @@ class KubeApi(Protocol):
 
     async def create(self, manifest: Manifest, *, manager: str) -> Manifest:
         """Create an object, or raise ``Conflict`` if the name is taken."""
+        ...
+
+    async def try_create(self, manifest: Manifest) -> None:
+        """Create an object as a dry run: raise what ``create`` would, and store nothing."""
+        ...
+
+    async def list_warnings(self, namespace: str, *, uid: str) -> list[Manifest]:
+        """List the Warning Events of the object with this uid."""
         ...
 
     async def patch(
