@@ -75,6 +75,16 @@ allowed:
   nodeLabels: ["*"]
   # allowed.affinityNamespaces: other namespaces in pod affinity. Anti-affinity also keeps their pods away from a server's node.
   affinityNamespaces: []
+  # allowed.loadBalancerClasses: classes of load balancers that a zone asks for by name. The default needs no entry.
+  loadBalancerClasses: []
+  # allowed.hostAliases: entries of the pods' /etc/hosts, as <name>=<address>. They can redirect any allowed name.
+  hostAliases: []
+  # allowed.nameservers: addresses of name servers in spec.pods.dnsConfig. They can redirect any allowed name.
+  nameservers: []
+  # allowed.searchDomains: search domains in spec.pods.dnsConfig. Their owners can redirect any allowed name.
+  searchDomains: []
+  # allowed.labels: labels of all a zone's objects and pods, as <key>=<value>. Other controllers select by them.
+  labels: []
   # allowed.podLabels: labels of a zone's pods, as <key>=<value>. Services, NetworkPolicies and webhooks select by them.
   podLabels: []
   # allowed.podAnnotations: annotations of a zone's pods, as <key>=<value>. Webhooks and network plugins obey them.

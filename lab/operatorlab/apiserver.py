@@ -52,6 +52,7 @@ class ApiServer:
         controllers: the controllers of kube-controller-manager to run; none if empty.
         audit: whether to log every request, for ``requests``.
         directory: for its files; a temporary one by default.
+        service_networks: the Services' network, or one of each IP family separated by a comma.
     """
 
     def __init__(
@@ -60,7 +61,9 @@ class ApiServer:
         controllers: Iterable[str] = (),
         audit: bool = True,
         directory: Path | None = None,
+        service_networks: str = "10.96.0.0/16",
     ) -> None:
+        self._service_networks = service_networks
         self._scratch = None if directory else tempfile.TemporaryDirectory(prefix="apiserver-")
         self.directory = directory or Path(self._scratch.name if self._scratch else "")
         self._controllers = tuple(controllers)
@@ -110,7 +113,7 @@ class ApiServer:
             "--bind-address=127.0.0.1",
             "--advertise-address=127.0.0.1",
             "--endpoint-reconciler-type=none",
-            "--service-cluster-ip-range=10.96.0.0/16",
+            f"--service-cluster-ip-range={self._service_networks}",
             "--authorization-mode=RBAC",
             f"--client-ca-file={made.authority}",
             f"--tls-cert-file={made.server_certificate}",

@@ -75,6 +75,9 @@ OneZone:
   - keys: [spec, endpoint, metallb, pool]
     list: addresses
     form: text
+  - keys: [spec, endpoint, loadBalancerClass]
+    list: loadBalancerClasses
+    form: text
   - keys: [spec, endpoint, annotations]
     list: serviceAnnotations
     form: pairs
@@ -90,6 +93,18 @@ OneZone:
   - keys: [spec, console, ingress, annotations]
     list: ingressAnnotations
     form: pairs
+  - keys: [spec, labels]
+    list: labels
+    form: pairs
+  - keys: [spec, pods, hostAliases]
+    list: hostAliases
+    form: hostAlias
+  - keys: [spec, pods, dnsConfig, nameservers]
+    list: nameservers
+    form: text
+  - keys: [spec, pods, dnsConfig, searches]
+    list: searchDomains
+    form: text
   - keys: [spec, pods, labels]
     list: podLabels
     form: pairs

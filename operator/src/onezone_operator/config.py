@@ -92,6 +92,21 @@ class Allowed(BaseModel):
     affinity_namespaces: Patterns = ()
     """Other namespaces in pod affinity: anti-affinity also keeps their pods away from a node."""
 
+    load_balancer_classes: Patterns = ()
+    """Classes of load balancers that a zone asks for by name. The default needs no entry."""
+
+    host_aliases: Patterns = ()
+    """Entries of the pods' /etc/hosts, as name=address. They can redirect any allowed name."""
+
+    nameservers: Patterns = ()
+    """Addresses of name servers in spec.pods.dnsConfig. They can redirect any allowed name."""
+
+    search_domains: Patterns = ()
+    """Search domains in spec.pods.dnsConfig. Their owners can redirect any allowed name."""
+
+    labels: Patterns = ()
+    """Labels of all a zone's objects and pods, as key=value. Other controllers select by them."""
+
     pod_labels: Patterns = ()
     """Labels of pods, as key=value: Services, NetworkPolicies and webhooks select by them."""
 

@@ -4,6 +4,7 @@ import os
 import sqlite3
 
 import pytest
+import structlog
 
 from oned.model.accounts.users import User
 from oned.model.tables.entry import decode, encode
@@ -56,6 +57,17 @@ def test_servers_of_a_zone_write_the_same_files(zone, tmp_path):
     assert found == {f"{name}_auth": "serveradmin:right\n" for name in service_files.SERVICES}
     (forecasts,) = (tmp_path / "a" / "remotes" / "etc" / "im").glob("*-probes.d/forecast.conf")
     assert "enabled: false" in forecasts.read_text()
+
+
+def test_a_read_only_parent_of_mounted_hooks_is_left_alone(zone, tmp_path, monkeypatch):
+    remotes = tmp_path / "remotes"
+    (remotes / "hooks").mkdir(parents=True)
+    monkeypatch.setattr(os, "access", lambda path, _: path != remotes)  # root may write anywhere
+    with structlog.testing.capture_logs() as logs:
+        service_files.provide(tmp_path, zone)
+    assert "sunstone_auth" in written(tmp_path)
+    assert not (remotes / "etc").exists()
+    assert not [line for line in logs if line["log_level"] == "warning"]
 
 
 def test_what_works_or_was_chosen_is_kept(zone, tmp_path):

@@ -222,3 +222,30 @@
   spec: {bootstrap: {restore: {backupRef: {name: now}, ignore: [ldap]}}}
   message: ignore needs a sealed backup
   model: false
+- title: a class without a load balancer
+  spec: {endpoint: {loadBalancerClass: example.org/lb}}
+  message: loadBalancerClass needs
+  model: false
+- title: source ranges without a load balancer
+  spec: {endpoint: {type: NodePort, loadBalancerSourceRanges: [192.0.2.0/24]}}
+  message: loadBalancerSourceRanges needs
+  model: false
+- title: an IP family twice
+  spec: {endpoint: {ipFamilies: [IPv4, IPv4]}}
+  message: must differ
+  model: false
+- title: one pinned address for two IP families
+  spec: {endpoint: {type: LoadBalancer, ipFamilies: [IPv4, IPv6], metallb: {address: 192.0.2.1}}}
+  message: one address for each IP family
+  model: false
+- title: two pinned addresses that may get one IP family
+  spec: {endpoint: {type: LoadBalancer, ipFamilyPolicy: PreferDualStack, metallb: {address: "192.0.2.1,2001:db8::1"}}}
+  message: one address for each IP family
+  model: false
+- title: no name server
+  spec: {pods: {dnsPolicy: None}}
+  message: dnsPolicy None needs
+  model: false
+- title: a second line in an option of the resolver
+  spec: {pods: {dnsConfig: {options: [{name: ndots, value: "1\nnameserver 192.0.2.1"}]}}}
+  message: dnsConfig.options

@@ -45,6 +45,8 @@ class Environment:
             When it is stopped, a leader keeps leading half as long before it transfers leadership,
             and every server keeps answering that long afterwards.
         is_located: whether its endpoint is configured, rather than guessed from its name.
+        pod_ips: all addresses of the pod, separated by commas. With two, the hook also writes the
+            EndpointSlice of the second IP family.
     """
 
     server_name: str
@@ -63,6 +65,7 @@ class Environment:
     namespace: str = ""
     route_seconds: float = 0.0
     is_located: bool = True
+    pod_ips: tuple[str, ...] = ()
 
     @property
     def key_file(self) -> Path:
@@ -115,6 +118,7 @@ def load_environment(config: Config, environ: Mapping[str, str] | None = None) -
         node_name=given.get("ONED_NODE_NAME", ""),
         pod_name=given.get("ONED_POD_NAME", ""),
         pod_ip=given.get("ONED_POD_IP", ""),
+        pod_ips=tuple(filter(None, given.get("ONED_POD_IPS", "").split(","))),
         namespace=given.get("ONED_NAMESPACE", ""),
         route_seconds=_seconds(given, "ONED_ROUTE_SECONDS"),
         is_located="ONED_SERVER_ENDPOINT" in given,

@@ -24,6 +24,7 @@ __all__ = [
     "Yield",
     "decide",
     "decide_release",
+    "decide_second",
     "term_of",
 ]
 
@@ -148,6 +149,16 @@ def decide(observed: Slice, *, term: int, me: Me) -> Decision:
             "ports": wanted["ports"],
         }
     )
+
+
+def decide_second(observed: Slice, *, me: Me) -> Write | Keep:
+    """Decide what the holder of the first slice writes to that of the second IP family.
+
+    It has no term. The caller reads it, confirms that it still holds the first one, and only then
+    writes, so a former leader's late write conflicts with its successor's.
+    """
+    wanted = {"endpoints": [me.endpoint()]}
+    return Keep() if _contains(observed, wanted) else Write({**observed, **wanted})
 
 
 def decide_release(observed: Slice, *, term: int, me: Me) -> Write | Keep:

@@ -62,7 +62,14 @@ def missing_forecasts(var: Path) -> Iterator[tuple[Path, str]]:
 
 
 def _wanted(var: Path, reader: Reader) -> Iterator[tuple[Path, str]]:
-    yield from missing_forecasts(var)
+    yield from _missing_credentials(var, reader)
+    # In a pod, the parent of mounted hook scripts belongs to root, and FireEdge runs elsewhere.
+    remotes = var / "remotes"
+    if not remotes.exists() or os.access(remotes, os.W_OK) or (remotes / "etc").exists():
+        yield from missing_forecasts(var)
+
+
+def _missing_credentials(var: Path, reader: Reader) -> Iterator[tuple[Path, str]]:
     password = services.password(reader)
     if not password:
         return

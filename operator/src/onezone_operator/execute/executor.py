@@ -52,10 +52,12 @@ from onezone_operator.kube.federation import read_token
 from onezone_operator.kube.importing import read_imported_key
 from onezone_operator.kube.interface import KubeApi
 from onezone_operator.kube.observe import Credentials
+from onezone_operator.kube.patches import patch_object
 from onezone_operator.kube.ssh import create_ssh_files
 from onezone_operator.kube.volumes import delete_stateful_set, expand_volume
 from onezone_operator.models.observed import Manifest, ObservedZone, ServerReport
 from onezone_operator.models.onezone import OneZone
+from onezone_operator.reconcile.objects.patches import PatchObject
 from onezone_operator.reconcile.sealing_steps import BundleStep
 from onezone_operator.reconcile.servers.routing import ResetRoute
 from onezone_operator.reconcile.steps import (
@@ -135,6 +137,10 @@ class Executor:
     @_do.register
     async def _set_credentials_owner(self, step: SetCredentialsOwner) -> None:
         await set_secret_owner(self.kube, self.zone, step.secret, owned=step.owned)
+
+    @_do.register
+    async def _patch_object(self, step: PatchObject) -> None:
+        await patch_object(self.kube, self.zone, (step.kind, step.name), step.change)
 
     @_do.register
     async def _protect_objects(self, step: ProtectObjects) -> None:

@@ -17,6 +17,7 @@ from onezone_operator.models.observed import Manifest, ObjectKey
 from onezone_operator.models.onezone import Metadata, OneZone
 from onezone_operator.models.onezonetask import OneZoneTask, OneZoneTaskStatus
 from onezone_operator.models.status import OneZoneStatus
+from onezone_operator.resources.labels import build_label_record
 from onezone_operator.resources.metadata import build_metadata
 
 _CONDITIONAL = frozenset({"StatefulSet", "ConfigMap"})
@@ -100,6 +101,7 @@ async def replace_secret(
         await create_secret(kube, zone, name, values, live=None, kind=kind)
         return
     metadata: dict[str, Any] = build_metadata(zone, name)
+    metadata["labels"] = naming.object_labels(zone.name)  # spec.labels have their own step
     metadata["resourceVersion"] = live["metadata"]["resourceVersion"]
     if annotations:
         metadata["annotations"] = dict(annotations)
@@ -155,6 +157,7 @@ def _build_secret(
 ) -> Manifest:
     if name in naming.kept_secret_names(zone.name):
         annotations = {**naming.KEPT_ANNOTATIONS, **(annotations or {})}
+    annotations = build_label_record(zone) | (annotations or {})
     metadata = build_metadata(zone, name, annotations=annotations)
     if not owned:
         del metadata["ownerReferences"]

@@ -42,11 +42,10 @@ async def observe_spare_slice(kube: KubeApi, zone: OneZone) -> dict[ObjectKey, M
         return {}
     kind, name = "EndpointSlice", second_slice_name(zone)
     slices = await kube.list_objects(kind, zone.namespace, selector=naming.zone_selector(zone.name))
-    return {
-        (kind, name): {"kind": kind, **live}
-        for live in slices
-        if live["metadata"]["name"] == name and not is_foreign(zone, live)
-    }
+    for live in slices:
+        if live["metadata"]["name"] == name and not is_foreign(zone, live):
+            return {(kind, name): {"kind": kind, **live}}
+    return {}
 
 
 async def patch_object(kube: KubeApi, zone: OneZone, key: ObjectKey, change: Manifest) -> None:

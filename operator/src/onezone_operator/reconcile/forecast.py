@@ -27,6 +27,7 @@ from onezone_operator.models.observed import (
     ServerReport,
 )
 from onezone_operator.models.onezone import OneZone
+from onezone_operator.reconcile.objects.patches import PatchObject
 from onezone_operator.reconcile.plan import plan
 from onezone_operator.reconcile.servers.routing import ResetRoute
 from onezone_operator.reconcile.steps import (
@@ -125,6 +126,16 @@ def _(step: CreateSshKey, world: _World) -> ObservedZone:
 @_after.register
 def _(_: WriteConfigSecret, world: _World) -> ObservedZone:
     return replace(world.observed, config=replace(world.observed.config, is_written=True))
+
+
+@_after.register
+def _(step: PatchObject, world: _World) -> ObservedZone:
+    key, observed = (step.kind, step.name), world.observed
+    if key not in observed.label_patches:
+        patched = observed.objects[key] | {step.part: step.change[step.part]}
+        return replace(observed, objects={**observed.objects, key: patched})
+    remaining = {other: patch for other, patch in observed.label_patches.items() if other != key}
+    return replace(observed, label_patches=remaining)
 
 
 @_after.register

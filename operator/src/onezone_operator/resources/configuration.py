@@ -72,7 +72,8 @@ def render_oned_conf(
 
 def _own_attributes(zone: OneZone, shared: Mapping[str, str]) -> str:
     address = naming.ANY_ADDRESS[zone.address_type]
-    events = f'HM_MAD = [ ARGUMENTS = "-p {naming.EVENTS_PORT} -b {address}" ]\n'
+    for_clients = naming.ANY_ADDRESS["IPv6"] if zone.has_second_family else address
+    events = f'HM_MAD = [ ARGUMENTS = "-p {naming.EVENTS_PORT} -b {for_clients}" ]\n'
     raft = zone.spec.raft
     # The default is left out: any change of the text would restart the servers of existing zones.
     transfers = "" if raft.auto_transfer else ', AUTO_TRANSFER = "NO"'
@@ -80,7 +81,7 @@ def _own_attributes(zone: OneZone, shared: Mapping[str, str]) -> str:
     return f"""\
 # Made by {naming.OPERATOR} from the OneZone {zone.name}; changes made here are undone.
 LOG = [ SYSTEM = "std", DEBUG_LEVEL = {_LOG_LEVELS[zone.spec.log_level]}{shared["LOG"]} ]
-LISTEN_ADDRESS = "{address}"
+LISTEN_ADDRESS = "{for_clients}"
 PORT = {naming.API_PORT}
 DB = [ BACKEND = "{zone.spec.database.backend}"{render_mysql(zone)}{shared["DB"]} ]
 FEDERATION = [ {_IDENTITY}{_advertised(zone)} ]

@@ -177,6 +177,7 @@ def _environment(zone: OneZone) -> list[dict[str, Any]]:
     return [
         _field("ONED_POD_NAME", "metadata.name"),
         _field("ONED_POD_IP", "status.podIP"),
+        *([_field("ONED_POD_IPS", "status.podIPs")] if zone.has_second_family else []),
         _field("ONED_NODE_NAME", "spec.nodeName"),
         _field("ONED_NAMESPACE", "metadata.namespace"),
         {"name": "ONED_SERVER_NAME", "value": server},

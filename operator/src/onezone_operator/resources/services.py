@@ -67,7 +67,9 @@ def _leader_families(zone: OneZone) -> dict[str, Any]:
     endpoint = zone.spec.endpoint
     policy = endpoint.family_policy
     families = endpoint.ip_families or build_family(zone).get("ipFamilies")
-    if families and policy == "RequireDualStack":
+    if policy == "PreferDualStack" and families == [zone.address_type]:
+        families = None  # Only Kubernetes knows whether there is a second one.
+    elif families and policy != "SingleStack":
         families = [families[0], _OTHER_FAMILY[families[0]]]
     return {"ipFamilyPolicy": policy, **({"ipFamilies": list(families)} if families else {})}
 

@@ -110,6 +110,8 @@ class Publisher:
                 self._options.address, self._options.port, type=socket.SOCK_STREAM
             )
             family, address = min((each[0], str(each[4][0])) for each in found)  # IPv4 first
+            if address == "::" and not socket.has_dualstack_ipv6():
+                family, address = socket.AF_INET, ""
             listening = socket.create_server(
                 (address, self._options.port), family=family, dualstack_ipv6=address == "::"
             )
