@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any, Literal
 
+from onezone_operator.models.refusals import ControllerRefusal, RefusedStep
 from onezone_operator.config import Allowed
 from onezone_operator.models.companions import ObservedCompanions
 from onezone_operator.models.nodes import NodeSelectorTerm, ObservedNode
@@ -363,6 +364,7 @@ class ObservedJob:
         outcome: its pod's termination message.
         reason: why it failed, as Kubernetes reports it.
         trouble: why its pod does not run.
+        refusal: why it has never had a pod.
     """
 
     name: str
@@ -371,6 +373,7 @@ class ObservedJob:
     outcome: str = ""
     reason: str = ""
     trouble: str | None = None
+    refusal: ControllerRefusal | None = field(default=None, kw_only=True)
 
 
 @dataclass(frozen=True, slots=True)
@@ -399,6 +402,8 @@ class ObservedZone:
         unwatched: which kinds the operator goes on without, and why; empty if none.
         zone_endpoint: the zone's ENDPOINT; read only while the API takes both protocols.
         zone_endpoint_problem: why it could not be read.
+        refused_steps: by ``reconcile.refusals.step_key``; they are not planned for a while.
+        controller_refusals: why pods or addresses are missing.
         unprotected: the kept Secrets and PVCs that lack ``naming.KEPT_ANNOTATIONS``.
         label_patches: for the metadata of the Secrets and PVCs that differ from spec.labels.
         nodes: all nodes of the cluster; empty if they cannot be read.
@@ -438,6 +443,8 @@ class ObservedZone:
     label_patches: Mapping[ObjectKey, Manifest] = field(default_factory=dict)
     nodes: tuple[ObservedNode, ...] = ()
     volume_affinity: Mapping[str, tuple[NodeSelectorTerm, ...]] = field(default_factory=dict)
+    refused_steps: Mapping[str, RefusedStep] = field(default_factory=dict, kw_only=True)
+    controller_refusals: tuple[ControllerRefusal, ...] = field(default=(), kw_only=True)
 
     @property
     def ready_servers(self) -> frozenset[str]:
