@@ -14,7 +14,7 @@ from contextlib import suppress
 import structlog
 
 from oned.errors import PeerError, ProposalError, StorageError
-from oned.model.tables import recognition
+from oned.model.tables import recognition, zone_history
 from oned.model.tables.entry import Change
 from oned.node.pending_proposals import Propose
 from oned.node.replica import Replica
@@ -70,10 +70,26 @@ class Admission:
     def admits(self, link: Link) -> bool:
         """Whether the peer at ``link`` is a listed member or has proved its membership."""
         if self.is_listed(link.name):
-            return True
+            return not self.is_predecessor(link)
         proofs = () if link.hello is None else link.hello.proofs
         receiver = self._name
         return recognition.is_member(self.keys, proofs, sender=link.name, receiver=receiver)
+
+    def is_predecessor(self, link: Link) -> bool:
+        """Whether the peer is a removed server whose name a newer member has taken.
+
+        The leader would mistake it for that member with another disk, and demote the member. IDs
+        only grow within a history. Whoever answers at the member's address is the member, so a
+        server that is added again with its old disk is still adopted.
+        """
+        hello, member = link.hello, self._replica.core.configuration.named(link.name)
+        if hello is None or member is None or hello.server_id >= member.server_id:
+            return False
+        if not (link.is_incoming and hello.initialised):
+            return False
+        with suppress(StorageError):  # the store has reported it
+            return hello.history == zone_history.read(self._replica.store)
+        return True
 
     def check(self, link: Link | None) -> Hello:
         """Return the handshake of an admitted peer.

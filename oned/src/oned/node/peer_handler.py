@@ -164,7 +164,7 @@ class PeerHandler:
         self._mailbox.forget(link)
         core = self._replica.core
         member = core.configuration.named(link.name)
-        if member is not None:
+        if member is not None and not self._admission.is_predecessor(link):
             core.unreachable(member.server_id)
             self._steps.schedule()
 

@@ -57,6 +57,11 @@ class Link:
         return self._queued_bytes
 
     @property
+    def is_incoming(self) -> bool:
+        """Whether the peer has opened the connection."""
+        return isinstance(self._socket, web.WebSocketResponse)
+
+    @property
     def dialled_address(self) -> str:
         """The peer's IP address if this server has opened the connection, else ""."""
         is_dialled = isinstance(self._socket, aiohttp.ClientWebSocketResponse)
