@@ -343,9 +343,11 @@ def _api_server(environ: Mapping[str, str]) -> str:
 
 def _tls(authority: Path) -> ssl.SSLContext:
     try:
-        return client_context(authority)
+        context = client_context(authority)
     except (OSError, ssl.SSLError) as error:
         raise HookError(f"{authority} is no usable CA: {error}") from error
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # A cluster's CA may be an intermediate.
+    return context
 
 
 def _parsed_slice(content: bytes, what: str) -> dict[str, Any]:

@@ -52,6 +52,9 @@ WATCHED_BY_KOPF = frozenset({naming.KIND})
 WRITTEN_BY_USERS = frozenset({naming.KIND, naming.TASK_KIND, naming.BACKUP_KIND})
 """Unused. Earlier releases had this name."""
 
+_LOG_IN_AGAIN_SECONDS = 1.0
+"""Keeps a refused token from being retried in a tight loop."""
+
 log = structlog.get_logger()
 
 
@@ -72,6 +75,7 @@ class Runtime:
     resources: contextlib.AsyncExitStack = field(default_factory=contextlib.AsyncExitStack)
     tenant_wakeups: Wakeups | None = None
     """None until the cache is filled. Tenants have their own queue, with one entry each."""
+    has_logged_in: bool = False
 
     def wake(self, namespace: str, name: str) -> None:
         """Reconcile a zone soon, if this operator is the active one."""
@@ -99,8 +103,15 @@ class Runtime:
         return self
 
 
-kopf.on.login(id="service-account")(kopf.login_with_service_account)
-kopf.on.login(id="kubeconfig")(kopf.login_with_kubeconfig)
+@kopf.on.login()
+async def log_in(*, memo: Runtime, **_: Any) -> kopf.AiohttpSession:
+    """Give kopf the operator's own login and TLS settings. kopf calls this again after a 401."""
+    if memo.has_logged_in:
+        await asyncio.sleep(_LOG_IN_AGAIN_SECONDS)
+    memo.has_logged_in = True
+    async with KubeClient(request_seconds=memo.settings.request_seconds) as client:
+        server, session = client.open_session()
+    return kopf.AiohttpSession(server=server, aiohttp_session=session)
 
 
 @kopf.on.event(naming.GROUP, naming.VERSION, naming.PLURAL)

@@ -28,10 +28,10 @@ from onezone_operator.errors import (
     KindUnknown,
     KubeError,
     NotFound,
-    OperatorError,
     Unavailable,
 )
 from onezone_operator.kube.compaction import compacted
+from onezone_operator.kube.connection import connect, open_session
 from onezone_operator.kube.interface import KINDS
 from onezone_operator.models.observed import Manifest
 
@@ -90,19 +90,13 @@ class KubeClient:
         Raises:
             OperatorError: neither is there, or it is unusable.
         """
-        # Every watch holds a connection: with the default of 100, four namespaces fill the pool.
-        configuration = Configuration(connection_pool_maxsize=0)
-        try:
-            await self._log_in(configuration)
-        except config.ConfigException as error:
-            raise OperatorError(f"no way to log in to Kubernetes: {error}") from error
-        try:
-            self._client = ApiClient(configuration=configuration)
-        except OSError as error:
-            raise OperatorError(
-                f"a certificate or key for Kubernetes is unusable: {error}"
-            ) from error
+        self._client = await connect(self._log_in)
         return self
+
+    def open_session(self) -> tuple[str, aiohttp.ClientSession]:
+        """Return the API server's URL, and a new session with this login. The caller closes it."""
+        client = self._require()
+        return client.configuration.host, open_session(client)
 
     async def _log_in(self, configuration: Configuration) -> None:
         if _SERVICE_ACCOUNT.exists():  # noqa: ASYNC240 - once, at start
@@ -258,11 +252,18 @@ class KubeClient:
         uid: str,
         version: str | None = None,
         orphans: bool = False,
+        force: bool = False,
     ) -> None:
         conditions = {"uid": uid} | ({} if version is None else {"resourceVersion": version})
-        options = {"apiVersion": "v1", "kind": "DeleteOptions", "preconditions": conditions}
+        options: Manifest = {
+            "apiVersion": "v1",
+            "kind": "DeleteOptions",
+            "preconditions": conditions,
+        }
         if orphans:
             options["propagationPolicy"] = "Orphan"
+        if force:
+            options["gracePeriodSeconds"] = 0
         await self._call("DELETE", KINDS[kind].path(namespace, name), body=options)
 
     def _require(self) -> ApiClient:
