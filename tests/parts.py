@@ -235,6 +235,7 @@ SLOW = (
         (
             *_files("tests/oned/processes", "copied_zone quorum_recovered silent_corruption"),
             "tests/oned/processes/test_federation_failover.py",
+            "tests/oned/processes/test_displaced_servers.py",
             "tests/oned/processes/test_standby_zone.py",
             "tests/oned/processes/test_awaited_deposit.py",
             "tests/oned/processes/test_ageing_zone.py",

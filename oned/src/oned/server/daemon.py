@@ -8,7 +8,9 @@ import gc
 import os
 import signal
 import tempfile
+from collections.abc import AsyncIterator
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 
 import structlog
@@ -16,6 +18,7 @@ import structlog
 from oned import private
 from oned.config import Config, Environment
 from oned.errors import (
+    DatabaseDamaged,
     DatabaseFailed,
     OnedError,
 )
@@ -26,6 +29,7 @@ from oned.net.listener import raise_descriptor_limit
 from oned.node import Metrics, Node
 from oned.server import assembly, copy_detection, database, identity, stopping, stored_settings
 from oned.server.fence_file import FenceFile, fenced_report
+from oned.server.moves import displacement
 from oned.server.stopping import StopEvents
 from oned.storage import scratch
 from oned.storage.store import Store
@@ -130,10 +134,52 @@ async def _serve(config: Config, environment: Environment) -> int:
         loop.add_signal_handler(number, stop_events.ask)
     code: int | None = None
     async with systemd.watched():
+        if not await _wait_until_placed(config, environment, stop_events):
+            return 0
         while code is None:
             stay = _stay_fenced if stop_events.fence.is_up() else _run_server
             code = await stay(config, environment, stop_events)
     return code
+
+
+async def _wait_until_placed(
+    config: Config, environment: Environment, stop_events: StopEvents
+) -> bool:
+    """Stay fenced for as long as this server may be a copy. Return False on a signal."""
+
+    async def open_store() -> Store:
+        # Without its mirror: the schema in MySQL may be the original's.
+        return await database.wait_until_open(config, environment, lambda path, _: Store(path))
+
+    read_members = partial(identity.members, environment)
+    try:
+        members = await asyncio.to_thread(read_members)
+    except DatabaseDamaged:
+        return True  # It will be empty, and an empty server dials nobody.
+    except DatabaseFailed:
+        with contextlib.closing(await open_store()) as store:
+            members = identity.Owner.of(store).configuration
+    if (doubt := displacement.find_doubt(members, config, environment)) is None:
+        return True
+    waits: list[asyncio.Task[object]] = [asyncio.create_task(stop_events.stopped.wait())]
+    try:
+        if not doubt.is_certain:
+            with suppress(DatabaseFailed):
+                await asyncio.to_thread(identity.check, config, environment)
+            reached = displacement.wait_until_reached(config, environment, read_members)
+            waits.append(asyncio.create_task(reached))
+        wait = partial(asyncio.wait, waits, return_when=asyncio.FIRST_COMPLETED)
+        done, _ = await wait(timeout=0 if doubt.is_certain else displacement.PROBE_SECONDS)
+        if not done:
+            async with _serve_as_fenced(config, environment, await open_store()):
+                _log.error("fenced: this server looks like a copy", reason=doubt.reason)
+                done, _ = await wait()
+        await asyncio.gather(*done)
+    finally:
+        for task in waits:
+            task.cancel()
+        await asyncio.wait(waits)
+    return not stop_events.stopped.is_set()
 
 
 async def _run_server(
@@ -180,9 +226,21 @@ async def _stay_fenced(
 
     The database stays closed, so that an administrator can inspect it.
     """
+    store, fence = await database.wait_until_open(config, environment), stop_events.fence
+    async with _serve_as_fenced(config, environment, store):
+        _log.warning("fenced: this server takes no part in its zone", file=str(fence.path))
+        await stopping.first(stop_events.stopped.wait(), fence.wait(up=False))
+    return 0 if stop_events.stopped.is_set() else None
+
+
+@contextlib.asynccontextmanager
+async def _serve_as_fenced(
+    config: Config, environment: Environment, store: Store
+) -> AsyncIterator[None]:
+    """Close the database, and serve the facts from it on the admin port."""
     metrics = telemetry.Metrics(environment.server_name)
     node = Node(
-        await database.wait_until_open(config, environment),
+        store,
         assembly.node_settings(config, environment),
         environment.var / "snapshots",
         metrics=Metrics(metrics.registry),
@@ -200,12 +258,10 @@ async def _stay_fenced(
     )
     await admin.start()
     systemd.notify("READY=1")
-    _log.warning("fenced: this server takes no part in its zone", file=str(stop_events.fence.path))
     try:
-        await stopping.first(stop_events.stopped.wait(), stop_events.fence.wait(up=False))
+        yield
     finally:
         await admin.stop()
-    return 0 if stop_events.stopped.is_set() else None
 
 
 def _freeze_gc() -> None:

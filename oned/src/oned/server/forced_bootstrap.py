@@ -33,6 +33,7 @@ from oned.net.endpoint import located
 from oned.raft.types import Configuration, Member, ServerId
 from oned.resources.zone.restores import copies, federated
 from oned.server import restoring
+from oned.server.moves.displacement import is_copied_pod
 from oned.server.restoring import Outcome, Rollback
 from oned.storage import backup, locations
 from oned.storage.archive import targets
@@ -234,14 +235,15 @@ def rebuild(
     certificate = config.peer.directory / f"{environment.server_name}.crt"
     wanted = config.federation.server_id
     known = server_id_for(store, environment.server_name)
-    registered = store.configurations()[-1][1].get(known)
+    members = store.configurations()[-1][1]
+    registered = members.get(known)
     environment = located(environment, config, registered.endpoint if registered else "")
     server = member(store, environment, known if wanted == "AUTO" else ServerId(wanted))
     # Use a new disk ID, because the logs of the excluded servers list the old one as a voter.
     server = replace(server, disk=str(uuid.uuid4()))
     zone_uuid = pki.identity(certificate).zone_uuid
     # With the endpoint in the backup, FireEdge beside a copy would call the original zone.
-    is_copy = zone_uuid != store.state.zone_uuid
+    is_copy = zone_uuid != store.state.zone_uuid or is_copied_pod(members, environment)
     is_stated = urlsplit(environment.zone_endpoint).hostname != "localhost"
     endpoint = environment.zone_endpoint if is_copy and is_stated else None
     if is_copy and not is_stated and config.standby:  # It would send clients to the old primary.
@@ -303,7 +305,8 @@ def _begin_with_own(
             outcome.federation = federated.notes(membership.read(store), membership.ALONE)
             also = restoring.take_precautions(store, config, outcome)
             also += Change(audit.begin(store, "lost quorum", int(time.time())))
-        rebuild(store, config, environment, oneadmin=oneadmin, also=also, inactive=request.inactive)
+        inactive = request.inactive or is_copied_pod(store.configurations()[-1][1], environment)
+        rebuild(store, config, environment, oneadmin=oneadmin, also=also, inactive=inactive)
         store.sync()
     finally:
         store.close()

@@ -6,21 +6,13 @@ import asyncio
 from collections.abc import Sequence
 from pathlib import Path
 
-import aiohttp
-
 from oned.cli.terminal import echo
 from oned.cli.toolkit.own_zone import local_status
 from oned.config import Config, Environment
-from oned.errors import ConfigError, OnedError, PeerError
-from oned.net import pki, tls
-from oned.node.transport.sockets import PeerConnector
-from oned.raft.types import Member
+from oned.errors import ConfigError, OnedError
 from oned.server import identity
 from oned.server.enrolment import renewal
-from oned.server.moves import plan
-
-ORIGINAL_SECONDS = 3.0
-"""How long to wait for an answer at this server's registered address."""
+from oned.server.moves import displacement, plan
 
 
 def move(
@@ -52,7 +44,11 @@ def move(
     if is_running and before.named(name) != after.named(name):
         raise ConfigError(f"{name} itself moves: stop it first, with 'systemctl stop opennebula'")
     own = owner.configuration.named(name)
-    if not is_running and own and asyncio.run(_answers(own, config.peer.directory)):
+    if (
+        not is_running
+        and own
+        and asyncio.run(displacement.answers(own, config.peer.directory, name))
+    ):
         raise ConfigError(
             f"{name} still runs at {own.peer_endpoint}, so this machine is a copy of it. To move"
             " the server, stop the original for good. For a separate zone, restore a backup with"
@@ -79,22 +75,6 @@ def _by_name(words: Sequence[str]) -> dict[str, str]:
         if addresses.setdefault(name, address) != address:
             raise ConfigError(f"{name} is given two addresses")
     return addresses
-
-
-async def _answers(member: Member, directory: Path) -> bool:
-    """Whether a server with this member's certificate runs at its address."""
-    zone_uuid = pki.identity(directory / f"{member.name}.crt").zone_uuid
-    certificates = tls.Certificates("peer", (), lambda: tls.load_peer(directory, member.name))
-    connector = PeerConnector(member.name, zone_uuid, certificates)
-    try:
-        async with (
-            aiohttp.ClientSession(connector=connector) as session,
-            asyncio.timeout(ORIGINAL_SECONDS),
-            session.head(f"https://{member.peer_endpoint}/"),
-        ):
-            return True
-    except (aiohttp.ClientError, OSError, PeerError):
-        return False
 
 
 def _renew_certificate(config: Config, environment: Environment, authority: Path) -> None:
