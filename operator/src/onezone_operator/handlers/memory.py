@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 
 from onezone_operator import naming
+from onezone_operator.handlers.refusals import Refusals
 from onezone_operator.models.observed import ObjectKey
 from onezone_operator.reconcile.steps import ApplyObjects, Step
 
@@ -40,16 +41,18 @@ class ZoneMemory:
     """The retry state of one zone.
 
     Attributes:
-        failed_step: the step that failed last, as long as it is still the planned one.
+        failed_step: the last step that failed in the zone, as long as it is still the planned one.
         failure: its error message.
         is_failure_lasting: a retry is unlikely to help.
         asked_at: when a volume expansion was last requested.
+        refusals: the steps that Kubernetes has refused.
     """
 
     failed_step: Step | None = None
     failure: str = ""
     asked_at: datetime | None = None
     is_failure_lasting: bool = False
+    refusals: Refusals = field(default_factory=Refusals, kw_only=True)
     _attempts: dict[ObjectKey, _Attempts] = field(default_factory=dict)
 
     def contested(self, now: datetime) -> frozenset[ObjectKey]:

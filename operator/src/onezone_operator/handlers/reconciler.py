@@ -18,20 +18,25 @@ from structlog.contextvars import bind_contextvars, bound_contextvars
 
 from onezone_operator.config import Settings
 from onezone_operator.errors import (
+    Conflict,
     Forbidden,
     Invalid,
+    KindUnknown,
     KubeError,
     NotWatched,
     OperatorError,
+    Unavailable,
     VolumeRefused,
     ZoneFailure,
     ZoneRefused,
 )
 from onezone_operator.execute import Executor
+from onezone_operator.execute.admission import check_admission
 from onezone_operator.handlers.companions import observe_companions
 from onezone_operator.handlers.endpoint import observe_endpoint
 from onezone_operator.handlers.memory import ZoneMemory
 from onezone_operator.handlers.metrics import (
+    ERRORS,
     PASS_SECONDS,
     STATUS_WRITES,
     STEPS,
@@ -43,10 +48,13 @@ from onezone_operator.kube.events import create_event
 from onezone_operator.kube.informer import Gap, describe
 from onezone_operator.kube.interface import KubeApi
 from onezone_operator.kube.observe import Observation, observe_kubernetes, read_zone
+from onezone_operator.kube.refusals import observe_refusals
 from onezone_operator.models.observed import Manifest, ObservedZone
 from onezone_operator.models.onezone import Metadata, OneZone
+from onezone_operator.models.refusals import MESSAGE_MAX, RefusedStep
 from onezone_operator.models.status import Condition
 from onezone_operator.reconcile import build_status, plan
+from onezone_operator.reconcile.refusals import holds_servers, split_step, step_key
 from onezone_operator.reconcile.reporting.notices import notices_of_change
 from onezone_operator.reconcile.reporting.status import (
     build_unobserved_status,
@@ -66,9 +74,6 @@ from onezone_operator.zone.interface import ZoneApi
 
 _AT_ONCE = 0.05
 """Seconds until the next reconciliation after a change, which observes its effect."""
-
-_LASTING = (Forbidden, Invalid, ZoneRefused)
-"""Errors that stall the zone, because a retry is unlikely to help."""
 
 _CONTEXT: dict[str, Any] = dict.fromkeys(("step", "leader", "term"))
 """Log fields that are bound during a reconciliation, and reset at its end."""
@@ -137,8 +142,10 @@ class Reconciler:
         }
         reports = await self.zone_api.read_reports(addresses)
         memory = self.memories.setdefault((zone.namespace, zone.name), ZoneMemory())
+        memory.refusals.note_generation(zone.metadata.generation)
         observed = replace(
-            observation.zone,
+            await observe_refusals(self.kube, zone, observation.zone),
+            refused_steps=memory.refusals.steps,
             reports=reports,
             contested=memory.contested(self.clock()),
             asks_again=memory.may_ask_again(self.clock()),
@@ -154,11 +161,16 @@ class Reconciler:
 
     async def _run(self, zone: OneZone, observation: Observation) -> Outcome:
         observed, memory = observation.zone, self.memories[zone.namespace, zone.name]
-        step = self._plan(zone, observed)
+        planned = self._plan(zone, observed)
+        retry = self._choose_retry(zone, observed, planned)
+        if observed.refused_steps != memory.refusals.steps:
+            observed = replace(observed, refused_steps=memory.refusals.steps)
+            planned = self._plan(zone, observed)
+        step = retry or planned
         bind_contextvars(step=type(step).__name__, leader=zone.status.leader, term=zone.status.term)
         if not zone.is_deleted:
             # Report a failed step until it succeeds or another one is planned.
-            told = _failed(memory) if step == memory.failed_step else step
+            told = _failed(memory) if planned == memory.failed_step else planned
             if isinstance(step, ExpandVolume):
                 # Keep reporting a refused expansion during the retry, which may fail again.
                 memory.asked_at = self.clock()
@@ -166,24 +178,69 @@ class Reconciler:
             zone = await self._report(zone, observed, told)
         executor = Executor(self.kube, self.zone_api, zone, observed, observation.credentials)
         try:
-            sentence = await executor.execute(step)
+            refused = await self._execute(executor, step)
         except VolumeRefused as error:
             observed = replace(observed, refusal=str(error), asks_again=False)
             await self._report(zone, observed, self._plan(zone, observed))
             return Outcome(str(error), self.settings.progress_seconds)
-        except (*_LASTING, ZoneFailure) as error:
+        except ZoneFailure as error:
             memory.failed_step, memory.failure = step, f"{step.sentence}: {error}"
-            memory.is_failure_lasting = isinstance(error, _LASTING)
+            memory.is_failure_lasting = isinstance(error, ZoneRefused)
             await self._report(zone, observed, _failed(memory))
             raise
+        if refused is not None:
+            memory.note_step(Wait("StepFailed", refused.message), self.clock())
+            return Outcome(refused.message, _AT_ONCE)
+        if retry is not None:
+            # The status has shown the refusal instead, so its history lacks the step.
+            with contextlib.suppress(Conflict):
+                observed = replace(observed, refused_steps=memory.refusals.steps)
+                await self._report(zone, observed, step)
         memory.failed_step = None
         memory.note_step(step, self.clock())
         if not isinstance(step, Rest):
             STEPS.labels(type(step).__name__).inc()
-            log.info("step done", outcome=sentence)
+            log.info("step done", outcome=step.sentence)
             if step.notice is not None:
                 await self._record_event(zone, step.notice)
-        return Outcome(sentence, self._retry_seconds(step))
+        return Outcome(step.sentence, self._retry_seconds(step))
+
+    def _choose_retry(self, zone: OneZone, observed: ObservedZone, planned: Step) -> Step | None:
+        """Return a refused step that is due, unless there is other work. Forget obsolete ones."""
+        memory = self.memories[zone.namespace, zone.name]
+        due = memory.refusals.due(self.clock())
+        if not due or not (isinstance(planned, Rest) or planned == memory.failed_step):
+            return None
+        waiting = {key: step for key, step in observed.refused_steps.items() if key not in due}
+        step = self._plan(zone, replace(observed, refused_steps=waiting))
+        if any(step_key(part) in due for part in split_step(step)):
+            return step
+        memory.refusals.forget(*due)
+        return None
+
+    async def _execute(self, executor: Executor, step: Step) -> RefusedStep | None:
+        """Execute a step up to the first part that Kubernetes refuses; remember and return that."""
+        zone, observed = executor.zone, executor.observed
+        refusals = self.memories[zone.namespace, zone.name].refusals
+        for part in split_step(step):
+            key = step_key(part)
+            try:
+                await check_admission(self.kube, zone, observed, part)
+                await executor.execute(part)
+            except (Forbidden, Invalid, KindUnknown, Unavailable) as error:
+                message = f"{part.sentence}: {error.said}"[:MESSAGE_MAX]
+                refused = RefusedStep(message, holds_servers(zone, observed, part))
+                is_answered = not isinstance(error, Unavailable)
+                if not refusals.note_failure(key, refused, self.clock(), is_answered=is_answered):
+                    raise
+                ERRORS.labels(type(error).__name__).inc()
+                log.warning("step refused", reason=message)
+                return refused
+            except OperatorError:
+                refusals.forget(key)  # It fails for another reason now.
+                raise
+            refusals.forget(key)
+        return None
 
     def _plan(self, zone: OneZone, observed: ObservedZone) -> Step:
         return plan(zone, observed, self.clock())

@@ -13,6 +13,7 @@ from typing import Any
 from onezone_operator import naming
 from onezone_operator.errors import Conflict, FactsChanged, Forbidden, NotFound
 from onezone_operator.kube.interface import KubeApi
+from onezone_operator.kube.rewrites import apply_and_record
 from onezone_operator.models.observed import Manifest, ObjectKey
 from onezone_operator.models.onezone import Metadata, OneZone
 from onezone_operator.models.onezonetask import OneZoneTask, OneZoneTaskStatus
@@ -53,9 +54,8 @@ async def apply_objects(
             condition = {key: live["metadata"][key] for key in ("uid", "resourceVersion")}
         else:
             condition = {}
-        conditional = {**manifest, "metadata": {**manifest["metadata"], **condition}}
         try:
-            await kube.apply(conditional, manager=naming.FIELD_MANAGER)
+            await apply_and_record(kube, manifest, live=live, condition=condition)
         except Conflict as error:
             name = f"{manifest['kind']} {manifest['metadata']['name']}"
             raise FactsChanged(f"{name} is not what was seen any more") from error

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Any
 
 from pydantic import ValidationError
@@ -11,6 +12,7 @@ from pydantic import ValidationError
 from onezone_operator import naming
 from onezone_operator.errors import Conflict, FactsChanged, NotFound
 from onezone_operator.kube.interface import KubeApi
+from onezone_operator.kube.refusals import read_job_refusal
 from onezone_operator.models.observed import Manifest, ObservedJob
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonebackup import OneZoneBackup, OneZoneBackupStatus
@@ -58,7 +60,16 @@ async def _jobs(
     if jobs and (is_backing_up or is_checking or zone.pending_import):
         selector = f"{naming.BACKUP_ZONE_LABEL}={zone.name}"
         pods = await kube.list_objects("Pod", zone.namespace, selector=selector)
-    return tuple(_job(each, pods) for each in sorted(jobs, key=_name))
+    unfinished = {backup.uid for backup in backups if not backup.is_finished}
+    observed = []
+    for live in sorted(jobs, key=_name):
+        job = _job(live, pods)
+        is_open = job.state == "Running" or (job.state == "Failed" and job.backup in unfinished)
+        if is_open and (refusal := await read_job_refusal(kube, live)):
+            reason = job.reason and f"{job.reason}: {refusal.said}"
+            job = replace(job, refusal=refusal, trouble=refusal.said, reason=reason)
+        observed.append(job)
+    return tuple(observed)
 
 
 async def create_object(kube: KubeApi, manifest: Manifest) -> None:

@@ -225,6 +225,16 @@ class KubeClient:
             query=[("fieldManager", manager)],
         )
 
+    async def try_create(self, manifest: Manifest) -> None:
+        path = KINDS[manifest["kind"]].path(manifest["metadata"]["namespace"])
+        await self._call("POST", path, body=manifest, query=[("dryRun", "All")])
+
+    async def list_warnings(self, namespace: str, *, uid: str) -> list[Manifest]:
+        fields = f"involvedObject.uid={uid},type=Warning"
+        query = [("fieldSelector", fields), ("limit", str(_LIST_LIMIT))]
+        answer = await self._call("GET", KINDS["Event"].path(namespace), query=query)
+        return answer.get("items") or []
+
     async def patch(
         self,
         kind: str,

@@ -22,6 +22,7 @@ from onezone_operator.models.zone_config import parse_settings, secret_names
 from onezone_operator.plugin.fixtures import Fixtures, for_report, secrets_of
 from onezone_operator.plugin.view import Facts
 from onezone_operator.resources.policies import POLICY, find_operator_namespace
+from onezone_operator.resources.rewrites import applied_image
 from onezone_operator.zone.codec import parse_report
 
 ZONES_AT_ONCE = 8
@@ -243,10 +244,7 @@ def _completed(zone: OneZone, observed: ObservedZone) -> OneZone:
     """Infer the operator's defaults from the StatefulSet, NetworkPolicy and EndpointSlice."""
     live = observed.objects.get(("StatefulSet", zone.name), {})
     pod = live.get("spec", {}).get("template", {}).get("spec", {})
-    images = [
-        each["image"] for each in pod.get("containers", []) if each["name"] == naming.CONTAINER
-    ]
-    image = images[0] if images else Settings.model_fields["oned_image"].default
+    image = applied_image(live) or Settings.model_fields["oned_image"].default
     policy = observed.objects.get((POLICY, naming.servers_policy_name(zone.name)))
     route = observed.objects.get(("EndpointSlice", naming.leader_slice_name(zone.name)), {})
     return zone.completed(

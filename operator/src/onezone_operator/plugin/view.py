@@ -12,7 +12,7 @@ from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.status import LevelStatus, OneZoneStatus
 from onezone_operator.plugin import fixtures
 from onezone_operator.plugin.fixtures import Fixtures, FixturesView
-from onezone_operator.reconcile import Health, Step, build_status, diagnose, plan
+from onezone_operator.reconcile import Health, Step, build_status, diagnose, plan, refusals
 from onezone_operator.reconcile.allowlist import NOT_ALLOWED
 from onezone_operator.reconcile.forecast import STEPS_MAX
 from onezone_operator.reconcile.reporting.fitness import explain_fitness
@@ -69,6 +69,7 @@ class ZoneView:
         fitness: the reason of the condition AllServersFit.
         findings: the lines of its message, with the present figures.
         problems: as in ``status.problems``, but all of them, with the present figures.
+        refused: what Kubernetes refuses, according to the operator.
     """
 
     namespace: str
@@ -92,6 +93,7 @@ class ZoneView:
     findings: tuple[str, ...] = ()
     fixtures: FixturesView | None = None
     problems: tuple[dict[str, Any], ...] = ()
+    refused: str = ""
 
 
 def build_view(facts: Facts, now: datetime) -> ZoneView:
@@ -101,8 +103,8 @@ def build_view(facts: Facts, now: datetime) -> ZoneView:
     if not facts.unread:
         step = plan(zone, observed, now)
     status = build_status(zone, observed, step, now)
-    # The allowlist is a setting of the operator, which the plugin cannot read.
-    by_operator = facts.unread or zone.status.plan.waiting_for == NOT_ALLOWED
+    # Only the operator knows its allowlist, and what Kubernetes has refused.
+    by_operator = facts.unread or zone.status.plan.waiting_for in {NOT_ALLOWED, *refusals.REASONS}
     shown = zone.status.plan if by_operator else status.plan
     leader = observed.reports.get(status.leader or "")
     diagnosis = diagnose(observed, zone_uuid=status.zone_uuid)
@@ -130,6 +132,7 @@ def build_view(facts: Facts, now: datetime) -> ZoneView:
                 fitness=fitness.get(server.name),
             )
         )
+    admitted = zone.status.condition(refusals.CONDITION)
     return ZoneView(
         namespace=zone.namespace,
         name=zone.name,
@@ -150,6 +153,7 @@ def build_view(facts: Facts, now: datetime) -> ZoneView:
         standby=_standby(leader.standby if leader else None),
         fitness=verdict.reason if verdict else None,
         findings=tuple(verdict.message.splitlines()) if verdict else (),
+        refused=admitted.message if admitted else "",
         fixtures=fixtures.build_view(facts.fixtures),
         problems=tuple(
             problem.model_dump() for problem in list_problems(zone, observed, diagnosis, now)
@@ -256,6 +260,8 @@ def render_table(view: ZoneView) -> str:
     if view.fitness is not None:
         findings = f"\n{'':<10}".join(view.findings)
         head.append(("Fitness", f"{view.fitness}: {findings}"))
+    if view.refused:
+        head.append(("Refused", view.refused))
     if view.problems:
         entries = map("{severity}: {text} [{name}]. {remedy}".format_map, view.problems)
         head.append(("Problems", f"\n{'':<10}".join(entries)))

@@ -2,6 +2,7 @@
 
 Unfinished changes come first. Without a leader and a quorum, the plan goes no further. Then follow
 the route, the number of servers, and last the rollout of outdated pods.
+A step that Kubernetes has refused blocks the later ones, unless it is marked as ``optional``.
 """
 
 from __future__ import annotations
@@ -10,7 +11,7 @@ from datetime import datetime
 from functools import partial
 
 from onezone_operator import compat, naming
-from onezone_operator.models.observed import Manifest, ObservedZone
+from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.activation import advice, is_inactive
 from onezone_operator.reconcile.allowlist import plan_not_allowed
@@ -47,21 +48,23 @@ from onezone_operator.reconcile.objects.certificates import (
     plan_rotation,
     plan_spare_certificates,
 )
-from onezone_operator.reconcile.objects.companions import companion_keys, plan_companions
+from onezone_operator.reconcile.objects.companions import plan_companions
 from onezone_operator.reconcile.objects.configuration import (
     choose_config,
     plan_config_secret,
     plan_spare_config_secret,
+    with_live_config,
 )
 from onezone_operator.reconcile.objects.console import (
-    is_dispensable,
     plan_spare_console,
     wants_ready_only,
 )
 from onezone_operator.reconcile.objects.drift import plan_drift
+from onezone_operator.reconcile.objects.foreign import plan_foreign
 from onezone_operator.reconcile.objects.policies import backup_storages, plan_spare_policy
 from onezone_operator.reconcile.protocols import choose_stage, plan_zone_endpoint
 from onezone_operator.reconcile.quorum import Diagnosis, Health, diagnose
+from onezone_operator.reconcile.refusals import explain_refusals, find_refusal, unless_refused
 from onezone_operator.reconcile.results import plan_results
 from onezone_operator.reconcile.servers.federation import explain_federation, plan_join
 from onezone_operator.reconcile.servers.fencing import explain_fences, fenced_servers, plan_fence
@@ -95,9 +98,7 @@ from onezone_operator.reconcile.steps import (
 from onezone_operator.reconcile.tasks import plan_finished_tasks, plan_task
 from onezone_operator.resources.children import Shape, build_children
 from onezone_operator.resources.console import build_console
-from onezone_operator.resources.metadata import has_zone_label, is_foreign
 from onezone_operator.resources.policies import POLICY
-from onezone_operator.resources.tls import api_secret_name
 
 _AWAITED = {
     Health.NO_LEADER: "waiting for an election",
@@ -123,17 +124,17 @@ def plan(zone: OneZone, observed: ObservedZone, now: datetime) -> Step:
         return Nothing("Paused", "The operator is paused for this zone (spec.paused)")
     first = (
         plan_not_allowed(zone, observed)
-        or _plan_foreign(zone, observed)
+        or plan_foreign(zone, observed)
         or plan_record(zone, observed)
         or plan_missing_backup(zone, observed)
         or plan_unsealing(zone, observed)
     )
     if first is not None:
-        return first
+        return find_refusal(zone, observed, first) or first
     stage = choose_stage(zone, observed, now)
     if (stage.status.protocols, stage.status.scheme) != (zone.api.protocols, zone.api.scheme):
         return SwitchProtocols(stage.status)
-    step = _plan_staged(zone, observed, now)
+    step = explain_refusals(zone, observed, _plan_staged(zone, observed, now), now)
     if isinstance(step, Nothing) and stage.wait is not None and not zone.spec.hibernated:
         return stage.wait
     return step
@@ -141,16 +142,22 @@ def plan(zone: OneZone, observed: ObservedZone, now: datetime) -> Step:
 
 def _plan_staged(zone: OneZone, observed: ObservedZone, now: datetime) -> Step:
     """The step for a zone whose protocols have been chosen."""
+    optional = partial(unless_refused, zone, observed)
     zone, refusal = choose_config(zone, observed)
     if refusal is not None and zone.oned_conf is None:
         return refusal
     if refusal is None and (secret := plan_config_secret(observed)) is not None:
-        return secret
+        if (refusal := find_refusal(zone, observed, secret)) is None:
+            return secret
+        zone = with_live_config(zone, observed)
+        if zone.oned_conf is None:
+            return refusal
     step = _plan_configured(zone, observed, now)
+    step = find_refusal(zone, observed, step) or step
     if isinstance(step, Rest):
         step = (
             _plan_console(zone, observed)
-            or plan_results(zone, observed, now)
+            or optional(plan_results(zone, observed, now))
             or plan_zone_endpoint(zone, observed)
             or step
         )
@@ -159,19 +166,22 @@ def _plan_staged(zone: OneZone, observed: ObservedZone, now: datetime) -> Step:
         diagnosis = diagnose(observed, zone_uuid=zone_uuid(zone, observed))
         step = (
             refusal
-            or plan_spare_config_secret(observed)
-            or plan_join(zone, diagnosis, observed.token)
+            or optional(plan_spare_config_secret(observed))
+            or optional(plan_join(zone, diagnosis, observed.token))
             or explain_federation(zone, observed, diagnosis)
             or step
         )
     if isinstance(step, Rest) and (zone.spec.has_companions or zone.status.companions is not None):
         step = _with_companions(zone, observed, step, now)
     if isinstance(step, Rest) and observed.unprotected:
-        # Last, so that an admission rule that refuses the annotations blocks no other change.
-        return ProtectObjects(observed.unprotected)
+        step = optional(ProtectObjects(observed.unprotected)) or step
     if isinstance(step, Rest):
-        last = plan_backup_report(zone, observed, now) or plan_after_bundle(zone, observed)
-        return last or plan_deposit(zone, observed) or step
+        return (
+            plan_backup_report(zone, observed, now)
+            or optional(plan_after_bundle(zone, observed))
+            or optional(plan_deposit(zone, observed))
+            or step
+        )
     return step
 
 
@@ -179,6 +189,7 @@ def _with_companions(zone: OneZone, observed: ObservedZone, rest: Rest, now: dat
     """Return a change for FireEdge or OneFlow, or else what the zone or they wait for."""
     diagnosis = diagnose(observed, zone_uuid=zone_uuid(zone, observed))
     steps = plan_companions(zone, observed, diagnosis, partial(plan_drift, zone, observed), now)
+    steps = (find_refusal(zone, observed, step) or step for step in steps)
     # A refusal is shown before the wait for a pod.
     ordered = sorted(steps, key=lambda step: step.awaited == "CompanionNotReady")
     is_idle = isinstance(rest, Nothing) or rest.awaited == "ServerFenced"
@@ -199,30 +210,32 @@ def _plan_configured(zone: OneZone, observed: ObservedZone, now: datetime) -> St
     if step is not None:
         return step
     shape = _shape(zone, observed, diagnosis)
+    optional = partial(unless_refused, zone, observed)
     # Waiting for volumes must not block other steps.
-    volumes = plan_volumes(zone, observed, diagnosis, shape)
+    volumes = optional(plan_volumes(zone, observed, diagnosis, shape))
     return (
-        _plan_broken(zone, observed, diagnosis, now)
+        optional(_plan_broken(zone, observed, diagnosis, now))
         or plan_import_progress(zone, observed)
         or plan_bootstrap(zone, observed, shape)
-        or plan_finished_tasks(observed, now)
-        or plan_previews(zone, observed, diagnosis, now)
+        or optional(plan_finished_tasks(observed, now))
+        or optional(plan_previews(zone, observed, diagnosis, now))
         or plan_forced_bootstrap(zone, observed, diagnosis, shape, now)
-        or plan_waiting_backup(zone, observed, diagnosis, now)
+        or optional(plan_waiting_backup(zone, observed, diagnosis, now))
         or plan_hibernation(zone, observed, shape)
-        or plan_fence(zone, observed, diagnosis)
-        or plan_full_volume(zone, observed, diagnosis)
+        or optional(plan_fence(zone, observed, diagnosis))
+        or optional(plan_full_volume(zone, observed, diagnosis))
         or _plan_without_quorum(zone, observed, diagnosis, shape)
-        or plan_route(zone, observed, diagnosis, now)
+        or optional(plan_route(zone, observed, diagnosis, now))
         or plan_level(zone, diagnosis)
         or plan_promotion(zone, diagnosis)
         or (None if isinstance(volumes, Rest) else volumes)
-        or plan_task(zone, observed, diagnosis, now)
+        or optional(task := plan_task(zone, observed, diagnosis, now))
         or plan_backups(zone, observed, diagnosis, now)
-        or plan_membership(zone, observed, diagnosis, shape)
+        or task  # Scaling could undo the first half of a refused task.
+        or optional(plan_membership(zone, observed, diagnosis, shape))
         or _prefer_change(
-            plan_rollout(zone, observed, diagnosis, now),
-            _plan_certificates(zone, observed, diagnosis, now),
+            optional(plan_rollout(zone, observed, diagnosis, now)),
+            optional(_plan_certificates(zone, observed, diagnosis, now)),
             volumes,
         )
         or _plan_steady(zone, observed, diagnosis)
@@ -258,19 +271,26 @@ def _plan_objects(
         needed = (each for each in children if each["kind"] in _NEEDED_BY_DRY_RUN)
         return plan_drift(zone, observed, needed) or dry_run
     servers = _servers(zone, observed, diagnosis)
-    secrets = plan_secrets(zone, observed, servers=servers, now=now)
-    if secrets is not None:
+    # The rest of the plan needs only the CA and the StatefulSet.
+    can_go_on = observed.statefulset and observed.authority and observed.authority.fingerprint
+
+    def optional(step: Step | None) -> Step | None:
+        return unless_refused(zone, observed, step) if can_go_on else step
+
+    if secrets := optional(plan_secrets(zone, observed, servers=servers, now=now)):
         return secrets
-    children = build_children(zone, _shape(zone, observed, diagnosis))
-    return plan_drift(zone, observed, children) or plan_spare_policy(zone, observed)
+    drift = plan_drift(zone, observed, build_children(zone, _shape(zone, observed, diagnosis)))
+    return optional(drift) or optional(plan_spare_policy(zone, observed))
 
 
 def _plan_console(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Plan the console last: a quota or a webhook that refuses its objects must block no repair."""
+    """Plan the console last, so that it delays no repair."""
     if not is_bootstrapped(zone, observed):
         return None
+    optional = partial(unless_refused, zone, observed)
     wanted = build_console(zone, ready_only=wants_ready_only(observed))
-    return plan_drift(zone, observed, wanted) or plan_spare_console(zone, observed)
+    drift = plan_drift(zone, observed, wanted)
+    return optional(drift) or optional(plan_spare_console(zone, observed))
 
 
 def _servers(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> int:
@@ -314,38 +334,6 @@ def _shape(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Shape
         ),
         releases_volumes=releases_volumes(zone, observed, diagnosis),
     )
-
-
-def _plan_foreign(zone: OneZone, observed: ObservedZone) -> Step | None:
-    for (kind, name), live in observed.objects.items():
-        if (kind == "Secret" and _is_provided(zone, name, live)) or not is_foreign(zone, live):
-            continue
-        if is_dispensable(zone, (kind, name)) or (kind, name) in companion_keys(zone):
-            continue
-        if live.get("metadata", {}).get("deletionTimestamp"):
-            return Wait("OldObjectTerminating", f"Waiting until an older {kind} {name} is gone")
-        remedy = (
-            f"label it {naming.ZONE_LABEL}={zone.name} if its data are this zone's"
-            if kind == "PersistentVolumeClaim"
-            else "delete it if nothing else uses it"
-        )
-        return Wait(
-            "NameTaken",
-            f"{kind} {name} exists and does not belong to this OneZone. "
-            f"Use another name, or {remedy}",
-            is_trouble=True,
-        )
-    return None
-
-
-def _is_provided(zone: OneZone, name: str, secret: Manifest) -> bool:
-    """Whether somebody else creates this Secret for the zone, or may."""
-    tls, credentials = zone.spec.tls, zone.spec.credentials_secret_ref
-    if zone.has_api_certificate and not tls.is_own and name == api_secret_name(zone):
-        # cert-manager would overwrite any Secret of that name, and the servers would mount it.
-        return zone.api_secret_ref is not None or has_zone_label(zone, secret)
-    is_named = credentials is not None and name == credentials.name
-    return is_named or name == naming.ssh_secret_name(zone.name)
 
 
 def _plan_without_quorum(

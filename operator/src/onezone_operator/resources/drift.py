@@ -1,7 +1,8 @@
 """Detects how a live object differs from its desired manifest.
 
 An object is in sync if it contains everything in the manifest (others may add to it), and was last
-applied from that same manifest (a removed field shows only in the hash).
+applied from that same manifest (a removed field shows only in the hash). What admission has
+rewritten is no difference: see ``resources.rewrites``.
 """
 
 from __future__ import annotations
@@ -9,23 +10,52 @@ from __future__ import annotations
 import itertools
 from collections.abc import Iterator
 from dataclasses import replace
-from typing import Any
+from typing import Any, NamedTuple
 
 from onezone_operator import naming
 from onezone_operator.models.observed import Manifest
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.quantity import are_equal
 from onezone_operator.resources.children import Shape, build_sized_stateful_set
+from onezone_operator.resources.rewrites import Rewrites, build_rewrite, read_rewrites
 
 _IDENTITY = frozenset({"apiVersion", "kind"})
+
+_NEVER_REWRITTEN = ("data", "metadata.resourceVersion", f"metadata.annotations.{naming.GROUP}/")
+"""Paths that carry the operator's own decisions, so that no other value will do."""
+
+
+class _Difference(NamedTuple):
+    path: str
+    desired: Any
+    live: Any
+    text: str
 
 
 def find_drift(desired: Manifest, live: Manifest | None) -> tuple[str, ...]:
     """What differs, as paths with both values; empty when nothing does."""
     if live is None:
         return ("missing",)
+    rewrites = read_rewrites(live)
+    return tuple(
+        f"{path} {text}"
+        for path, wanted, actual, text in _compare(desired, live)
+        if path not in rewrites or rewrites[path] != build_rewrite(wanted, actual)
+    )
+
+
+def find_rewrites(applied: Manifest, stored: Manifest) -> Rewrites:
+    """Return what admission has changed, given the API server's answer to an apply."""
+    return {
+        path: build_rewrite(wanted, actual)
+        for path, wanted, actual, _ in _compare(applied, stored)
+        if not path.startswith(_NEVER_REWRITTEN)
+    }
+
+
+def _compare(desired: Manifest, live: Manifest) -> Iterator[_Difference]:
     wanted = {key: value for key, value in desired.items() if key not in _IDENTITY}
-    return tuple(_differences(wanted, live, ""))
+    return _differences(wanted, live, "")
 
 
 def template_difference(zone: OneZone, live: Manifest) -> str | None:
@@ -51,25 +81,25 @@ def template_difference(zone: OneZone, live: Manifest) -> str | None:
     return [*telling, *drifts[0]][0]
 
 
-def _differences(desired: Any, live: Any, path: str) -> Iterator[str]:
+def _differences(desired: Any, live: Any, path: str) -> Iterator[_Difference]:
     if isinstance(desired, dict | list) and desired == live:
         return  # the common case
     if isinstance(desired, dict):
         if not isinstance(live, dict):
             if desired:
-                yield f"{path} is missing"
+                yield _Difference(path, desired, live, "is missing")
             return
         for key, value in desired.items():
             yield from _differences(value, live.get(key), f"{path}.{key}".lstrip("."))
     elif isinstance(desired, list):
         yield from _list_differences(desired, live or [], path)
     elif not _is_same(desired, live):
-        yield f"{path} is {live!r}, not {desired!r}"
+        yield _Difference(path, desired, live, f"is {live!r}, not {desired!r}")
 
 
-def _list_differences(desired: list[Any], live: Any, path: str) -> Iterator[str]:
+def _list_differences(desired: list[Any], live: Any, path: str) -> Iterator[_Difference]:
     if not isinstance(live, list):
-        yield f"{path} is no list"
+        yield _Difference(path, desired, live, "is no list")
         return
     if desired and all(isinstance(each, dict) and "name" in each for each in desired):
         # Lists of named things may get additions from others, such as an injected variable.
@@ -78,7 +108,7 @@ def _list_differences(desired: list[Any], live: Any, path: str) -> Iterator[str]
             yield from _differences(each, named.get(each["name"]), f"{path}[{each['name']}]")
         return
     if len(desired) != len(live):
-        yield f"{path} has {len(live)} items, not {len(desired)}"
+        yield _Difference(path, desired, live, f"has {len(live)} items, not {len(desired)}")
         return
     for index, (one, other) in enumerate(zip(desired, live, strict=True)):
         yield from _differences(one, other, f"{path}[{index}]")

@@ -29,12 +29,12 @@ def choose_config(zone: OneZone, observed: ObservedZone) -> tuple[OneZone, Wait 
         settings = parse_settings(zone.spec.config)
         check_mysql_settings(zone, settings)
     except BadConfig as error:
-        return _with_live_config(zone, observed), _invalid(str(error))
+        return with_live_config(zone, observed), _invalid(str(error))
     # This comes first: the status must reveal nothing about a Secret that is not allowed.
     if refused := find_refused_settings(settings, observed.allowed):
-        return _with_live_config(zone, observed), Wait(NOT_ALLOWED, refused, is_trouble=True)
+        return with_live_config(zone, observed), Wait(NOT_ALLOWED, refused, is_trouble=True)
     if observed.config.problem:
-        return _with_live_config(zone, observed), _invalid(observed.config.problem)
+        return with_live_config(zone, observed), _invalid(observed.config.problem)
     text = render_oned_conf(zone, settings, secret_version=observed.config.version)
     return zone.model_copy(update={"oned_conf": text}), None
 
@@ -53,7 +53,8 @@ def plan_spare_config_secret(observed: ObservedZone) -> Step | None:
     return WriteConfigSecret("") if is_current and not outdated_pods(observed) else None
 
 
-def _with_live_config(zone: OneZone, observed: ObservedZone) -> OneZone:
+def with_live_config(zone: OneZone, observed: ObservedZone) -> OneZone:
+    """Return the zone with the oned.conf that its ConfigMap has now, if any."""
     live = observed.objects.get(("ConfigMap", naming.config_map_name(zone.name)), {})
     return zone.model_copy(update={"oned_conf": (live.get("data") or {}).get(naming.CONFIG_KEY)})
 

@@ -7,21 +7,40 @@ from collections.abc import Iterable
 from onezone_operator.models.observed import Manifest, ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.objects.console import is_dispensable
+from onezone_operator.reconcile.refusals import find_refusal
 from onezone_operator.reconcile.steps import ApplyObjects, Step
 from onezone_operator.resources.drift import find_drift
 from onezone_operator.resources.metadata import is_foreign
+from onezone_operator.resources.policies import POLICY
+
+_WORKLOADS = frozenset({"Deployment", "StatefulSet"})
 
 
 def plan_drift(zone: OneZone, observed: ObservedZone, wanted: Iterable[Manifest]) -> Step | None:
-    """Write the objects that differ from their manifests."""
+    """Write the objects that differ from their manifests.
+
+    Refused ones are left out while there are others. If only those are left, the step is one of
+    them, so that no caller takes the objects for written.
+    """
     differing, reasons = [], []
+    refused: dict[str, Step] = {}
     for manifest in wanted:
         kind, name = manifest["kind"], manifest["metadata"]["name"]
         live = observed.objects.get((kind, name))
         if live is not None and is_dispensable(zone, (kind, name)) and is_foreign(zone, live):
             continue
         drift = find_drift(manifest, live)
-        if drift and (kind, name) not in observed.contested:
+        if not drift or (kind, name) in observed.contested:
+            continue
+        alone = ApplyObjects((manifest,), (f"{kind}/{name}: {drift[0]}",))
+        # Pods must neither start with an old configuration, nor be created unprotected.
+        is_new = live is None and not (name == zone.name and observed.pods)
+        lacks_base = "ConfigMap" in refused or (is_new and POLICY in refused)
+        if find_refusal(zone, observed, alone):
+            refused.setdefault(kind, alone)
+        elif not (kind in _WORKLOADS and lacks_base):
             differing.append(manifest)
-            reasons.append(f"{kind}/{name}: {drift[0]}")
-    return ApplyObjects(tuple(differing), tuple(reasons)) if differing else None
+            reasons += alone.reasons
+    if differing:
+        return ApplyObjects(tuple(differing), tuple(reasons))
+    return next(iter(refused.values()), None)

@@ -15,6 +15,7 @@ from onezone_operator.reconcile.identity import is_bootstrapped
 from onezone_operator.reconcile.objects.certificates import certificate_trouble
 from onezone_operator.reconcile.objects.configuration import choose_config
 from onezone_operator.reconcile.quorum import Diagnosis, Health
+from onezone_operator.reconcile.refusals import judge_admission
 from onezone_operator.reconcile.reporting.fitness import judge_fitness
 from onezone_operator.reconcile.reporting.standing import judge_standing
 from onezone_operator.reconcile.servers.federation import judge_federation
@@ -58,6 +59,7 @@ def judge(
     """All conditions, in the order in which they are shown."""
     verdicts = _judge_health(zone, observed, diagnosis, step, now)
     optional = _activated(zone, diagnosis) | judge_federation(zone, observed, diagnosis)
+    optional |= judge_admission(zone, observed, now)
     standing = judge_standing(
         zone, observed, diagnosis, step, conditions=verdicts | optional, now=now
     )

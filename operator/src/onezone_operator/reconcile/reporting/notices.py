@@ -6,6 +6,7 @@ Steps have their own Events (``Step.notice``).
 from __future__ import annotations
 
 from onezone_operator.models.status import OneZoneStatus
+from onezone_operator.reconcile.refusals import CONDITION as ADMITTED
 from onezone_operator.reconcile.reporting.fitness import CONDITION as FITNESS
 from onezone_operator.reconcile.servers.federation import CONDITION as FEDERATION
 from onezone_operator.reconcile.servers.federation import NEEDS_A_PERSON
@@ -63,4 +64,7 @@ def notices_of_change(before: OneZoneStatus, after: OneZoneStatus) -> tuple[Noti
         if new is not None and new.reason in reasons:
             if old is None or (old.reason, old.message) != (new.reason, new.message):
                 notices.append(Notice("Warning", new.reason, new.message))
+    old, new = before.condition(ADMITTED), after.condition(ADMITTED)
+    if new is not None and new.status == "False" and (old is None or old.reason != new.reason):
+        notices.append(Notice("Warning", new.reason, new.message))
     return tuple(notices)

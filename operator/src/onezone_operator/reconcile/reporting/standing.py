@@ -39,6 +39,7 @@ PROGRESS_DEADLINE = timedelta(minutes=10)
 
 STALLING = frozenset(
     {
+        "AddressRefused",
         "ApiCertificateUnusable",
         "BadSchedule",
         "CertManagerMissing",
@@ -58,6 +59,7 @@ STALLING = frozenset(
         "NotAllowed",
         "ObjectsContested",
         "OlderStorageClass",
+        "PodRefused",
         "RecoveryKeyMissing",
         "ServerAdminPasswordUnknown",
         "ShrinkRefused",

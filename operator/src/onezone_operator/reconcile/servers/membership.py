@@ -14,6 +14,7 @@ from onezone_operator.models.observed import Member, ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.identity import is_bootstrapped
 from onezone_operator.reconcile.quorum import Diagnosis, majority
+from onezone_operator.reconcile.refusals import find_refusal
 from onezone_operator.reconcile.steps import (
     RegisterMember,
     RemoveMember,
@@ -125,7 +126,11 @@ def plan_membership(
     if gaps:
         return build_registration(zone, diagnosis, gaps[0])
     if pods != size:
-        return _resize(zone, pods, size, shape)
+        resize = _resize(zone, pods, size, shape)
+        # If Kubernetes refuses a new server's pod, lowering spec.replicas must undo its addition.
+        is_unwanted = size > max(pods, zone.spec.replicas) and not members[size - 1].voter
+        if not (is_unwanted and find_refusal(zone, observed, resize)):
+            return resize
     unfinished = _unfinished(zone, observed, members, diagnosis)
     if unfinished is not None:
         return unfinished

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from onezone_operator import naming
 from onezone_operator.models.observed import Manifest, ObservedZone, ServerReport
 from onezone_operator.models.onezone import OneZone
+from onezone_operator.resources.rewrites import applied_image
 
 _VERSION = re.compile(r"^v?(\d{1,4})\.(\d{1,4})\.(\d{1,6})(?:(?:[-+]|\.dev)[0-9A-Za-z.+-]*)?$")
 
@@ -101,7 +102,7 @@ def find_blocked(zone: OneZone, observed: ObservedZone) -> str | None:
     """Why the image that the spec asks for is not rolled out, None when it is."""
     live = observed.objects.get(("StatefulSet", zone.name))
     wanted = Version.of_image(zone.spec.image or "")
-    if live is None or wanted is None or _live_image(live) == zone.spec.image:
+    if live is None or wanted is None or applied_image(live) == zone.spec.image:
         return None
     if Version.parse(zone.metadata.annotations.get(naming.ALLOW_VERSION_ANNOTATION, "")) == wanted:
         return None
@@ -133,7 +134,7 @@ def hold_image(zone: OneZone, observed: ObservedZone) -> OneZone:
     """Return the zone with the StatefulSet's current image, if the requested one is blocked."""
     if find_blocked(zone, observed) is None:
         return zone
-    image = _live_image(observed.objects["StatefulSet", zone.name])
+    image = applied_image(observed.objects["StatefulSet", zone.name])
     return zone.model_copy(update={"spec": zone.spec.model_copy(update={"image": image})})
 
 
@@ -143,7 +144,7 @@ def _running(observed: ObservedZone, live: Manifest) -> list[Version]:
     known = sorted(version for version in told if version is not None)
     if known:
         return [known[0], known[-1]]
-    given = Version.of_image(_live_image(live))
+    given = Version.of_image(applied_image(live))
     return [] if given is None else [given]
 
 
@@ -157,7 +158,3 @@ def _is_patch(observed: ObservedZone, wanted: Version) -> bool:
     """Whether all servers report the wanted minor version, as 0.2 does for a tag of 0.1.x."""
     told = [Version.parse(report.version) for report in observed.reports.values()]
     return {(each.major, each.minor) for each in told if each} == {(wanted.major, wanted.minor)}
-
-
-def _live_image(live: Manifest) -> str:
-    return str(live["spec"]["template"]["spec"]["containers"][0]["image"])

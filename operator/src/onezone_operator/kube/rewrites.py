@@ -1,0 +1,39 @@
+"""Applies a manifest, and keeps the record of ``resources.rewrites`` on its object."""
+
+from __future__ import annotations
+
+import contextlib
+
+from onezone_operator import naming
+from onezone_operator.errors import Conflict, Forbidden
+from onezone_operator.kube.interface import KubeApi
+from onezone_operator.models.observed import Manifest
+from onezone_operator.resources.drift import find_rewrites
+from onezone_operator.resources.rewrites import read_rewrites, with_rewrites
+
+
+async def apply_and_record(
+    kube: KubeApi, manifest: Manifest, *, live: Manifest | None, condition: dict[str, str]
+) -> None:
+    """Apply a manifest under a precondition, and once more if admission has rewritten it anew.
+
+    Raises:
+        Conflict: the precondition does not hold.
+        Forbidden: admission has changed the number of replicas.
+    """
+    known = read_rewrites(live)
+    stored = await _apply(kube, with_rewrites(manifest, known), condition)
+    rewrites = find_rewrites(manifest, stored)
+    if "spec.replicas" in rewrites:
+        raise Forbidden(f"an admission policy sets spec.replicas to {stored['spec']['replicas']}")
+    if rewrites != known:
+        unchanged = {key: stored["metadata"][key] for key in ("uid", "resourceVersion")}
+        # A patch would let the policy rewrite its own result. After a conflict, such as with a
+        # new status, the next reconciliation applies the manifest again.
+        with contextlib.suppress(Conflict):
+            await _apply(kube, with_rewrites(manifest, rewrites), unchanged)
+
+
+async def _apply(kube: KubeApi, manifest: Manifest, condition: dict[str, str]) -> Manifest:
+    conditional = {**manifest, "metadata": {**manifest["metadata"], **condition}}
+    return await kube.apply(conditional, manager=naming.FIELD_MANAGER)

@@ -1,0 +1,50 @@
+"""Waits for foreign objects that have one of a zone's names."""
+
+from __future__ import annotations
+
+from onezone_operator import naming
+from onezone_operator.models.observed import Manifest, ObservedZone
+from onezone_operator.models.onezone import OneZone
+from onezone_operator.reconcile.objects.companions import companion_keys
+from onezone_operator.reconcile.objects.console import (
+    is_dispensable,
+)
+from onezone_operator.reconcile.steps import (
+    Step,
+    Wait,
+)
+from onezone_operator.resources.metadata import has_zone_label, is_foreign
+from onezone_operator.resources.tls import api_secret_name
+
+
+def plan_foreign(zone: OneZone, observed: ObservedZone) -> Step | None:
+    """Return the wait for the first foreign object that the zone cannot do without."""
+    for (kind, name), live in observed.objects.items():
+        if (kind == "Secret" and _is_provided(zone, name, live)) or not is_foreign(zone, live):
+            continue
+        if is_dispensable(zone, (kind, name)) or (kind, name) in companion_keys(zone):
+            continue
+        if live.get("metadata", {}).get("deletionTimestamp"):
+            return Wait("OldObjectTerminating", f"Waiting until an older {kind} {name} is gone")
+        remedy = (
+            f"label it {naming.ZONE_LABEL}={zone.name} if its data are this zone's"
+            if kind == "PersistentVolumeClaim"
+            else "delete it if nothing else uses it"
+        )
+        return Wait(
+            "NameTaken",
+            f"{kind} {name} exists and does not belong to this OneZone. "
+            f"Use another name, or {remedy}",
+            is_trouble=True,
+        )
+    return None
+
+
+def _is_provided(zone: OneZone, name: str, secret: Manifest) -> bool:
+    """Whether somebody else creates this Secret for the zone, or may."""
+    tls, credentials = zone.spec.tls, zone.spec.credentials_secret_ref
+    if zone.has_api_certificate and not tls.is_own and name == api_secret_name(zone):
+        # cert-manager would overwrite any Secret of that name, and the servers would mount it.
+        return zone.api_secret_ref is not None or has_zone_label(zone, secret)
+    is_named = credentials is not None and name == credentials.name
+    return is_named or name == naming.ssh_secret_name(zone.name)

@@ -1,0 +1,157 @@
+"""Keeps a refusal local: decides which steps wait for it, and how it is reported.
+
+A refused step becomes a wait, which blocks the steps after it. Where those do not need it, the plan
+drops it with ``unless_refused``. ``handlers.refusals`` remembers and retries refused steps.
+"""
+
+from __future__ import annotations
+
+from datetime import datetime, timedelta
+
+from onezone_operator import naming
+from onezone_operator.models.observed import Manifest, ObservedZone
+from onezone_operator.models.onezone import OneZone
+from onezone_operator.reconcile.steps import (
+    ApplyObjects,
+    CreateCredentials,
+    CreateSshKey,
+    IssueApiCertificate,
+    IssueCertificates,
+    Nothing,
+    RecreateStatefulSet,
+    RegisterMember,
+    RemoveMember,
+    ReplacePod,
+    SetReplicas,
+    Step,
+    Wait,
+)
+from onezone_operator.reconcile.verdict import Verdict
+
+CONDITION = "Admitted"
+REASONS = frozenset({"StepFailed", "PodRefused", "AddressRefused"})
+
+GRACE = timedelta(seconds=5)
+"""A controller's refusal counts after this time: a quota takes a moment to release an old pod."""
+
+_SHOWN_MAX = 8
+"""Refusals in one message."""
+
+_AWAITS_PODS = frozenset({"CatchUp", "SeedStarting", "ServerNotReady", "RolloutWaiting"})
+"""Waits that a refused pod of a server explains."""
+
+
+def split_step(step: Step) -> tuple[Step, ...]:
+    """Split a step into the parts that Kubernetes can refuse separately."""
+    if not isinstance(step, ApplyObjects):
+        return (step,)
+    return tuple(ApplyObjects((manifest,), ()) for manifest in step.manifests)
+
+
+def step_key(part: Step) -> str:
+    """Identify a part of a step across reconciliations. A changed manifest gets a new key."""
+    if not isinstance(part, ApplyObjects):
+        return part.sentence
+    annotations = part.manifests[0]["metadata"].get("annotations", {})
+    return f"{part.sentence} {annotations.get(naming.DESIRED_ANNOTATION)}"
+
+
+def find_refusal(zone: OneZone, observed: ObservedZone, step: Step | None) -> Wait | None:
+    """Return the wait that replaces a step which is refused, or which needs a refused one."""
+    if step is None or not observed.refused_steps:
+        return None
+    for part in split_step(step):
+        refused = observed.refused_steps.get(step_key(part))
+        if refused is None and _changes_servers(zone, observed, part):
+            holding = (other for other in observed.refused_steps.values() if other.holds_servers)
+            refused = next(holding, None)
+        if refused is not None:
+            return Wait("StepFailed", refused.message, is_trouble=True)
+    return None
+
+
+def unless_refused(zone: OneZone, observed: ObservedZone, step: Step | None) -> Step | None:
+    """Return the step, or None if it has to wait for a refusal."""
+    return None if find_refusal(zone, observed, step) else step
+
+
+def holds_servers(zone: OneZone, observed: ObservedZone, part: Step) -> bool:
+    """Whether new pods of the servers would be wrong, or could not start, without this step."""
+    match part:
+        case ApplyObjects(manifests=(manifest,)):
+            key = _key(manifest)
+            if key in {
+                ("StatefulSet", zone.name),
+                ("ConfigMap", naming.config_map_name(zone.name)),
+            }:
+                return True
+            peers = ("Service", naming.servers_service_name(zone.name))
+            return key in {("ServiceAccount", zone.name), peers} and key not in observed.objects
+        case IssueApiCertificate():
+            return observed.api_certificate is None or bool(observed.api_certificate.problem)
+        case _:
+            return isinstance(part, CreateCredentials | CreateSshKey | IssueCertificates)
+
+
+def _changes_servers(zone: OneZone, observed: ObservedZone, part: Step) -> bool:
+    """Whether a step writes the StatefulSet, begins to scale it, or restarts a healthy server."""
+    match part:
+        case ApplyObjects(manifests=(manifest,)):
+            return _key(manifest) == ("StatefulSet", zone.name)
+        case RegisterMember():
+            return needs_more_pods(zone, observed, part)
+        case RemoveMember():
+            return (naming.server_ordinal(zone.name, part.server) or 0) >= zone.spec.replicas
+        case ReplacePod():
+            return part.server in observed.ready_servers
+        case _:
+            return isinstance(part, SetReplicas | RecreateStatefulSet)
+
+
+def needs_more_pods(zone: OneZone, observed: ObservedZone, step: RegisterMember) -> bool:
+    """Whether the StatefulSet has to grow for this server."""
+    ordinal = naming.server_ordinal(zone.name, step.server) or 0
+    return observed.statefulset is not None and ordinal >= observed.statefulset.replicas
+
+
+def explain_refusals(zone: OneZone, observed: ObservedZone, step: Step, now: datetime) -> Step:
+    """Return the planned step, or the refusal because of which the plan has got no further."""
+    if isinstance(step, Nothing):
+        return next(iter(_list_refusals(observed, now)), step)
+    if step.awaited in _AWAITS_PODS:
+        return _controller_waits(observed, now).get(("StatefulSet", zone.name), step)
+    return find_refusal(zone, observed, step) or step
+
+
+def judge_admission(zone: OneZone, observed: ObservedZone, now: datetime) -> dict[str, Verdict]:
+    """Evaluate the condition Admitted. Only zones that have ever met a refusal have it."""
+    if waits := _list_refusals(observed, now):
+        messages = list(dict.fromkeys(wait.message for wait in waits))
+        if len(messages) > _SHOWN_MAX:
+            messages[_SHOWN_MAX:] = [f"and {len(messages) - _SHOWN_MAX} more"]
+        return {CONDITION: Verdict("False", waits[0].reason, "; ".join(messages))}
+    if zone.status.condition(CONDITION) is None:
+        return {}
+    return {CONDITION: Verdict("True", "NothingRefused")}
+
+
+def _list_refusals(observed: ObservedZone, now: datetime) -> list[Wait]:
+    steps = observed.refused_steps.values()
+    waits = [Wait("StepFailed", refused.message, is_trouble=True) for refused in steps]
+    return [*waits, *_controller_waits(observed, now).values()]
+
+
+def _controller_waits(observed: ObservedZone, now: datetime) -> dict[tuple[str, str], Wait]:
+    return {
+        (refusal.kind, refusal.name): (
+            Wait("AddressRefused", refusal.message, is_trouble=True, is_slow=True)
+            if refusal.kind == "Service"
+            else Wait("PodRefused", refusal.message, is_trouble=True, is_slow=True)
+        )
+        for refusal in observed.controller_refusals
+        if refusal.since is None or abs(now - refusal.since) >= GRACE
+    }
+
+
+def _key(manifest: Manifest) -> tuple[str, str]:
+    return manifest["kind"], manifest["metadata"]["name"]

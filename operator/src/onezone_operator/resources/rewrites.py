@@ -1,0 +1,56 @@
+"""Records on an object how admission has rewritten its manifest, such as an image's registry.
+
+The API server's answer to an apply is the closest that the operator can get, so its differences
+are no drift. The record is an annotation, which outlasts the operator and which the plugin sees.
+"""
+
+from __future__ import annotations
+
+import json
+from typing import Any
+
+from onezone_operator import naming
+from onezone_operator.models.observed import Manifest
+from onezone_operator.resources.metadata import digest
+
+Rewrites = dict[str, list[str]]
+"""The applied and the stored value, by the field's path."""
+
+_VALUE_MAX = 512
+
+
+def build_rewrite(applied: Any, stored: Any) -> list[str]:
+    """Build the record of one field. Anything but a short text is recorded as its hash."""
+    return [
+        value if isinstance(value, str) and len(value) <= _VALUE_MAX else digest(value)
+        for value in (applied, stored)
+    ]
+
+
+def read_rewrites(live: Manifest | None) -> Rewrites:
+    """Return an object's record. A damaged one counts as empty."""
+    annotations = (live or {}).get("metadata", {}).get("annotations") or {}
+    try:
+        record = json.loads(annotations[naming.REWRITTEN_ANNOTATION])
+        return {path: [str(applied), str(stored)] for path, (applied, stored) in record.items()}
+    except (KeyError, ValueError, TypeError, AttributeError, RecursionError):
+        return {}
+
+
+def with_rewrites(manifest: Manifest, rewrites: Rewrites) -> Manifest:
+    """Return the manifest with this record, unless it is empty."""
+    if not rewrites:
+        return manifest
+    record = {naming.REWRITTEN_ANNOTATION: json.dumps(rewrites, sort_keys=True)}
+    annotations = {**manifest["metadata"].get("annotations", {}), **record}
+    return {**manifest, "metadata": {**manifest["metadata"], "annotations": annotations}}
+
+
+def applied_image(statefulset: Manifest) -> str:
+    """Return the servers' image as the operator applied it; empty if there is none."""
+    pod = statefulset.get("spec", {}).get("template", {}).get("spec", {})
+    images = {container.get("name"): container["image"] for container in pod.get("containers", ())}
+    image = str(images.get(naming.CONTAINER) or next(iter(images.values()), ""))
+    path = f"spec.template.spec.containers[{naming.CONTAINER}].image"
+    applied, stored = read_rewrites(statefulset).get(path, (image, image))
+    return applied if stored == image else image
