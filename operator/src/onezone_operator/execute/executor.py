@@ -48,6 +48,7 @@ from onezone_operator.kube.authority import (
 from onezone_operator.kube.backups import create_object, write_backup_status
 from onezone_operator.kube.companions import write_keys
 from onezone_operator.kube.configuration import write_config_secret
+from onezone_operator.kube.copies import write_copy_mark
 from onezone_operator.kube.federation import read_token
 from onezone_operator.kube.importing import read_imported_key
 from onezone_operator.kube.interface import KubeApi
@@ -57,6 +58,7 @@ from onezone_operator.kube.ssh import create_ssh_files
 from onezone_operator.kube.volumes import delete_stateful_set, expand_volume
 from onezone_operator.models.observed import Manifest, ObservedZone, ServerReport
 from onezone_operator.models.onezone import OneZone
+from onezone_operator.reconcile.copies import MarkCopy
 from onezone_operator.reconcile.objects.patches import PatchObject
 from onezone_operator.reconcile.sealing_steps import BundleStep
 from onezone_operator.reconcile.servers.routing import ResetRoute
@@ -141,6 +143,10 @@ class Executor:
     @_do.register
     async def _patch_object(self, step: PatchObject) -> None:
         await patch_object(self.kube, self.zone, (step.kind, step.name), step.change)
+
+    @_do.register
+    async def _mark_copy(self, step: MarkCopy) -> None:
+        await write_copy_mark(self.kube, self.zone, step.mark)
 
     @_do.register
     async def _protect_objects(self, step: ProtectObjects) -> None:

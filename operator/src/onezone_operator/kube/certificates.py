@@ -17,6 +17,7 @@ from onezone_operator.kube.authority import (
     fingerprint,
     fingerprints,
 )
+from onezone_operator.models.copies import home_of
 from onezone_operator.models.observed import (
     ObservedApiCertificate,
     ObservedAuthority,
@@ -53,6 +54,12 @@ def parse_peers(values: Mapping[str, bytes]) -> ObservedPeers:
         fingerprints={server: each for server, each in found.items() if each is not None},
         servers=frozenset(name[: -len(".crt")] for name in files),
         has_one_key=naming.ONE_KEY in values,
+        homes={
+            server: home
+            for server in found
+            if (certificate := _certificate(values[f"{server}.crt"]))
+            for home in filter(None, map(home_of, _names(certificate)))
+        },
     )
 
 

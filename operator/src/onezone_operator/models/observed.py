@@ -11,12 +11,12 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any, Literal
 
-from onezone_operator.models.refusals import ControllerRefusal, RefusedStep
 from onezone_operator.config import Allowed
 from onezone_operator.models.companions import ObservedCompanions
 from onezone_operator.models.nodes import NodeSelectorTerm, ObservedNode
 from onezone_operator.models.onezonebackup import OneZoneBackup
 from onezone_operator.models.onezonetask import OneZoneTask
+from onezone_operator.models.refusals import ControllerRefusal, RefusedStep
 from onezone_operator.models.sealing import ObservedSealing
 from onezone_operator.models.status import ProblemStatus
 from onezone_operator.models.tls import Protocols
@@ -315,6 +315,8 @@ class ObservedPeers:
     """Servers that have a certificate or a key in it."""
     has_one_key: bool = False
     """Whether the servers can encrypt attributes."""
+    homes: Mapping[str, str] = field(default_factory=dict)
+    """By server, the OneZone that its certificate was issued for, as namespace/name."""
 
 
 @dataclass(frozen=True, slots=True)

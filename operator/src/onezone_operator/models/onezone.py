@@ -27,6 +27,7 @@ from onezone_operator.models.bootstrap import Bootstrap, ImportSource
 from onezone_operator.models.cloud_metrics import CloudMetrics
 from onezone_operator.models.companions import CompanionSpec, FireEdgeSpec
 from onezone_operator.models.console import Console
+from onezone_operator.models.copies import CopyMark, spec_of_copy
 from onezone_operator.models.endpoint import Endpoint
 from onezone_operator.models.federation import Federation
 from onezone_operator.models.hooks import Events, Hooks
@@ -289,6 +290,23 @@ class OneZone(Model):
     def namespace(self) -> str:
         return self.metadata.namespace
 
+    @property
+    def home(self) -> str:
+        return f"{self.namespace}/{self.name}"
+
+    @property
+    def copy_mark(self) -> CopyMark | None:
+        return CopyMark.read(self.metadata.annotations, self.metadata.uid)
+
+    @property
+    def copy_of(self) -> str:
+        """The original's ``home`` while this is a copy that was not activated; else empty."""
+        return mark.of if (mark := self.copy_mark) else ""
+
+    @property
+    def is_closed_copy(self) -> bool:
+        return (mark := self.copy_mark) is not None and not mark.opened
+
     def completed(
         self,
         *,
@@ -297,7 +315,7 @@ class OneZone(Model):
         address_type: str = "IPv4",
         platform_assigns_users: bool = False,
     ) -> OneZone:
-        """Return the zone with the operator's defaults for unset fields."""
+        """Return the zone with the operator's defaults, and a copy without its addresses."""
         policy = self.spec.network_policy
         own = policy.operator_namespace or operator_namespace or None
         spec = self.spec.model_copy(
@@ -306,6 +324,8 @@ class OneZone(Model):
                 "network_policy": policy.model_copy(update={"operator_namespace": own}),
             }
         )
+        if self.copy_of:
+            spec = OneZoneSpec.model_validate(spec_of_copy(spec.model_dump(by_alias=True)))
         cluster = {"address_type": address_type, "platform_assigns_users": platform_assigns_users}
         return self.model_copy(update={"spec": spec, **cluster})
 

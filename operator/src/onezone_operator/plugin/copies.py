@@ -6,10 +6,13 @@ from typing import Any
 
 from onezone_operator import naming
 from onezone_operator.errors import Invalid
+from onezone_operator.models.copies import spec_of_copy, without
 from onezone_operator.models.observed import Manifest
 
 
-def restored_zone(zone: Manifest, name: str, source: dict[str, Any]) -> Manifest:
+def restored_zone(
+    zone: Manifest, name: str, source: dict[str, Any], *, inactive: bool = False
+) -> Manifest:
     """Return a copy of the OneZone with another name, which starts from a backup.
 
     Raises:
@@ -29,34 +32,25 @@ def restored_zone(zone: Manifest, name: str, source: dict[str, Any]) -> Manifest
                 " in: name a OneZoneBackup with --backup"
             )
         source = {**source, "storage": storage}
+    if inactive:
+        source = {**source, "inactive": True}
     return {
         "apiVersion": naming.API_VERSION,
         "kind": naming.KIND,
         "metadata": {"name": name, "namespace": zone["metadata"]["namespace"]},
-        "spec": {**_spec_of_copy(zone["spec"]), "bootstrap": {"restore": source}},
+        "spec": {
+            **_spec_of_copy(zone["spec"], inactive=inactive),
+            "bootstrap": {"restore": source},
+        },
     }
 
 
-def _spec_of_copy(spec: Manifest) -> Manifest:
-    """Return the spec for a copy of the zone, without addresses and ports that must be unique.
-
-    Its backups are suspended, because their retention would delete those of the original.
-    """
-    endpoint = {**(spec.get("endpoint") or {})}
-    endpoint.pop("nodePort", None)
-    endpoint.pop("loadBalancerIP", None)
-    if "metallb" in endpoint:
-        metallb = endpoint["metallb"].items()
-        endpoint["metallb"] = {key: value for key, value in metallb if key != "address"}
-    changes: Manifest = {"endpoint": endpoint} if endpoint else {}
-    if spec.get("backup"):
-        changes["backup"] = {**spec["backup"], "suspend": True}
-    if "federation" in spec:
-        place = spec["federation"].items()
-        changes["federation"] = {key: it for key, it in place if key not in ("address", "nodePort")}
-    if "console" in spec:
-        changes["console"] = {
-            key: value for key, value in spec["console"].items() if key != "ingress"
-        }
-    running = {key: value for key, value in spec.items() if key not in ("hibernated", "paused")}
-    return {**running, **changes}
+def _spec_of_copy(spec: Manifest, *, inactive: bool) -> Manifest:
+    """Return the spec for a running copy. One that may become active gets an address of its own."""
+    copy = without(spec_of_copy(spec), [("hibernated",), ("paused",)])
+    endpoint = spec.get("endpoint")
+    # An annotation may claim the original's address, or be all that keeps a load balancer private.
+    if endpoint and not inactive and not endpoint.get("annotations"):
+        pinned = [("nodePort",), ("loadBalancerIP",), ("metallb", "address")]
+        copy["endpoint"] = without(endpoint, pinned)
+    return copy

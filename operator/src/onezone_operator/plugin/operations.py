@@ -275,9 +275,7 @@ def restore(
             raw = await gather.read_one(kube, namespace, zone)
             if new_name is not None:
                 form = "yaml" if output == "table" else output
-                manifest = restored_zone(raw, new_name, source)
-                if inactive:
-                    manifest["spec"]["bootstrap"]["restore"]["inactive"] = True
+                manifest = restored_zone(raw, new_name, source, inactive=inactive)
                 manifest["spec"]["bootstrap"]["restore"] |= extras
                 click.echo(rendered(manifest, form))
                 return 0

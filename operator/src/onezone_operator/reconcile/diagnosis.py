@@ -29,7 +29,17 @@ def explain(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Find
     if zone.spec.hibernated and diagnosis.leader is None and diagnosis.health is not Health.SPLIT:
         text = "The zone is hibernated, or is shutting down to hibernate (spec.hibernated)"
         return Finding(Health.HIBERNATED, text)
+    if zone.is_closed_copy:
+        return Finding(diagnosis.health, describe_closed_copy(zone))
     return Finding(diagnosis.health, _sentence(observed, diagnosis))
+
+
+def describe_closed_copy(zone: OneZone) -> str:
+    """Say why a copy's servers are fenced, and what opens it."""
+    return (
+        f"The zone is a copy of {zone.copy_of}, so its servers are fenced. To open it as an"
+        f" inactive zone, run 'kubectl onezone recover {zone.name} -n {zone.namespace}'"
+    )
 
 
 def _sentence(observed: ObservedZone, diagnosis: Diagnosis) -> str:

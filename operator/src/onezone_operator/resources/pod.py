@@ -83,6 +83,8 @@ def build_pod_template(
         "labels": naming.object_labels(zone.name),
         "annotations": {naming.CONFIG_ANNOTATION: config_digest(zone)},
     }
+    if zone.is_closed_copy:  # Servers of 0.5 would join the original.
+        metadata["annotations"][naming.FENCED_ANNOTATION] = "true"
     return adapt_pod(zone, {"metadata": metadata, "spec": spec})
 
 

@@ -14,14 +14,13 @@ from typing import Any, Literal
 from pydantic import ValidationError
 
 from onezone_operator.errors import BadConfig, Invalid
+from onezone_operator.models.copies import ADDRESSES, Path, without
 from onezone_operator.models.observed import Manifest, ObjectKey, ObservedZone
 from onezone_operator.models.onezone import OneZone, OneZoneSpec
 from onezone_operator.models.sealing import Bundle
 from onezone_operator.models.zone_config import parse_settings, secret_names
 from onezone_operator.reconcile.allowed_fields import ZONE_RULES, evaluate
 from onezone_operator.reconcile.allowlist import find_refused_settings, plan_not_allowed
-
-Path = tuple[str, ...]
 
 CLAIM = "PersistentVolumeClaim"
 ADVICE = "State another value in the spec, or list the field in spec.bootstrap.restore.ignore"
@@ -32,11 +31,8 @@ _NEVER_SAVED = (
 )
 """How a zone began, and its passing state."""
 
-_EXCLUSIVE = (
-    *(("endpoint",), ("console", "ingress"), ("backup", "schedule")),
-    *(("federation", "address"), ("federation", "nodePort")),
-)
-"""What a zone cannot share with its original. Any annotation of a Service may claim an address."""
+_EXCLUSIVE = (*ADDRESSES, ("backup", "schedule"))
+"""What a zone cannot share with its original."""
 
 _WHOLE = (
     *(("endpoint",), ("database",), ("scheduling", "affinity")),
@@ -76,7 +72,7 @@ class Inheritance:
 
 def saved_part(spec: Manifest) -> Manifest:
     """Return the part of a spec that goes into a backup."""
-    return _without(spec, _NEVER_SAVED)
+    return without(spec, _NEVER_SAVED)
 
 
 def named_objects(spec: OneZoneSpec) -> Iterator[tuple[str, ObjectKey]]:
@@ -116,7 +112,7 @@ def inherit(
         for path in ignored
         if _at(saved, path) is None
     ]
-    saved = _without(saved, ignored)
+    saved = without(saved, ignored)
     reasons = {
         path: f"PVC {claim} does not exist"
         for section, claim in missing_claims
@@ -129,8 +125,8 @@ def inherit(
         for path, reason in reasons.items()
         if _at(saved, path) not in (None, _at(live["spec"], path)) and _at(stated, path) is None
     ]
-    saved = _without(saved, reasons)
-    first = complete(live, _without(saved, _EXCLUSIVE))
+    saved = without(saved, reasons)
+    first = complete(live, without(saved, _EXCLUSIVE))
     final = complete(live, saved)
     restored = zone.model_copy(update={"spec": parse(final, extra="forbid")})
     return Inheritance(first, restored, merge_patch(first, final), left_out)
@@ -140,7 +136,7 @@ def complete(live: Manifest, saved: Manifest) -> Manifest:
     """Return a OneZone's spec, with saved values in the fields that its author has not stated."""
     stated = _stated(live)
     if any(_at(stated, path) is not None for path in _ALTERNATIVES):
-        saved = _without(saved, _ALTERNATIVES)
+        saved = without(saved, _ALTERNATIVES)
     return _merge(live["spec"], stated, saved, ())
 
 
@@ -218,15 +214,6 @@ def _at(document: Any, path: Path) -> Any:
     for key in path:
         document = document.get(key) if isinstance(document, dict) else None
     return document
-
-
-def _without(document: Manifest, paths: Collection[Path]) -> Manifest:
-    kept = {}
-    for key, value in document.items():
-        below = [path[1:] for path in paths if path[0] == key]
-        if () not in below:
-            kept[key] = _without(value, below) if below and isinstance(value, dict) else value
-    return kept
 
 
 def _name(path: Iterable[object]) -> str:

@@ -50,7 +50,7 @@ def build_companions_status(zone: OneZone, observed: ObservedZone) -> Companions
 def _should_run(zone: OneZone, diagnosis: Diagnosis) -> bool:
     """Whether the zone may have running companions, as far as is known."""
     phase = diagnosis.leader.activation if diagnosis.leader is not None else ""
-    return not zone.spec.hibernated and phase in {"", "active"}
+    return not (zone.spec.hibernated or zone.copy_of) and phase in {"", "active"}
 
 
 def is_ready(workload: Manifest) -> bool:

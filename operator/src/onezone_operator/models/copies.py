@@ -1,0 +1,76 @@
+"""Copies of a zone: how one is marked, and what it must not share with its original."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Mapping
+from typing import Any
+
+from pydantic import ValidationError
+
+from onezone_operator import naming
+from onezone_operator.models.base import Model
+
+Path = tuple[str, ...]
+"""The keys of a field below ``spec``."""
+
+ADDRESSES: tuple[Path, ...] = (
+    ("endpoint",),
+    ("console", "ingress"),
+    ("federation", "address"),
+    ("federation", "nodePort"),
+    ("oneGate", "nodePort"),
+)
+"""The fields that claim a name, an address or a port. Any annotation of a Service may do that."""
+
+_SERVER_HOST = re.compile(r"(?:https?://)?[^.]+\.([^.]+)-servers\.([^.]+)\.svc(?::\d+/RPC2)?")
+
+
+class CopyMark(Model):
+    """The annotation of a OneZone that has another one's volumes or Secrets, until it is active.
+
+    Attributes:
+        of: the original, as namespace/name.
+        uid: of the marked OneZone. The mark means nothing on another one.
+        opened: its servers no longer have the original's members, so they may run.
+    """
+
+    of: str
+    uid: str
+    opened: bool = False
+
+    @classmethod
+    def read(cls, annotations: Mapping[str, str], uid: str) -> CopyMark | None:
+        """Return the mark of the OneZone with these annotations and this UID, if it has one."""
+        if (text := annotations.get(f"{naming.GROUP}/copy")) is None:
+            return None
+        try:
+            mark = cls.model_validate_json(text)
+        except ValidationError:
+            return None  # The copy is detected and marked again.
+        return mark if mark.uid == uid else None
+
+
+def home_of(server: str) -> str | None:
+    """Return the OneZone, as namespace/name, that a server's DNS name or endpoint belongs to."""
+    match = _SERVER_HOST.fullmatch(server)
+    return f"{match[2]}/{match[1]}" if match else None
+
+
+def spec_of_copy(spec: dict[str, Any]) -> dict[str, Any]:
+    """Return a spec that claims none of the original's addresses, and activates nothing.
+
+    Its backups are suspended, because their retention would delete those of the original.
+    """
+    spec = without(spec, (*ADDRESSES, ("standby", "promote")))
+    return {**spec, "backup": {**spec["backup"], "suspend": True}} if spec.get("backup") else spec
+
+
+def without(document: dict[str, Any], paths: Collection[Path]) -> dict[str, Any]:
+    """Return a document without the fields at these paths."""
+    kept = {}
+    for key, value in document.items():
+        below = [path[1:] for path in paths if path[0] == key]
+        if () not in below:
+            kept[key] = without(value, below) if below and isinstance(value, dict) else value
+    return kept

@@ -1,0 +1,155 @@
+"""Plans for a OneZone whose volumes or Secrets were copied from another namespace or name.
+
+Its servers' certificates and members still name the original. The operator marks such a OneZone,
+which hides the original's addresses from its spec (``OneZone.completed``). The copy is *closed* at
+first: its servers are fenced. A forced bootstrap *opens* it as an inactive zone with a new history.
+The mark is removed once an administrator has activated that.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from onezone_operator import naming
+from onezone_operator.models.copies import CopyMark, home_of
+from onezone_operator.models.observed import Manifest, ObservedZone, ServerReport
+from onezone_operator.models.onezone import OneZone
+from onezone_operator.reconcile.bootstrap.forced_bootstrap import live_request
+from onezone_operator.reconcile.diagnosis import describe_closed_copy
+from onezone_operator.reconcile.identity import zone_uuid
+from onezone_operator.reconcile.quorum import Diagnosis, diagnose
+from onezone_operator.reconcile.servers.membership import plan_lost_quorum
+from onezone_operator.reconcile.steps import (
+    DeleteObject,
+    FenceServer,
+    IssueCertificates,
+    Notice,
+    Step,
+    Wait,
+)
+from onezone_operator.reconcile.tasks import active_task
+from onezone_operator.resources.children import Shape
+from onezone_operator.resources.companions import COMPANIONS
+from onezone_operator.resources.console import INGRESS
+from onezone_operator.resources.metadata import is_foreign
+
+
+@dataclass(frozen=True, slots=True)
+class MarkCopy(Step):
+    """Write the OneZone's mark, or remove it if ``mark`` is None."""
+
+    mark: CopyMark | None
+
+    @property
+    def sentence(self) -> str:
+        if self.mark is None:
+            return "The copy is active: applying its addresses and its backup schedule"
+        if self.mark.opened:
+            return f"Opening the copy of {self.mark.of}"
+        return f"Isolating the zone, which is a copy of {self.mark.of}"
+
+    @property
+    def notice(self) -> Notice:
+        if self.mark is not None and not self.mark.opened:
+            return Notice("Warning", "CopyDetected", self.sentence)
+        return Notice("Normal", "CopyOpened" if self.mark else "CopyActivated", self.sentence)
+
+
+def plan_copy(zone: OneZone, observed: ObservedZone) -> Step | None:
+    """Detect a copy and isolate it, or release one that is active. This comes first."""
+    uuid, mark = zone_uuid(zone, observed), zone.copy_mark
+    certified = {
+        server: home
+        for server, home in observed.peers.homes.items()
+        if home != zone.home and server in observed.certificates
+    }
+    databases = [
+        report
+        for report in observed.reports.values()
+        if report.members and report.zone_uuid == uuid
+    ]
+    registered = {_original(zone, report) for report in databases}
+    if mark is None and not certified and not any(registered):
+        return None
+    is_at_home = "" in registered
+    is_known = _is_owned(zone, observed.objects.get(("StatefulSet", zone.name), {}))
+    leader = diagnose(observed, zone_uuid=uuid).leader
+    # A single server of 0.5 runs in any namespace. Do not stop one that was moved in this way.
+    if leader and leader.activation == "active" and (is_at_home or (is_known and mark is None)):
+        if certified:
+            return IssueCertificates(tuple(sorted(certified)))
+        return MarkCopy(None) if mark else None
+    if mark is None:
+        if is_known and not _show_a_copy(databases, is_at_home=is_at_home):
+            return None
+        original = min((registered - {""}) or certified.values())
+        return MarkCopy(CopyMark(of=original, uid=zone.metadata.uid, opened=is_at_home))
+    opened = is_at_home if databases else mark.opened or _is_rebuilding(zone, observed)
+    if opened != mark.opened:
+        return MarkCopy(mark.model_copy(update={"opened": opened}))
+    return _plan_fences(zone, observed) or _plan_restored_objects(zone, observed)
+
+
+def plan_closed_copy(
+    zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, shape: Shape
+) -> Step | None:
+    """Keep the fenced pods of a closed copy running: they report whose log is the longest."""
+    if not zone.is_closed_copy:
+        return None
+    wait = Wait("CopyNotOpened", describe_closed_copy(zone), is_slow=active_task(observed) is None)
+    return plan_lost_quorum(zone, observed, diagnosis, shape) or wait
+
+
+def _original(zone: OneZone, report: ServerReport) -> str:
+    """Return the other OneZone whose pods are the members in a server's database, or ""."""
+    homes = {home for member in report.members if (home := home_of(member.endpoint))}
+    return "" if zone.home in homes else min(homes, default="")
+
+
+def _show_a_copy(databases: list[ServerReport], *, is_at_home: bool) -> bool:
+    """Whether the servers prove it. Certificates alone never stop a zone that already runs here."""
+    if is_at_home:
+        return any(report.activation == "inactive" for report in databases)
+    return any(report.state == "fenced" or len(report.members) > 1 for report in databases)
+
+
+def _is_rebuilding(zone: OneZone, observed: ObservedZone) -> bool:
+    """Whether a task has stopped all servers, and each will drop its members before it starts."""
+    task = active_task(observed)
+    return task is not None and task.is_started and f'"{task.uid}"' in live_request(zone, observed)
+
+
+def _plan_fences(zone: OneZone, observed: ObservedZone) -> Step | None:
+    """Fence restored pods. They stay, because a backup tool may still fill their volumes."""
+    for pod in observed.pods if zone.is_closed_copy else ():
+        if not (pod.is_fenced or pod.is_terminating):
+            return FenceServer(pod.name, pod.uid, is_fenced=True)
+    return None
+
+
+def _plan_restored_objects(zone: OneZone, observed: ObservedZone) -> Step | None:
+    """Delete the objects that lead to the original, call it, or claim its addresses.
+
+    Applying them would not do: their fields belong to the tool that has restored them.
+    """
+    replaced = (
+        ("EndpointSlice", naming.leader_slice_name(zone.name)),
+        ("Service", naming.leader_service_name(zone.name)),
+    )
+    unwanted = (
+        (INGRESS, naming.console_name(zone.name)),
+        *((companion.kind, companion.object_name(zone)) for companion in COMPANIONS),
+    )
+    for key in (*replaced, *unwanted):
+        live = observed.objects.get(key)
+        if live is None or is_foreign(zone, live) or live["metadata"].get("deletionTimestamp"):
+            continue
+        is_exposed = live.get("spec", {}).get("type", "ClusterIP") != "ClusterIP"
+        if key in unwanted or is_exposed or not _is_owned(zone, live):
+            return DeleteObject(*key, live["metadata"]["uid"], f"which came from {zone.copy_of}")
+    return None
+
+
+def _is_owned(zone: OneZone, live: Manifest) -> bool:
+    owners = live.get("metadata", {}).get("ownerReferences") or ()
+    return any(owner.get("uid") == zone.metadata.uid for owner in owners)
