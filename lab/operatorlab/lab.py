@@ -29,6 +29,7 @@ CONTROLLERS = (
     "statefulset-controller",
     "garbage-collector-controller",
     "namespace-controller",
+    "resourcequota-controller",
     "persistentvolumeclaim-protection-controller",
 )
 ZONES = "/apis/onezone.dev/v1alpha1"

@@ -30,6 +30,9 @@ ELSEWHERE = {
     ("certificates", "get"),
     ("certificates", "create"),
     ("certificates", "patch"),
+    # In test_refusals.py.
+    ("events", "list"),
+    ("resourcequotas", "list"),
     # In test_unsealing.py.
     ("onezones", "patch"),
     # In test_tutorial.py.

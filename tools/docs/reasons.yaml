@@ -57,6 +57,9 @@ conditions:
   Activated:
     healthy: 'True'
     means: An imported or restored zone manages its hosts. Other zones do not have this condition.
+  Admitted:
+    healthy: 'True'
+    means: Kubernetes refuses nothing that the zone needs. Only zones that have ever met a refusal have this condition.
   KindsWatched:
     healthy: 'True'
     means: The operator can watch all its kinds. Only zones in whose namespace one was ever missing have this condition.
@@ -75,6 +78,9 @@ reasons:
   AddressPending:
     means: The leader Service is a LoadBalancer, and has no address yet.
     do: 'If it lasts, check that the cluster has a load balancer: `kubectl describe service ZONE`.'
+  AddressRefused:
+    means: The load balancer cannot assign an address to a Service.
+    do: Correct `spec.endpoint` or the load balancer's pool, as the message says.
   AllFit:
     means: Every server could lead.
     do: Nothing.
@@ -300,6 +306,9 @@ reasons:
   NotPaused:
     means: The operator manages the zone.
     do: Nothing.
+  NothingRefused:
+    means: Earlier refusals have ended.
+    do: Nothing.
   ObjectsContested:
     means: Something else keeps overwriting an object of the zone.
     do: 'Its `managedFields` show who: `kubectl get KIND NAME -o yaml --show-managed-fields`.'
@@ -318,6 +327,9 @@ reasons:
   Paused:
     means: '`spec.paused` is set.'
     do: To let the operator continue, set it to false.
+  PodRefused:
+    means: A StatefulSet, Deployment or Job cannot create its pod or PVC.
+    do: See [Quotas and admission policies](../how-to/pod-rules.md#quotas-and-admission-policies).
   PodTerminating:
     means: A pod is still stopping.
     do: 'If its node is gone for good: `kubectl delete node NODE`.'
