@@ -61,6 +61,7 @@ from onezone_operator.reconcile.objects.console import (
 )
 from onezone_operator.reconcile.objects.drift import plan_drift
 from onezone_operator.reconcile.objects.foreign import plan_foreign
+from onezone_operator.reconcile.objects.patches import plan_labels, plan_second_route
 from onezone_operator.reconcile.objects.policies import backup_storages, plan_spare_policy
 from onezone_operator.reconcile.protocols import choose_stage, plan_zone_endpoint
 from onezone_operator.reconcile.quorum import Diagnosis, Health, diagnose
@@ -180,6 +181,7 @@ def _plan_staged(zone: OneZone, observed: ObservedZone, now: datetime) -> Step:
             plan_backup_report(zone, observed, now)
             or optional(plan_after_bundle(zone, observed))
             or optional(plan_deposit(zone, observed))
+            or plan_labels(zone, observed)
             or step
         )
     return step
@@ -280,7 +282,11 @@ def _plan_objects(
     if secrets := optional(plan_secrets(zone, observed, servers=servers, now=now)):
         return secrets
     drift = plan_drift(zone, observed, build_children(zone, _shape(zone, observed, diagnosis)))
-    return optional(drift) or optional(plan_spare_policy(zone, observed))
+    return (
+        optional(drift)
+        or optional(plan_second_route(zone, observed))
+        or optional(plan_spare_policy(zone, observed))
+    )
 
 
 def _plan_console(zone: OneZone, observed: ObservedZone) -> Step | None:

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from onezone_operator import naming
 from onezone_operator.models.observed import Manifest, ObservedZone
 from onezone_operator.models.onezone import OneZone
+from onezone_operator.reconcile.refusals import unless_refused
 from onezone_operator.reconcile.steps import DeleteObject, Step
 from onezone_operator.resources.services import second_slice_name
 
@@ -27,12 +28,12 @@ class PatchObject(Step):
         return f"Updating the {self.part} of {self.kind} {self.name}"
 
 
-def plan_labels(observed: ObservedZone) -> Step | None:
-    """Give the next Secret or PVC the labels of the spec."""
-    if not observed.label_patches:
-        return None
-    key = min(observed.label_patches)
-    return PatchObject(*key, "labels", {"metadata": observed.label_patches[key]})
+def plan_labels(zone: OneZone, observed: ObservedZone) -> Step | None:
+    """Give the next Secret or PVC the labels of the spec. Refused ones are skipped."""
+    for key, patch in sorted(observed.label_patches.items()):
+        if step := unless_refused(zone, observed, PatchObject(*key, "labels", {"metadata": patch})):
+            return step
+    return None
 
 
 def plan_second_route(zone: OneZone, observed: ObservedZone) -> Step | None:
