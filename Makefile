@@ -65,7 +65,7 @@ integration: prepare # run the tests of real servers, network namespaces and cli
 	$(BIN)/pytest proof/tests tests -m "integration and not e2e" -q -n $(shell expr 2 \* $(CPUS)) $(PYTEST_ARGS)
 e2e: prepare # run the tests on Kubernetes (E2E_WORKERS=4 with eight cores; on two, workers miss deadlines)
 	$(BIN)/pytest tests/e2e -m e2e -v -s -n $(or $(E2E_WORKERS),0) $(PYTEST_ARGS)
-failover: deps # kill the leader 20 times, and measure through MetalLB's address (KILLS=n)
+failover: deps # fail the leader 20 times in each way, and measure at MetalLB's address (KILLS=n)
 	$(BIN)/pytest tests/e2e/test_failover_time.py -m e2e -s --kills $(or $(KILLS),20) $(PYTEST_ARGS)
 soak: deps # scale, roll and kill at random under a writing client (SOAK_STEPS=30, SOAK_SEED=1)
 	$(BIN)/pytest tests/e2e/test_soak.py -m e2e -s --soak-steps $(or $(SOAK_STEPS),30) --soak-seed $(or $(SOAK_SEED),1) $(PYTEST_ARGS)

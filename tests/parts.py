@@ -10,7 +10,7 @@ part lists goes by its marker, so a new test always runs somewhere.
 from __future__ import annotations
 
 from collections.abc import Collection
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 SUITES = ("proof/tests", "tests")
 
@@ -63,6 +63,7 @@ class Part:
         needs: keys of PREPARATIONS.
         workers_per_cpu: pytest processes; 0 runs one test at a time.
         background: it only computes, and runs on the CPU time that the other parts leave.
+        kind_workers: the worker nodes of its cluster, if not those of kind-config.yaml.
     """
 
     name: str
@@ -71,6 +72,7 @@ class Part:
     needs: tuple[str, ...] = ()
     workers_per_cpu: int = 2
     background: bool = False
+    kind_workers: int | None = None
 
     @property
     def needs_cluster(self) -> bool:
@@ -444,6 +446,7 @@ SLOW = (
     _on_kind(
         "kind-features", ("tests/e2e/",), "OpenLDAP", "Prometheus", "host lab", "cert-manager"
     ),
+    replace(_on_kind("kind-neighbours", _files("tests/e2e", "among_other_tools")), kind_workers=4),
 )
 
 LINT = Part("lint", command="-m tools.lint", background=True)

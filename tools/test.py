@@ -30,7 +30,7 @@ from typing import IO
 from lab.results import today
 from tests.parts import GROUPS, PARTS, PREPARATIONS, QUICK, SLOW, Part
 from tools import commands, leftovers
-from tools.envs import clusters
+from tools.envs import clusters, kind_config
 from tools.test_status import FAILED, PASSED, SKIPPED, Record, Result
 
 CACHE = commands.ROOT / ".pytest_cache"
@@ -148,7 +148,9 @@ def run_all(parts: Sequence[Part]) -> list[Outcome]:
     try:
         pending = [pool.submit(run_in_background, part) for part in background]
         outcomes = []
-        for needs_cluster, group in groupby(foreground, lambda part: part.needs_cluster):
+        groups = groupby(foreground, lambda part: (part.needs_cluster, part.kind_workers))
+        for (needs_cluster, workers), group in groups:
+            os.environ[kind_config.WORKERS_VARIABLE] = str(workers or "")
             with clusters.deleted_afterwards() if needs_cluster else nullcontext():
                 outcomes += [run(part) for part in group]
         return outcomes + [each.result() for each in pending]

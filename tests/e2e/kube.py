@@ -230,9 +230,9 @@ def scale_operator(replicas: int) -> None:
         )
 
 
-def make_namespace() -> str:
+def make_namespace(name: str = "") -> str:
     """A namespace with a name of its own, that holds its pods to the restricted standard."""
-    name = f"e2e-{uuid.uuid4().hex[:8]}"
+    name = name or f"e2e-{uuid.uuid4().hex[:8]}"
     key, _, value = OURS.partition("=")
     labels = {"pod-security.kubernetes.io/enforce": "restricted", key: value}
     apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": labels}})

@@ -19,12 +19,18 @@ PROGRAMS = Path(sys.executable).parent
 """Where `make deps` puts kubectl's plugin."""
 
 
-def onezone(zone: onezones.Zone, *words: object, stdin: str | None = None, code: int = 0) -> str:
+def onezone(
+    zone: onezones.Zone,
+    *words: object,
+    stdin: str | None = None,
+    code: int = 0,
+    seconds: float = timeouts.CALL,
+) -> str:
     """What the plugin prints, called as a user calls it; its error if ``code`` expects one."""
     done = subprocess.run(
         ["kubectl", "onezone", *map(str, words), "-n", zone.namespace],
         env={**os.environ, "PATH": f"{PROGRAMS}:{os.environ['PATH']}"},
-        input=stdin, capture_output=True, text=True, timeout=timeouts.CALL, check=False,
+        input=stdin, capture_output=True, text=True, timeout=seconds, check=False,
     )  # fmt: skip
     assert done.returncode == code, f"exit {done.returncode}: {done.stdout}{done.stderr}"
     return done.stderr if code else done.stdout

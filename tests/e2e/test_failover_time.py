@@ -1,70 +1,127 @@
-"""From the leader's death to the first acknowledged write through the floating address, as a client
-outside of the cluster sees it. `make failover` repeats it 20 times for each traffic policy.
+"""How long writes pause at MetalLB's address when the leader dies. `make failover` runs this.
+
+A client outside the cluster tries a write on a new connection every 50 ms. Each run also prints
+when the route changed and when MetalLB announced the address, which shows who caused a delay.
 """
 
 from __future__ import annotations
 
+import random
+import time
+import uuid
+import xmlrpc.client
+from contextlib import closing
+
 import pytest
 
-from tests.e2e import clients, floating, kube, onezones, timeouts
+from benchmarks.generator import Load
+from benchmarks.steady_client import SteadyClient
+from benchmarks.systems.system import http_request
+from tests.e2e import clients, floating, kube, leader_faults, onezones, timeouts
+from tests.e2e.onezonetasks import Task
 from tests.e2e.watches import RouteWatch
 
 pytestmark = [timeouts.limit(3600), pytest.mark.alone]
 
+SETTLE_SECONDS = (2.0, 3.0)
+"""Writes go on for a random time before a fault, so that it meets every phase of the timers."""
 
-def kill_and_measure(
-    zone: onezones.Zone, client: clients.RetryingClient, heard: floating.Neighbour
-) -> float:
-    """Seconds without the zone; on return it has its three servers again."""
-    leader = zone.leader()
-    term = zone.server_status(leader)["term"]
-    killed = kube.kill_process_of_pod(zone.namespace, leader)
-    first = client.first_after(killed, timeouts.FAILOVER)
-    seconds = first.answered - killed
-    claims = [claim.at - killed for claim in heard.claims if claim.at > killed]
-    announced = f"{claims[0]:.2f} s" if claims else "not needed"
-    kube.step(f"  killed {leader} of term {term}: {seconds:.2f} s, announced {announced}")
-    # A pod that dies again and again is started later and later; a new one is started at once.
-    kube.kubectl(
-        "-n", zone.namespace, "delete", "pod", leader, f"--timeout={timeouts.STEP}s",
-        seconds=timeouts.STEP + 10,
-    )  # fmt: skip
-    zone.wait_until_ready(3, timeouts.SERVER_BACK)
-    return seconds
+AFTERMATH_SECONDS = 2.0
+"""The fault lasts this long after the first write, so that a second pause would count too."""
 
 
-@pytest.fixture(params=["Local", "Cluster"])
-def routed_zone(floating_zone: onezones.Zone, request: pytest.FixtureRequest):
-    """The floating zone with each traffic policy. Other tests get it back with the default."""
-    kube.step(f"externalTrafficPolicy: {request.param}")
-    floating_zone.patch(endpoint={"externalTrafficPolicy": request.param})
+def steady_client(zone, name):
+    arguments = (zone.session(), f'NAME="{name}"', onezones.DOCUMENT_TYPE)
+    body = xmlrpc.client.dumps(arguments, "one.document.allocate").encode()
+    call = http_request(onezones.API_PORT, "POST", "/RPC2", body, "text/xml")
+    success = b"<boolean>1</boolean>"
+    return SteadyClient(Load(onezones.API_PORT, (call,), success, host=floating.address(zone)))
+
+
+def wait_for_write(client, since):
+    kube.wait_until("a write is acknowledged", lambda: client.has_written(since), timeouts.FAILOVER)
+
+
+def delay(moments, since):
+    """Format the time from ``since``, which is monotonic, to the next of these wall-clock times."""
+    start = since - time.monotonic() + time.time()
+    return next((f"{moment - start:.2f} s" for moment in moments if moment > start), "never")
+
+
+def lead_from(zone, node):
+    """Make the server on a node the leader."""
+    (server,) = (pod for pod in zone.pods() if zone.node_of(pod) == node)
+    if server != zone.leader():
+        task = Task(zone, f"lead-{uuid.uuid4().hex[:8]}", type="HandOver", server=server)
+        task.wait_until_over(timeouts.STEP)
+        task.delete()
+
+
+@pytest.fixture
+def measure(floating_zone, request):
+    """Return a function that repeats a fault, prints the pauses, and checks for lost writes."""
+    zone, name = floating_zone, uuid.uuid4().hex
+
+    def repeat(fault, node=None):
+        pauses, acknowledged = [], 0
+        with RouteWatch(zone) as watch, floating.Neighbour(floating.address(zone)) as neighbour:
+            for _ in range(request.config.getoption("--kills", default=3)):
+                if node:
+                    lead_from(zone, node)
+                with closing(steady_client(zone, name)) as client:
+                    wait_for_write(client, 0)
+                    time.sleep(random.uniform(*SETTLE_SECONDS))
+                    with fault(zone, zone.leader()) as began:
+                        wait_for_write(client, began)
+                        wait_for_write(client, time.monotonic() + AFTERMATH_SECONDS)
+                        client.close()
+                pauses.append(client.longest_pause(began))
+                acknowledged += sum(not attempt.error for attempt in client.attempts)
+                kube.step(
+                    f"  pause {pauses[-1]:.2f} s; route after {delay(watch.moments, began)}, "
+                    f"announced after {delay((claim.at for claim in neighbour.claims), began)}"
+                )
+                zone.wait_until_ready(3, timeouts.SERVER_BACK)
+        median, p95 = (clients.percentile(pauses, share) for share in (0.5, 0.95))
+        kube.step(
+            f"{request.node.name}: {sum(pause < 1 for pause in pauses)} of {len(pauses)} runs "
+            f"below a second; median {median:.2f} s, p95 {p95:.2f} s, longest {max(pauses):.2f} s"
+        )
+        assert median <= timeouts.FLOATING_FAILOVER
+        watch.assert_never_backwards()
+        assert list(zone.documents(zone.leader()).values()).count(name) >= acknowledged
+
+    return repeat
+
+
+def test_killed(measure):
+    measure(leader_faults.killed)
+
+
+def test_killed_without_dns(measure):
+    with leader_faults.dns_stopped():
+        measure(leader_faults.killed)
+
+
+def test_link_down(measure):
+    measure(leader_faults.unplugged)
+
+
+def test_link_down_with_operator_and_dns(measure):
+    ((_, node, _),) = kube.operator_pods()
+    with leader_faults.dns_pod_on(node):
+        measure(leader_faults.unplugged, node)
+
+
+def test_killed_with_traffic_policy_cluster(measure, floating_zone):
+    floating_zone.patch(endpoint={"externalTrafficPolicy": "Cluster"})
     floating_zone.wait_until_ready(3)
-    yield floating_zone
+    measure(leader_faults.killed)
     floating_zone.patch(endpoint={"externalTrafficPolicy": None})
     floating_zone.wait_until_ready(3)
 
 
-def test_from_kill_to_first_write(
-    routed_zone: onezones.Zone, request: pytest.FixtureRequest
-) -> None:
-    """Half of the failovers take no more than three seconds."""
-    zone = routed_zone
-    with (
-        RouteWatch(zone) as watch,
-        floating.Neighbour(floating.address(zone)) as heard,
-        floating.client(zone) as client,
-    ):
-        taken = [
-            kill_and_measure(zone, client, heard)
-            for _ in range(request.config.getoption("--kills", default=3))
-        ]
-    half, most = (clients.percentile(taken, share) for share in (0.5, 0.95))
-    kube.step(
-        f"failover through the floating address: {len(taken)} kills, p50 {half:.2f} s, "
-        f"p95 {most:.2f} s, max {max(taken):.2f} s"
-    )
-    assert half <= timeouts.FLOATING_FAILOVER
-    assert max(taken) <= timeouts.FAILOVER
-    assert not client.failed
-    watch.assert_never_backwards()
-    client.assert_nothing_lost(zone)
+@pytest.mark.parametrize("period", ["1s", "100ms"])
+def test_link_down_while_other_services_change(measure, namespace, period):
+    with leader_faults.min_sync_period(period), leader_faults.busy_kube_proxy(namespace):
+        measure(leader_faults.unplugged)

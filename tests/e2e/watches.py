@@ -81,6 +81,22 @@ class RouteWatch(Watch):
         kube.step(f"  routes seen: {len(routes)}, terms {terms}")
 
 
+class PlacementWatch(Watch):
+    """The pods of a zone's servers."""
+
+    def __init__(self, zone: Zone) -> None:
+        super().__init__(zone.namespace, "pods", "--selector=app.kubernetes.io/component=oned")
+
+    def assert_no_shared_node(self) -> None:
+        """Check that no two servers were ever on one node."""
+        placed: dict[str, str | None] = {}
+        for pod in self.versions:
+            placed[pod["metadata"]["name"]] = pod["spec"].get("nodeName")
+            nodes = list(filter(None, placed.values()))
+            assert len(set(nodes)) == len(nodes), placed
+        kube.step(f"  placements seen: {len(self.versions)}, at last {placed}")
+
+
 class SizeWatch(Watch):
     """The OneZone's own account of its servers."""
 

@@ -19,13 +19,14 @@ from pathlib import Path
 
 from tools import commands
 from tools.artifacts import images
+from tools.envs import kind_config
 
 NAME = "onezone"
 """The name of the kind cluster that this module creates."""
 NAMESPACE = "onezone-system"
 RELEASE = "onezone-operator"
 CHART = commands.ROOT / "charts" / "onezone-operator"
-KIND_CONFIG = commands.ROOT / "kind-config.yaml"
+KIND_CONFIG = kind_config.DEFAULT
 KUBECONFIG = Path.home() / ".cache" / "onezone" / "kubeconfig"
 LOCK = KUBECONFIG.parent / "lock"
 LAB_HOME = Path(os.environ.get("KINDLAB_HOME", Path.home() / ".cache" / "kindlab"))
@@ -160,7 +161,7 @@ def create() -> Cluster:
         commands.say(f"creating the kind cluster {NAME}")
         KUBECONFIG.parent.mkdir(parents=True, exist_ok=True)
         commands.run(
-            "kind", "create", "cluster", "--name", NAME, "--config", KIND_CONFIG,
+            "kind", "create", "cluster", "--name", NAME, "--config", kind_config.choose(),
             "--kubeconfig", KUBECONFIG, "--wait", CREATE_SECONDS,
         )  # fmt: skip
         return Cluster(kubeconfig=str(KUBECONFIG), ours=True)
@@ -175,7 +176,7 @@ def create() -> Cluster:
     commands.say(
         "creating a kind cluster from packages (the first time takes about 12 minutes on 2 cores)"
     )
-    commands.run(images.KINDLAB, "up", KIND_CONFIG)
+    commands.run(images.KINDLAB, "up", kind_config.choose())
     return Cluster(kubeconfig=str(LAB_KUBECONFIG), ours=True)
 
 
