@@ -123,6 +123,9 @@ rbac:
   create: true
   # rbac.aggregate: add the custom resources to the roles view, edit and admin. This takes three ClusterRoles.
   aggregate: true
+  # rbac.readNodes: let the operator read Nodes and PersistentVolumes, to place servers. This takes a ClusterRole.
+  # null: if the chart creates ClusterRoles anyway, for rbac.aggregate or for all namespaces.
+  readNodes: null
 
 serviceAccount:
   # serviceAccount.create: make the account. false: it exists under serviceAccount.name.

@@ -178,6 +178,9 @@ class Settings(BaseSettings):
     platform_assigns_users: bool = False
     """Leave the user and group IDs of pods to the cluster's admission, as OpenShift requires."""
 
+    read_nodes: bool = True
+    """Read Nodes and PersistentVolumes, to place servers. This needs a ClusterRole."""
+
     pod_ip: str = ""
     """Primary address of the operator's own pod. The chart sets it."""
 

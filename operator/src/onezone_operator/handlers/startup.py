@@ -42,6 +42,7 @@ from onezone_operator.kube import (
     Store,
 )
 from onezone_operator.kube.cache import CATCH_UP_SECONDS
+from onezone_operator.kube.cluster_cache import ClusterCache
 from onezone_operator.kube.informer import describe
 from onezone_operator.kube.store import WITH_LOGIN, version_of, zone_of
 from onezone_operator.zone import ZoneClient
@@ -210,13 +211,17 @@ async def look_after(
         tenants=own.tenant_namespaces,
     )
     try:
-        async with Informers(client, store, note_gap=note_gap) as informers:
+        async with (
+            Informers(client, store, note_gap=note_gap) as informers,
+            ClusterCache(client, is_enabled=own.read_nodes) as cluster,
+        ):
             kube = CachedKube(
                 client,
                 store,
                 check=informers.check,
                 doubt=informers.doubt,
                 may_write=holder.check,
+                cluster=cluster,
             )
             wakeups = Wakeups(
                 Reconciler(kube, zone_api, own, find_gaps=informers.gaps_in).run_pass,
