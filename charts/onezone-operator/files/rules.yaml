@@ -27,6 +27,7 @@
   verbs:
   - list
   - watch
+  - patch
   - delete
 - apiGroups:
   - onezone.dev
@@ -83,6 +84,7 @@
   - list
   - watch
   - create
+  - patch
   - delete
 - apiGroups:
   - onezone.dev

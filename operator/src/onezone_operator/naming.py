@@ -105,6 +105,9 @@ APPROVE_LEADER_ANNOTATION: Final = f"{GROUP}/approve-leader"
 APPROVE_IMPORT_ANNOTATION: Final = f"{GROUP}/approve-import"
 """On the OneZone, set by users: the digest of the dry run whose source may be imported."""
 
+MEMO_ANNOTATION: Final = f"{GROUP}/memo"
+"""On a OneZone, task, backup or fixture: what it has done, so that a restore repeats nothing."""
+
 UNSEALED_ANNOTATION: Final = f"{GROUP}/unsealed"
 """On a OneZone that has got the spec of its sealed backup: what was left out, or follows later."""
 
@@ -151,6 +154,9 @@ BACKUP_CONTAINER: Final = "onedb"
 DATA_VOLUME: Final = "data"
 CONFIG_KEY: Final = "oned.conf"
 BOOTSTRAP_KEY: Final = "bootstrap"
+RETIRED_BOOTSTRAP_KEY: Final = "founded"
+"""In the ConfigMap: the last rebuild, once all volumes have carried it out. No server reads it."""
+
 FORCED_BOOTSTRAP_KEY: Final = "founding"
 AUTH_KEY: Final = "one_auth"
 TOKEN_KEY: Final = "token"  # noqa: S105
@@ -409,7 +415,11 @@ RBAC_RULES: Final[tuple[dict[str, list[str]], ...]] = (
         "resources": [f"{PLURAL}/finalizers", f"{BACKUP_PLURAL}/finalizers"],
         "verbs": ["update"],
     },
-    {"apiGroups": [GROUP], "resources": [TASK_PLURAL], "verbs": ["list", "watch", "delete"]},
+    {
+        "apiGroups": [GROUP],
+        "resources": [TASK_PLURAL],
+        "verbs": ["list", "watch", "patch", "delete"],
+    },
     {"apiGroups": [GROUP], "resources": [f"{TASK_PLURAL}/status"], "verbs": ["patch"]},
     # Deleted only to be recreated for the same pods: see reconcile.servers.volumes.
     {"apiGroups": ["apps"], "resources": ["statefulsets"], "verbs": [*_CHILD]},
@@ -426,10 +436,10 @@ RBAC_RULES: Final[tuple[dict[str, list[str]], ...]] = (
     {
         "apiGroups": [GROUP],
         "resources": [BACKUP_PLURAL],
-        "verbs": ["list", "watch", "create", "delete"],
+        "verbs": ["list", "watch", "create", "patch", "delete"],
     },
     {"apiGroups": [GROUP], "resources": [f"{BACKUP_PLURAL}/status"], "verbs": ["patch"]},
-    # Patched only for the finalizer.
+    # Patched only for the finalizer and the memo.
     {
         "apiGroups": [GROUP],
         "resources": [*FIXTURE_PLURALS.values()],

@@ -99,7 +99,7 @@ async def test_a_new_zone_can_roll_accounts_back():
     for _ in range(20):
         await run(world, 1)
         config = world.objects.get(("ConfigMap", "zone-config"), {})
-        requests.add(config.get("data", {}).get("founding", "{}"))
+        requests.add(config.get("data", {}).get("founding") or "{}")
     asked = [it for it in map(json.loads, requests) if it]
     assert {(it["server"], it.get("roll_back_accounts")) for it in asked} == {
         ("zone-0", True),

@@ -38,7 +38,7 @@ async def test_a_recovery_waits_for_its_confirmation_and_keeps_the_volumes():
     assert world.task("rescue").status.outcome.status == "True"
     policy = world.objects[("StatefulSet", ZONE)]["spec"]["persistentVolumeClaimRetentionPolicy"]
     assert policy["whenScaled"] == "Delete"
-    named = json.loads(world.objects[("ConfigMap", "zone-config")]["data"]["founding"])
+    named = json.loads(world.objects[("ConfigMap", "zone-config")]["data"]["founded"])
     assert named["server"] == ""
 
 
@@ -59,7 +59,7 @@ async def test_a_task_that_is_deleted_half_way_leaves_nobody_named():
     del world.objects[(naming.TASK_KIND, "back")]
     await settle(world)
     assert world.rebuilds == ["zone-0"]
-    named = json.loads(world.objects[("ConfigMap", "zone-config")]["data"]["founding"])
+    named = json.loads(world.objects[("ConfigMap", "zone-config")]["data"]["founded"])
     assert named["server"] == ""
 
 

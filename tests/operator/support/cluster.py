@@ -243,10 +243,10 @@ class Cluster:
             self._check_growth(name, live, change)
         if kind in {naming.KIND, naming.TASK_KIND, naming.BACKUP_KIND}:
             restore = live["spec"].get("bootstrap", {}).get("restore", {})
-            assert subresource == "status" or "recoveryKeySecretRef" in restore
+            assert "spec" not in change or "recoveryKeySecretRef" in restore
         changed = self.objects[(kind, name)] = _copy(live)
         merge_patch(changed, change)
-        self.touch(changed, spec=subresource is None)
+        self.touch(changed, spec=subresource is None and change.keys() != {"metadata"})
         self._end()
         return changed
 

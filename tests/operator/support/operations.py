@@ -184,7 +184,7 @@ def _keeps(*names: str) -> Callable[[World], bool]:
 
 def _is_from_backup(world: World) -> bool:
     pods = [pod for (kind, _), pod in world.objects.items() if kind == "Pod"]
-    founders = [json.loads(pod["founding"])["server"] for pod in pods]
+    founders = [json.loads(pod["founding"])["server"] for pod in pods if pod["founding"]]
     # The first pod was replaced once the backup's storage was no longer needed.
     return world.rebuilds == [f"{ZONE}-0"] and not any(founders)
 

@@ -10,8 +10,17 @@ from datetime import datetime, timedelta
 import structlog
 
 from onezone_operator.backoff import Backoff
-from onezone_operator.errors import KubeError, ZoneBusy, ZoneError, ZoneFailure, ZoneRefused
+from onezone_operator.errors import (
+    Forbidden,
+    Invalid,
+    KubeError,
+    ZoneBusy,
+    ZoneError,
+    ZoneFailure,
+    ZoneRefused,
+)
 from onezone_operator.fixtures.cloud import NOUNS, Cloud, SecretData
+from onezone_operator.fixtures.memos import plan_memo, recall
 from onezone_operator.fixtures.outage import Outage, plan_outage
 from onezone_operator.fixtures.plan import plan
 from onezone_operator.fixtures.status import notice_of_stall
@@ -19,6 +28,7 @@ from onezone_operator.fixtures.steps import Change, Plan, Reason, Setback, Unrea
 from onezone_operator.kube.events import create_event
 from onezone_operator.kube.fixtures import read_secret_data, set_finalizer, write_fixture_status
 from onezone_operator.kube.interface import KubeApi
+from onezone_operator.kube.memos import MemoFailures, write_memo
 from onezone_operator.models.fixture import AnyFixture
 from onezone_operator.models.vm import OneVM
 from onezone_operator.models.zone_objects import Pool
@@ -83,6 +93,7 @@ class FixtureExecutor:
     is_brief: bool
     failures: dict[str, str] = field(default_factory=dict)
     searches: Searches = field(default_factory=dict)
+    memo_failures: MemoFailures = field(default_factory=MemoFailures, kw_only=True)
     _fresh_secrets: set[str] = field(default_factory=set)
     _reading: asyncio.Lock = field(default_factory=asyncio.Lock)
 
@@ -91,6 +102,7 @@ class FixtureExecutor:
         zone, now = self.zone, self.clock()
         if isinstance(zone, Outage):
             return plan_outage(fixture, zone, now)
+        fixture = recall(fixture, zone.cloud)
         attempt = self.attempts.get(fixture.metadata.uid)
         setback = attempt.setback(now) if attempt else None
         while True:
@@ -107,8 +119,23 @@ class FixtureExecutor:
                     del self.attempts[fixture.metadata.uid]
                 return planned
 
+    def plan_memo(self, fixture: AnyFixture) -> dict[str, str]:
+        """Return the annotations to write on the fixture now, if any."""
+        is_due = self.memo_failures.is_due(fixture.metadata, self.clock())
+        if not is_due or isinstance(self.zone, Outage):
+            return {}
+        return plan_memo(fixture, self.zone.cloud)
+
+    async def _write_memo(self, fixture: AnyFixture) -> None:
+        try:
+            if annotations := self.plan_memo(fixture):
+                await write_memo(self.kube, fixture.kind, fixture.metadata, annotations)
+        except (Forbidden, Invalid) as error:
+            now = self.clock()
+            await self.memo_failures.report(self.kube, fixture, fixture.metadata, error, now)
+
     async def reconcile(self, fixture: AnyFixture) -> None:
-        """Take steps until the fixture is in sync, or has to wait.
+        """Take steps until the fixture is in sync, or has to wait. Then update its memo.
 
         A failed change waits for a later reconciliation, which first reads the zone again. So a
         call whose outcome is unknown is repeated only if it is seen to have had no effect.
@@ -133,6 +160,7 @@ class FixtureExecutor:
                 await self._record(fixture, planned.notice)
                 continue
             if planned.change is None:
+                await self._write_memo(fixture)
                 return
             is_confirmed, written = True, {}
             oid, error = await self._execute(fixture, planned.change, planned.oid)

@@ -20,6 +20,7 @@ from onezone_operator.errors import Conflict, Forbidden, KubeError, NotFound, No
 from onezone_operator.execute.fixtures import Attempt, Connection, FixtureExecutor
 from onezone_operator.fixtures import outage, unclaimed
 from onezone_operator.fixtures.cloud import Cloud, SecretData
+from onezone_operator.fixtures.memos import recall
 from onezone_operator.fixtures.outage import Outage
 from onezone_operator.fixtures.privileges import added_restrictions
 from onezone_operator.handlers.departures import Departures, report_unclaimed
@@ -32,6 +33,7 @@ from onezone_operator.kube.fixtures import (
     read_digest_key,
 )
 from onezone_operator.kube.interface import KubeApi
+from onezone_operator.kube.memos import MemoFailures
 from onezone_operator.kube.observe import observe_kubernetes, read_zone
 from onezone_operator.models.fixture import AnyFixture, has_login
 from onezone_operator.models.fixture_kinds import FIXTURES
@@ -87,6 +89,7 @@ class FixtureMemory:
     passes: int = 0
     restore: str = ""
     searches: Searches = field(default_factory=dict)
+    memo_failures: MemoFailures = field(default_factory=MemoFailures, kw_only=True)
 
     def update(self, listed: list[tuple[str, Manifest]]) -> None:
         """Parse what has changed, and forget what is gone."""
@@ -172,6 +175,7 @@ class FixtureReconciler:
     ) -> Turn:
         """Reconcile fixtures that share a connection."""
         if isinstance(zone, Connection):
+            zone.cloud.fixtures = [recall(peer, zone.cloud) for peer in zone.cloud.fixtures]
             zone.cloud.departed = self.departures.note(zone.cloud.fixtures, self.clock())
         executor = FixtureExecutor(
             self.kube,
@@ -181,6 +185,7 @@ class FixtureReconciler:
             memory.secrets,
             is_brief,
             searches=memory.searches,
+            memo_failures=memory.memo_failures,
         )
         busy = await _find_busy(executor, fixtures)
         await self._work(executor, busy, memory, workers)
@@ -298,7 +303,8 @@ async def _find_busy(executor: FixtureExecutor, fixtures: list[AnyFixture]) -> l
     busy = []
     for each in fixtures:
         planned = await executor.plan(each)
-        if planned.change or planned.finalizer is not None or planned.status != each.status:
+        has_step = planned.change or planned.finalizer is not None
+        if has_step or planned.status != each.status or executor.plan_memo(each):
             busy.append(each)
         await asyncio.sleep(0)  # Other zones and the Lease share the event loop.
     return busy

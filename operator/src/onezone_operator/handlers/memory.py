@@ -10,6 +10,7 @@ from datetime import datetime, timedelta
 
 from onezone_operator import naming
 from onezone_operator.handlers.refusals import Refusals
+from onezone_operator.kube.memos import MemoFailures
 from onezone_operator.models.observed import ObjectKey
 from onezone_operator.reconcile.steps import ApplyObjects, Step
 
@@ -53,6 +54,7 @@ class ZoneMemory:
     asked_at: datetime | None = None
     is_failure_lasting: bool = False
     refusals: Refusals = field(default_factory=Refusals, kw_only=True)
+    memo_failures: MemoFailures = field(default_factory=MemoFailures, kw_only=True)
     _attempts: dict[ObjectKey, _Attempts] = field(default_factory=dict)
 
     def contested(self, now: datetime) -> frozenset[ObjectKey]:

@@ -35,6 +35,7 @@ from onezone_operator.execute.admission import check_admission
 from onezone_operator.handlers.companions import observe_companions
 from onezone_operator.handlers.endpoint import observe_endpoint
 from onezone_operator.handlers.memory import ZoneMemory
+from onezone_operator.handlers.memos import MemoKeeper
 from onezone_operator.handlers.metrics import (
     ERRORS,
     PASS_SECONDS,
@@ -133,7 +134,10 @@ class Reconciler:
             except (Forbidden, Invalid, NotWatched) as error:
                 await self._report_unobserved(raw, str(error))
                 raise
-            return await self._run(zone, observation)
+            failures = self.memories[namespace, name].memo_failures
+            keeper = MemoKeeper(self.kube, zone, failures, self.clock())
+            zone, observed = await keeper.update(observation.zone)
+            return await self._run(zone, replace(observation, zone=observed))
 
     async def _observe(self, zone: OneZone) -> Observation:
         observation = await observe_kubernetes(self.kube, zone)

@@ -39,7 +39,10 @@ async def observe_sealing(
         if not is_foreign(zone, live) and not live["metadata"].get("deletionTimestamp")
     }
     bundle = own.get(naming.bundle_secret_name(zone.name), {})
-    files = own.get(naming.deposit_secret_name(zone.name), {}).get("data") or ()
+    deposit = own.get(naming.deposit_secret_name(zone.name), {})
+    # A restored deposit has no owner, and is named after a generation of the former OneZone.
+    is_owned = deposit.get("metadata", {}).get("ownerReferences")
+    files = (deposit.get("data") or ()) if is_owned else ()
     return ObservedSealing(
         keys,
         bundle_uid=bundle["metadata"]["uid"] if bundle else "",

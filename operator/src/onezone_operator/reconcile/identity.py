@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from onezone_operator.models.memo import Memo, first_uid, read_memo
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
 
@@ -11,6 +12,23 @@ def zone_uuid(zone: OneZone, observed: ObservedZone) -> str | None:
     if observed.authority is not None and observed.authority.zone_uuid:
         return observed.authority.zone_uuid
     return zone.status.zone_uuid
+
+
+def zone_memo(zone: OneZone, observed: ObservedZone) -> Memo | None:
+    """Return the OneZone's memo, if the CA or the volumes that it describes are here.
+
+    A saved manifest that is applied without them declares a new zone.
+    """
+    if (memo := read_memo(zone.metadata)) is None:
+        return None
+    known = zone_uuid(zone, observed)
+    present = [known] if known else [volume.zone_uuid for volume in observed.volumes]
+    return memo if (memo.status.get("zoneUUID") or "") in present else None
+
+
+def zone_origin(zone: OneZone, observed: ObservedZone) -> str:
+    """Return the UID of the OneZone that created the zone, which a restore does not change."""
+    return first_uid(zone.metadata) if zone_memo(zone, observed) else zone.metadata.uid
 
 
 def is_bootstrapped(zone: OneZone, observed: ObservedZone) -> bool:

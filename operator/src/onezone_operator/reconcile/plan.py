@@ -38,6 +38,7 @@ from onezone_operator.reconcile.bootstrap.restore import (
     plan_missing_backup,
     restore_storage,
 )
+from onezone_operator.reconcile.bootstrap.retirement import retired_request
 from onezone_operator.reconcile.bootstrap.seed import plan_bootstrap, plan_record, plan_secrets
 from onezone_operator.reconcile.bootstrap.source_check import checked_storages
 from onezone_operator.reconcile.bootstrap.unsealing import plan_after_bundle, plan_unsealing
@@ -331,6 +332,7 @@ def _shape(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Shape
         bootstrap="" if bootstrapped or is_restored(zone) else naming.server_name(zone.name, 0),
         live_stateful_set=observed.objects.get(("StatefulSet", zone.name)),
         forced_bootstrap=forced_bootstrap_text(zone, observed),
+        retired_bootstrap=retired_request(zone, observed, diagnosis),
         restore_storage=restore_storage(zone, observed),
         recovery_key=source.key if (source := mounted_source(zone, observed)) else None,
         import_digest=approved_digest(zone, observed),

@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import Any
 
 from onezone_operator import naming
+from onezone_operator.models.memo import NOT_SAVED_LABELS
 from onezone_operator.models.backups import BackupStorage
 from onezone_operator.models.observed import Manifest
 from onezone_operator.models.onezone import OneZone
@@ -65,9 +66,9 @@ def build_backup_job(
         location,
         "--server",
         naming.server_endpoint(zone.name, zone.namespace, server, scheme=zone.api.scheme),
-        # The file name is unique to this backup. An earlier attempt may have written it without
-        # reporting success.
-        "--force",
+        # An earlier attempt may have written the file without reporting success. A first attempt
+        # finds one only if a backup tool has brought its Job back, and must leave it alone.
+        *(["--force"] if attempt > 1 else []),
         "--scratch",
         _SCRATCH,
         "--report",
@@ -154,6 +155,7 @@ def _job(  # noqa: PLR0917 - what the two have in common
                 naming.MANAGED_BY_LABEL: naming.OPERATOR,
                 naming.ZONE_LABEL: zone.name,
                 naming.BACKUP_LABEL: backup.uid,
+                **NOT_SAVED_LABELS,
             },
             "ownerReferences": [owner],
         },
@@ -200,6 +202,7 @@ def _template(
         "app.kubernetes.io/part-of": "opennebula",
         naming.BACKUP_ZONE_LABEL: zone.name,
         naming.BACKUP_LABEL: backup.uid,
+        **NOT_SAVED_LABELS,
     }
     pod = build_job_pod(zone, container, volumes, storage)
     return adapt_pod(zone, {"metadata": {"labels": labels}, "spec": pod})

@@ -44,6 +44,7 @@ class Shape:
         releases_volumes: the StatefulSet is about to be deleted, and its volumes must survive.
         import_digest: the digest of the approved import, until the first server has run it.
         recovery_key: the Secret with the key of the backup that a server restores.
+        retired_bootstrap: a request that servers must no longer read.
     """
 
     zone_uuid: str
@@ -58,6 +59,7 @@ class Shape:
     releases_volumes: bool = False
     import_digest: str = ""
     recovery_key: SecretReference | None = None
+    retired_bootstrap: str = ""
 
     def with_new_claims(self) -> Shape:
         """The shape of a StatefulSet that is recreated, with the PVCs that the spec asks for."""
@@ -68,7 +70,7 @@ def build_children(zone: OneZone, shape: Shape) -> tuple[Manifest, ...]:
     """All but Secrets and the console. The StatefulSet is last: its pods need all the rest."""
     children = (
         *build_access(zone),
-        build_config_map(zone, bootstrap=shape.bootstrap, forced_bootstrap=shape.forced_bootstrap),
+        _build_config_map(zone, shape),
         build_leader_service(zone),
         build_any_service(zone),
         build_servers_service(zone),
@@ -88,8 +90,18 @@ def build_children(zone: OneZone, shape: Shape) -> tuple[Manifest, ...]:
 def build_found_config_map(zone: OneZone, shape: Shape) -> Manifest:
     """The ConfigMap alone, with its hash."""
     return with_digest(
-        build_config_map(zone, bootstrap=shape.bootstrap, forced_bootstrap=shape.forced_bootstrap)
+        _build_config_map(zone, shape)
     )
+
+
+def _build_config_map(zone: OneZone, shape: Shape) -> Manifest:
+    request = shape.forced_bootstrap
+    if not request or request != shape.retired_bootstrap:
+        return build_config_map(zone, bootstrap=shape.bootstrap, forced_bootstrap=request)
+    manifest = build_config_map(zone, bootstrap=shape.bootstrap)
+    # The key is emptied: a restore makes its tool an owner, so leaving it out would not remove it.
+    manifest["data"] |= {naming.FORCED_BOOTSTRAP_KEY: "", naming.RETIRED_BOOTSTRAP_KEY: request}
+    return manifest
 
 
 def build_forgotten_route(zone: OneZone, objects: Mapping[ObjectKey, Manifest]) -> Manifest:

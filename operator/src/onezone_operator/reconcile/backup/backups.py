@@ -292,7 +292,10 @@ def _plan_retention(zone: OneZone, observed: ObservedZone, now: datetime) -> Ste
             continue
         if backup.spec.deletion_policy == "Retain" or backup.status.location is None:
             return _delete(backup)
-        job = observed.job(delete_job_name(backup.name), backup.uid)
+        name = delete_job_name(backup.name)
+        if any(job.name == name and job.backup != backup.uid for job in observed.jobs):
+            continue  # A restored Job has the name, until it expires.
+        job = observed.job(name, backup.uid)
         if job is None:
             manifest = build_delete_job(zone, backup)
             return CreateObject(manifest, f"which deletes the file of backup {backup.name}")

@@ -12,6 +12,7 @@ from dataclasses import dataclass, replace
 from datetime import datetime
 
 from onezone_operator import naming
+from onezone_operator.models.memo import first_uid
 from onezone_operator.models.observed import ObservedZone, ServerReport
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonetask import OneZoneTask
@@ -76,6 +77,17 @@ class ForcedBootstrap:
         return json.dumps(fields, separators=(",", ":"))
 
 
+def request_of(task: OneZoneTask) -> ForcedBootstrap:
+    """Return the request of a task that has started."""
+    return ForcedBootstrap(
+        first_uid(task.metadata),
+        str(task.status.server),
+        task.status.location,
+        point_in_time.target_of(task),
+        roll_back_accounts=bool(task.spec.roll_back_accounts),
+    )
+
+
 def keeps_volumes(observed: ObservedZone) -> bool:
     """Whether a rebuild is scaling the pods, so that volumes are kept regardless of the policy."""
     task = active_task(observed)
@@ -106,13 +118,7 @@ def plan_forced_bootstrap(
         return _plan_abandoned(zone, observed, diagnosis, shape)
     if not task.is_started:
         return _begin(zone, observed, diagnosis, task, now)
-    request = ForcedBootstrap(
-        task.uid,
-        str(task.status.server),
-        task.status.location,
-        point_in_time.target_of(task),
-        roll_back_accounts=bool(task.spec.roll_back_accounts),
-    )
+    request = request_of(task)
     live = live_request(zone, observed)
     if live == replace(request, server="").text():
         return _plan_completion(zone, observed, diagnosis, task, now)
@@ -287,7 +293,8 @@ def _backup_name(task: OneZoneTask) -> str:
 def live_request(zone: OneZone, observed: ObservedZone) -> str:
     """Return the ``ForcedBootstrap`` that is in the ConfigMap, as JSON; empty if there is none."""
     live = observed.objects.get(("ConfigMap", naming.config_map_name(zone.name)), {})
-    return str((live.get("data") or {}).get(naming.FORCED_BOOTSTRAP_KEY, ""))
+    data = live.get("data") or {}
+    return str(data.get(naming.FORCED_BOOTSTRAP_KEY) or data.get(naming.RETIRED_BOOTSTRAP_KEY, ""))
 
 
 def _plan_stop(

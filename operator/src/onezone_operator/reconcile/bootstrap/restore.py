@@ -10,6 +10,7 @@ import json
 
 from onezone_operator import naming
 from onezone_operator.models.backups import BackupStorage
+from onezone_operator.models.memo import first_uid
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.bootstrap.forced_bootstrap import ForcedBootstrap, live_request
@@ -18,7 +19,7 @@ from onezone_operator.reconcile.bootstrap.restore_sources import (
     source_of_task,
     source_of_zone,
 )
-from onezone_operator.reconcile.identity import is_bootstrapped
+from onezone_operator.reconcile.identity import is_bootstrapped, zone_origin
 from onezone_operator.reconcile.steps import Step, Wait
 from onezone_operator.reconcile.tasks import active_task
 
@@ -55,14 +56,15 @@ def forced_bootstrap_text(zone: OneZone, observed: ObservedZone) -> str:
     A task's request is kept, because a server whose volume returns late must still read it.
     """
     text = live_request(zone, observed)
+    origin = zone_origin(zone, observed)
     if is_bootstrapped(zone, observed):
         try:
             found = json.loads(text or "{}")
         except ValueError:
             return text
-        if found.get("id") == zone.metadata.uid and found.get("server"):
+        if found.get("id") == origin and found.get("server"):
             # The restore is done. Clear the server, so that it is not carried out again.
-            return ForcedBootstrap(zone.metadata.uid, "", found.get("source")).text()
+            return ForcedBootstrap(origin, "", found.get("source")).text()
         return text
     source = source_of_zone(zone, observed)
     if source is None:
@@ -70,7 +72,7 @@ def forced_bootstrap_text(zone: OneZone, observed: ObservedZone) -> str:
     first = naming.server_name(zone.name, 0)
     restore = zone.restore
     return ForcedBootstrap(
-        zone.metadata.uid,
+        origin,
         first,
         source.location,
         source.target,
@@ -94,6 +96,6 @@ def mounted_source(zone: OneZone, observed: ObservedZone) -> Source | None:
     if task is None or not task.is_started or task.spec.type != "Restore":
         return None
     text = live_request(zone, observed)
-    if text == ForcedBootstrap(task.uid, "", task.status.location).text():
+    if text == ForcedBootstrap(first_uid(task.metadata), "", task.status.location).text():
         return None
     return source_of_task(zone, observed, task)

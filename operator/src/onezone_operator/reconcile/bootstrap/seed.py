@@ -40,9 +40,26 @@ def plan_secrets(
     credentials = _plan_credentials(zone, observed) or _plan_ssh_key(zone, observed)
     if credentials is not None:
         return credentials
-    return plan_peers_certificates(
-        zone, observed, servers=servers, now=now
-    ) or plan_api_certificate(zone, observed, now)
+    return (
+        _plan_adoption(zone, observed)
+        or plan_peers_certificates(zone, observed, servers=servers, now=now)
+        or plan_api_certificate(zone, observed, now)
+    )
+
+
+def _plan_adoption(zone: OneZone, observed: ObservedZone) -> Step | None:
+    """Adopt a Secret with certificates that was restored without its owner.
+
+    A CA that outlived its OneZone would keep the next zone of this name from bootstrapping.
+    """
+    names = [naming.authority_secret_name(zone.name), naming.peers_secret_name(zone.name)]
+    if zone.spec.tls.is_own:
+        names.append(naming.tls_secret_name(zone.name))
+    for name in names:
+        live = observed.objects.get(("Secret", name))
+        if live and not live["metadata"].get("ownerReferences") and not is_foreign(zone, live):
+            return SetCredentialsOwner(name, owned=True)
+    return None
 
 
 def plan_record(zone: OneZone, observed: ObservedZone) -> Step | None:

@@ -1,0 +1,78 @@
+"""Writes memos. A write that fails blocks nothing: it is reported, and retried with backoff."""
+
+from __future__ import annotations
+
+import contextlib
+from dataclasses import dataclass, field
+from datetime import datetime, timedelta
+
+import structlog
+
+from onezone_operator import naming
+from onezone_operator.backoff import Backoff
+from onezone_operator.errors import Forbidden, KubeError
+from onezone_operator.kube.events import create_event
+from onezone_operator.kube.interface import KubeApi
+from onezone_operator.models.fixture import AnyFixture
+from onezone_operator.models.observed import Manifest
+from onezone_operator.models.onezone import Metadata, OneZone
+
+FAILURES_MAX = 4096
+"""Resources whose failure is remembered. Beyond that, the oldest is retried early."""
+
+_RETRY = Backoff(5, 600)
+
+log = structlog.get_logger()
+
+
+async def write_memo(
+    kube: KubeApi, kind: str, metadata: Metadata, annotations: dict[str, str]
+) -> Manifest:
+    """Set the annotations, and return the resource.
+
+    Raises:
+        Conflict: it changed since it was read.
+        Forbidden: the API server does not store them.
+    """
+    change = {"resourceVersion": metadata.resource_version, "annotations": annotations}
+    written = await kube.patch(
+        kind, metadata.namespace, metadata.name, {"metadata": change}, manager=naming.FIELD_MANAGER
+    )
+    if not annotations.items() <= (written["metadata"].get("annotations") or {}).items():
+        raise Forbidden("an admission webhook changes it")
+    return written
+
+
+@dataclass(slots=True)
+class MemoFailures:
+    """By UID, how often a resource's memo could not be written, and when to try again."""
+
+    _retries: dict[str, tuple[int, datetime]] = field(default_factory=dict)
+
+    def is_due(self, metadata: Metadata, now: datetime) -> bool:
+        """Whether the resource's memo may be written now."""
+        _, due = self._retries.get(metadata.uid, (0, now))
+        return metadata.deletion_timestamp is None and now >= due
+
+    async def report(
+        self,
+        kube: KubeApi,
+        about: OneZone | AnyFixture,
+        metadata: Metadata,
+        error: KubeError,
+        now: datetime,
+    ) -> None:
+        """Delay the next attempt for a resource, and record a Warning on ``about``."""
+        count = self._retries.pop(metadata.uid, (0, now))[0] + 1
+        self._retries[metadata.uid] = count, now + timedelta(seconds=_RETRY.seconds(count))
+        if len(self._retries) > FAILURES_MAX:
+            del self._retries[next(iter(self._retries))]
+        log.warning("memo was not written", name=metadata.name, error=str(error))
+        message = (
+            f"A restore of the namespace could repeat what {metadata.name} has done, because its"
+            f" annotation {naming.MEMO_ANNOTATION} cannot be written: {error}"
+        )
+        with contextlib.suppress(KubeError):
+            await create_event(
+                kube, about, kind="Warning", reason="MemoRefused", message=message, now=now
+            )

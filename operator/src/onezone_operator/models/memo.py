@@ -1,0 +1,72 @@
+"""The memo: an annotation with the part of a resource's status that cannot be observed again.
+
+Backup tools bring a resource back with its annotations, but with a new UID and without its status.
+Whoever may edit a resource may also edit its memo, so each reader checks what it takes from one.
+"""
+
+from __future__ import annotations
+
+from typing import Any, Final
+
+from pydantic import Field, ValidationError
+
+from onezone_operator.models.base import Model
+from onezone_operator.models.onezone import Metadata
+from onezone_operator.naming import MEMO_ANNOTATION
+
+RESTORED_LABEL: Final = "velero.io/restore-name"
+"""Set by Velero. It reveals a restored resource that was saved before it had a memo."""
+
+NOT_SAVED_LABELS: Final = {"velero.io/exclude-from-backup": "true"}
+"""For Jobs and their pods, which would run again as soon as they are restored."""
+
+
+class Memo(Model):
+    """The content of the annotation."""
+
+    name: str
+    """Of the resource. A manifest that is copied under another name is a new resource."""
+    uid: str
+    """Of the resource when the memo was written."""
+    origin: str = ""
+    """The resource's first UID, if that is another one."""
+    status: dict[str, Any] = Field(default_factory=dict)
+    proof: str = ""
+    """For a fixture: a digest of the status, with the zone's key."""
+
+    def annotations(self) -> dict[str, str]:
+        return {MEMO_ANNOTATION: self.model_dump_json(exclude_defaults=True)}
+
+
+def read_memo(metadata: Metadata) -> Memo | None:
+    """Return the resource's memo, or None if it has none or that of another name.
+
+    An unreadable memo counts as an empty one of an earlier UID.
+    """
+    if (text := metadata.annotations.get(MEMO_ANNOTATION)) is None:
+        return None
+    try:
+        memo = Memo.model_validate_json(text)
+    except ValidationError:
+        return Memo(name=metadata.name, uid="")
+    return memo if memo.name == metadata.name else None
+
+
+def build_memo(metadata: Metadata, status: dict[str, Any], *, origin: str) -> Memo:
+    """Build the memo of the resource as it is now."""
+    origin = "" if origin == metadata.uid else origin
+    return Memo(name=metadata.name, uid=metadata.uid, origin=origin, status=status)
+
+
+def has_returned(metadata: Metadata) -> bool:
+    """Whether the resource was created from a saved one, and has not got a new memo since."""
+    if MEMO_ANNOTATION not in metadata.annotations:
+        return RESTORED_LABEL in metadata.labels
+    memo = read_memo(metadata)
+    return memo is not None and memo.uid != metadata.uid
+
+
+def first_uid(metadata: Metadata) -> str:
+    """Return the UID that the resource had before it was first restored."""
+    memo = read_memo(metadata)
+    return (memo.origin or memo.uid if memo else "") or metadata.uid

@@ -1,0 +1,33 @@
+"""Decides when servers no longer get to read the request of a finished rebuild.
+
+A server sets its database aside if the request is not the last one that its volume carried out. So
+a request that stayed for good would empty the zone once volumes and ConfigMap come back from
+different times.
+"""
+
+from __future__ import annotations
+
+import json
+
+from onezone_operator import naming
+from onezone_operator.models.observed import ObservedZone
+from onezone_operator.models.onezone import OneZone
+from onezone_operator.reconcile.bootstrap.forced_bootstrap import keeps_volumes
+from onezone_operator.reconcile.quorum import Diagnosis
+
+
+def retired_request(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> str:
+    """Return the ConfigMap's request if every volume has carried it out, or else an empty text."""
+    live = observed.objects.get(("ConfigMap", naming.config_map_name(zone.name)), {})
+    data: dict[str, str] = live.get("data") or {}
+    if not (request := data.get(naming.FORCED_BOOTSTRAP_KEY)):
+        return data.get(naming.RETIRED_BOOTSTRAP_KEY, "")
+    try:
+        is_rebuilt = json.loads(request)["server"] == ""
+    except (ValueError, KeyError, TypeError):
+        return ""
+    if not is_rebuilt or not diagnosis.is_quorate or keeps_volumes(observed):
+        return ""
+    following = {voter.name for voter in diagnosis.voters} & diagnosis.healthy
+    servers = {volume.name.removeprefix(f"{naming.DATA_VOLUME}-") for volume in observed.volumes}
+    return request if servers <= following and len(following) >= zone.spec.replicas else ""

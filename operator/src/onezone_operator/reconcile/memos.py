@@ -1,0 +1,178 @@
+"""Decides what the memos of a zone and its requests hold, and what a restored one gets back.
+
+A finished request gets its result back. An unfinished one fails, because it may have finished
+after it was saved. The exceptions are a task that still needs its confirmation, and a rebuild that
+the servers have been told of: each volume records that, and carries it out only once.
+"""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+from datetime import datetime
+from typing import Any, TypeVar, cast
+
+from onezone_operator.models.memo import Memo, build_memo, first_uid, has_returned, read_memo
+from onezone_operator.models.observed import ObservedZone
+from onezone_operator.models.onezone import OneZone
+from onezone_operator.models.onezonebackup import OneZoneBackup, OneZoneBackupStatus
+from onezone_operator.models.onezonetask import OneZoneTask, OneZoneTaskStatus
+from onezone_operator.models.request import Request, RequestStatus
+from onezone_operator.models.sealing import SEALED_SUFFIX, Unsealed
+from onezone_operator.models.status import OneZoneStatus
+from onezone_operator.reconcile.allowlist import NOT_ALLOWED, find_refused_storage
+from onezone_operator.reconcile.bootstrap.forced_bootstrap import live_request, request_of
+from onezone_operator.reconcile.identity import zone_memo, zone_origin
+from onezone_operator.reconcile.verdict import Verdict, progress
+from onezone_operator.resources.storages import file_location
+
+R = TypeVar("R", bound=Request)
+T = TypeVar("T", bound=Request | OneZone)
+
+_ZONE_FIELDS: dict[str, Any] = {
+    "zone_uuid": True,
+    "bootstrapped": True,
+    "used_token": True,
+    "backup": {"last_scheduled_time"},
+}
+"""What a OneZone's memo keeps. The rest of its status is observed again."""
+
+_NOT_REPEATED = Verdict(
+    "False",
+    "NotRepeated",
+    "Restored without a result. It may have finished after it was saved, so it is not repeated."
+    " If it is still needed, create a new one",
+)
+_FILE_ENDING = rf"(-[\w-]{{1,8}})?(\.bck|{re.escape(SEALED_SUFFIX)})"
+
+
+def recall(zone: OneZone, observed: ObservedZone, now: datetime) -> tuple[OneZone, ObservedZone]:
+    """Return the zone and the facts, with the statuses that restored resources get back."""
+    tasks = tuple(_recall_task(zone, observed, task, now) for task in observed.tasks)
+    backups = tuple(_recall_backup(observed, backup, now) for backup in observed.backups)
+    return _recall_zone(zone, observed), replace(observed, tasks=tasks, backups=backups)
+
+
+def plan_zone_memo(zone: OneZone, observed: ObservedZone) -> dict[str, str]:
+    """Return the annotations to write on the OneZone; none if its memo is up to date."""
+    if zone.status.zone_uuid is None:
+        return {}
+    memo = build_memo(zone.metadata, _kept(zone.status), origin=zone_origin(zone, observed))
+    former = zone_memo(zone, observed)
+    if memo == former:
+        return {}
+    unsealed = Unsealed.read(zone.metadata.annotations, former.uid) if former else None
+    if unsealed is None:
+        return memo.annotations()
+    return memo.annotations() | unsealed.model_copy(update={"uid": memo.uid}).annotations()
+
+
+def plan_request_memo(request: Request) -> dict[str, str]:
+    """Return the annotations to write on a task or backup; none if its memo is up to date."""
+    memo = _build_request_memo(request)
+    return {} if memo == read_memo(request.metadata) else memo.annotations()
+
+
+def _build_request_memo(request: Request) -> Memo:
+    if not (request.is_started or request.is_finished):
+        return build_memo(request.metadata, {}, origin=request.uid)
+    passing = {"observed_generation", "message", "conditions", "preview"}
+    status = request.status.model_dump(by_alias=True, exclude_none=True, exclude=passing)
+    if request.is_finished and (outcome := request.status.outcome):
+        status["conditions"] = [outcome.model_dump(by_alias=True, exclude={"observed_generation"})]
+    return build_memo(request.metadata, status, origin=first_uid(request.metadata))
+
+
+def _kept(status: OneZoneStatus) -> dict[str, Any]:
+    return status.model_dump(by_alias=True, include=_ZONE_FIELDS, exclude_none=True)
+
+
+def _recall_zone(zone: OneZone, observed: ObservedZone) -> OneZone:
+    if zone.status.zone_uuid is not None or (memo := zone_memo(zone, observed)) is None:
+        return zone
+    try:
+        saved = OneZoneStatus.model_validate(memo.status)
+        _check_times(saved.backup.last_scheduled_time if saved.backup else None)
+    except ValueError:
+        return zone
+    return _with_status(zone, {name: getattr(saved, name) for name in _ZONE_FIELDS})
+
+
+def _recall_task(
+    zone: OneZone, observed: ObservedZone, task: OneZoneTask, now: datetime
+) -> OneZoneTask:
+    if not _lacks_result(task):
+        return task
+    task = _as_saved(task, OneZoneTaskStatus)
+    if task.shows_first and not task.is_finished:
+        if not task.spec.confirm and not task.is_started:
+            return task
+        request = request_of(task)
+        told = {request.text(), replace(request, server="").text()}
+        if task.spec.confirm and task.is_started and live_request(zone, observed) in told:
+            message = f"Rebuilding the zone from {task.status.server}"
+            return _with_status(task, progress(task, Verdict("Unknown", "Running", message), now))
+    return _finished(task, now)
+
+
+def _recall_backup(observed: ObservedZone, backup: OneZoneBackup, now: datetime) -> OneZoneBackup:
+    if not _lacks_result(backup):
+        return backup
+    saved = _as_saved(backup, OneZoneBackupStatus)
+    if refusal := _find_refused_file(saved, observed):
+        message = f"Restored without its file {saved.status.location}: {refusal}"
+        return _with_status(backup, progress(backup, Verdict("False", NOT_ALLOWED, message), now))
+    return _finished(saved, now)
+
+
+def _find_refused_file(backup: OneZoneBackup, observed: ObservedZone) -> str | None:
+    """Return why the backup could not have written its file, which the retention would delete."""
+    storage, location = backup.status.storage, backup.status.location
+    if storage is None and location is None:
+        return None
+    if storage is None or (storage.volume is None) == (storage.s3 is None):
+        return "its storage is unknown"
+    stem = file_location(storage, backup.zone, backup.name)
+    if not re.fullmatch(re.escape(stem) + _FILE_ENDING, location or ""):
+        return "it belongs to another backup or zone"
+    return find_refused_storage(storage, observed.allowed, namespace=backup.metadata.namespace)
+
+
+def _lacks_result(request: Request) -> bool:
+    """Whether the request was restored, or has lost its status, and does not show a result."""
+    if request.is_finished:
+        return False
+    memo = read_memo(request.metadata)
+    return has_returned(request.metadata) or bool(memo and memo.status and not request.is_started)
+
+
+def _as_saved(request: R, model: type[RequestStatus]) -> R:
+    """Return the request with the status in its memo, if there is a valid one."""
+    if (memo := read_memo(request.metadata)) is None or not memo.status:
+        return request
+    try:
+        saved = model.model_validate(memo.status)
+        _check_times(saved.started_at, saved.completed_at)
+    except ValueError:
+        return request
+    return _with_status(request, {name: getattr(saved, name) for name in saved.model_fields_set})
+
+
+def _check_times(*times: str | None) -> None:
+    """Raise ``ValueError`` for a time that the API server would refuse in a status."""
+    for time in times:
+        if time is not None and datetime.fromisoformat(time).tzinfo is None:
+            raise ValueError(time)
+
+
+def _finished(request: R, now: datetime) -> R:
+    """Return the request with its result in all conditions, or failed if it has none."""
+    verdict = _NOT_REPEATED
+    if request.is_finished and (outcome := request.status.outcome):
+        verdict = Verdict(outcome.status, outcome.reason, outcome.message)
+    return _with_status(request, progress(request, verdict, now))
+
+
+def _with_status(resource: T, fields: dict[str, Any]) -> T:
+    status = resource.status.model_copy(update=fields)
+    return cast("T", resource.model_copy(update={"status": status}))
