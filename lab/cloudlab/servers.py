@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from lab.hostlab.lab import Lab
+from lab.zonelab.volumes import Snapshot
 from lab.zonelab.zone import Zone
 from oned.cli.client import Client
 from oned.cli.server.local_server import ssh_directory
@@ -47,6 +48,9 @@ class Servers:
 
     def state_directories(self) -> list[Path]:
         return [self._zone.database(name).parent for name in self._zone.names]
+
+    def snapshots(self) -> list[Snapshot]:
+        return [Snapshot(self._zone, name) for name in self._zone.names]
 
     def leader(self) -> tuple[str, int]:
         """Name and term."""

@@ -58,6 +58,7 @@ class Agent:
         Cancelling this is like a crash: let it finish when the connection is lost.
         """
         record = Journal(self._system, self._leader, order)
+        await self._leader.keep_mark(order.get("mark", ""))
         await record.receive()
         deadline, shown = clock() + order["timeout_seconds"] + _GRACE_SECONDS, ""
         while (result := await record.result()) is None:
@@ -116,6 +117,7 @@ class Agent:
             if query["query"] == "survey-vms":
                 return await survey.answer(self._mounts, query)
             if query["query"] == "write-records":
+                await self._leader.keep_mark(query.get("mark", ""))
                 return await writing.Writer(self._mounts, self._leader).answer(query)
             if query["query"] == "forget-journals":
                 return await forgetting.answer(self._system, self._leader, query)

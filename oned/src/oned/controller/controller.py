@@ -270,7 +270,7 @@ class Controller:
     """Runs the loops while this server leads. Call ``leading``, ``following`` and ``changed``.
 
     Without ``checks_hosts``, a host is checked only on request. ``host_probe`` is the driver of
-    real hosts, and asks the other servers before one is fenced.
+    real hosts unless ``drivers`` wraps it, and asks the other servers before one is fenced.
     """
 
     def __init__(
@@ -287,7 +287,7 @@ class Controller:
     ) -> None:
         self._checks_hosts, self._host_probe = checks_hosts, host_probe
         if host_probe:
-            drivers = {**drivers, SSH: host_probe}
+            drivers = {SSH: host_probe, **drivers}
         self._shell, self._probe, self._endpoint = shell, probe, endpoint
         self._changes = changes
         self._services = changes.services

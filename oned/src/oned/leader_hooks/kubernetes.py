@@ -34,6 +34,7 @@ from oned.errors import ConfigError, HookError
 from oned.leader_hooks.endpoint_slice import Keep, Me, Write, Yield, decide, decide_release, term_of
 from oned.leader_hooks.rehearsal import Costly
 from oned.leader_hooks.resident import Side
+from oned.leader_hooks.witness import ClusterWitness
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -107,6 +108,7 @@ class KubernetesHook:
     ) -> None:
         self._environment = environment
         self._directory = directory
+        self.witness = ClusterWitness(directory / "token")
         self._url = url if url is not None else _api_server(environ)
         self._session: aiohttp.ClientSession | None = None
         self._trouble: tuple[str, float] = ("", 0.0)
@@ -124,6 +126,7 @@ class KubernetesHook:
         """Reject invalid arguments, and a server outside a pod. See ``Resident``."""
         if _parse(arguments).side is Side.FOLLOWER:
             return
+        self.witness.is_used = True
         if not self._url:
             raise ConfigError("the kubernetes hook needs KUBERNETES_SERVICE_HOST and _PORT: a pod")
         try:
@@ -210,10 +213,11 @@ class KubernetesHook:
     async def _reconcile(self, request: _Request, term: int, me: Me) -> Write | Keep | Yield:
         for _ in range(CONFLICTS_MAX):
             endpoint_slice = await self._call("GET", request)
+            self.witness.note(endpoint_slice)
             decision = decide(endpoint_slice, term=term, me=me)
             if isinstance(decision, Write):
                 try:
-                    await self._call("PUT", request, decision.slice)
+                    await self._call("PUT", request, self.witness.marked(decision.slice))
                 except _Conflict:
                     continue
             return decision
@@ -225,7 +229,7 @@ class KubernetesHook:
             async with asyncio.timeout(RELEASE_SECONDS):
                 decision = decide_release(await self._call("GET", request), term=term, me=me)
                 if isinstance(decision, Write):
-                    await self._call("PUT", request, decision.slice)
+                    await self._call("PUT", request, self.witness.marked(decision.slice))
                     log.info("route no longer points here")
                 return
         log.info("route not taken back, the next leader takes it")

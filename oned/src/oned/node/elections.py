@@ -10,15 +10,17 @@ KEPT = 20
 
 
 class Elections:
-    """Remembers the last few elections."""
+    """Remembers the last few elections, and whether this server has ever followed another."""
 
     def __init__(self) -> None:
         self._seen: deque[tuple[Term, ServerId, float, bool]] = deque(maxlen=KEPT)
+        self.has_followed = False
 
     def note(self, term: Term, leader: ServerId, now: float, *, is_own: bool) -> None:
         """Record the leader if it is new. Called in each step."""
         if leader != NO_SERVER and (not self._seen or self._seen[-1][0] != term):
             self._seen.append((term, leader, now, is_own or bool(self._seen)))
+            self.has_followed |= not is_own
 
     def report(self, now: float) -> dict[str, object]:
         """Report the elections.

@@ -79,7 +79,7 @@ class Lineage:
 
     Attributes:
         run: a random id that changes whenever the Raft core restarts.
-        history: see ``oned.model.tables.zone_history``; empty for an empty database.
+        history: see ``oned.model.tables.zone_history.of_log``; empty for an empty database.
     """
 
     def __init__(self, replica: Replica, token: Callable[[int], str]) -> None:
@@ -103,7 +103,7 @@ class Lineage:
     def read_history(self) -> None:
         """Reload the history after the database may have been replaced."""
         self.history = (
-            zone_history.read(self._replica.store) if self._replica.core.initialised else ""
+            zone_history.of_log(self._replica.store) if self._replica.core.initialised else ""
         )
         self._applied = None
 

@@ -53,6 +53,7 @@ from oned.server.probes.conditions import Conditions
 from oned.server.probes.identity_providers import Ldap, OpenId
 from oned.server.probes.names import Names
 from oned.server.probes.objects import Objects
+from oned.server.reverts.check import RevertCheck
 from oned.storage.sample_file import SampleFile
 from oned.storage.sealed.keys import Keyring
 from oned.storage.store import Store
@@ -82,6 +83,7 @@ class Parts:
     federation: Port
     follower: standby.Follower
     audit: auditor.Auditor
+    reverts: RevertCheck
 
     async def start(self) -> None:
         await self.admin.start()
@@ -98,6 +100,7 @@ class Parts:
         """Transfer leadership first, so that clients find the new leader while this one answers."""
         await self.node.hand_over()
         await self.hooks.close()
+        await self.reverts.close()
         self.console.stop()
         await self.audit.stop()
         await self.api.stop()
@@ -161,13 +164,11 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:
 
     def leading(term: Term) -> None:
         hooks.became_leader(term)
-        cloud.leading(term)
-        federation.leading(term)
+        reverts.leading(term)
 
     def following(term: Term) -> None:
         hooks.became_follower(term)
-        cloud.following(term)
-        federation.following(term)
+        reverts.following(term)
 
     observers = Observers(
         leading=leading,
@@ -209,6 +210,7 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:
     def report() -> dict[str, object]:
         return {
             **node.report(),
+            **reverts.report(),
             "certificates": {each.which: each.report() for each in certificates},
             "floating_addresses": floating.report(),
             "archive": archiver.report(),
@@ -243,6 +245,9 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:
     feed.subscribe(cloud.changed, controller.FOLLOWED)
     feed.subscribe(follow_activation, [attributes.TABLE])
     federation = _build_federation(api, node, feed, environment, metrics)
+    reverts = cloud_assembly.build_revert_check(node, api, kubernetes.witness, cloud, federation)
+    feed.subscribe(reverts.changed, [attributes.TABLE])
+    archiver.is_held = lambda: api.changes.is_held
     admin.cloud = _build_cloud_scrapes(api, node, feed, config)
     observers.changed = feed.applied
     own_probes = probes.build(node, api, hooks, config, environment)
@@ -263,6 +268,7 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:
         federation,
         follower,
         _build_auditor(api),
+        reverts,
     )
 
 

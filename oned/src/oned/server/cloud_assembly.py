@@ -10,9 +10,12 @@ from oned.controller.drivers.builtin import drivers
 from oned.controller.drivers.hook_executor import HookExecutor
 from oned.controller.drivers.ssh.driver import SshDriver
 from oned.controller.host_probe import HostProbe
+from oned.leader_hooks.witness import ClusterWitness
 from oned.model.tables.orders import SSH
 from oned.node import Node
 from oned.server import original_probe
+from oned.server.reverts.check import LeaderWork, RevertCheck
+from oned.server.reverts.hosts import MarkingDriver, Witnesses
 from oned.telemetry import metrics as telemetry
 
 
@@ -42,9 +45,10 @@ def build(
         api.changes.services, of_hosts, environment.server_name, node.fitness.exchange.peers
     )
     node.fitness.add(host_probe)
+    witnesses = Witnesses(node, api.changes, ssh.run_script)
     cloud = Controller(
         api.changes,
-        builtin,
+        {**builtin, SSH: MarkingDriver(witnesses, host_probe)},
         commands.execute,
         ssh.run_script,
         original_probe.ask,
@@ -60,3 +64,13 @@ def build(
         lambda: api.changes.services.zone_disabled,
     )
     return cloud
+
+
+def build_revert_check(
+    node: Node, api: ApiServer, cluster: ClusterWitness, *work: LeaderWork
+) -> RevertCheck:
+    """Create what starts and stops the leader's ``work``. Call ``build`` first."""
+    ssh = api.changes.services.streams
+    assert isinstance(ssh, SshDriver)
+    witnesses = Witnesses(node, api.changes, ssh.run_script)
+    return RevertCheck(node, api.changes, witnesses, cluster, work)

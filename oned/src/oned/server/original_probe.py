@@ -17,6 +17,7 @@ from yarl import URL
 from oned.config.archive import ArchiveSettings
 from oned.errors import StorageError
 from oned.model import activation
+from oned.model.tables import zone_history
 from oned.node import Node
 from oned.raft.types import NO_SERVER
 from oned.resources.zone.restores.original import Answer
@@ -37,11 +38,12 @@ async def answer(
 ) -> web.Response:
     """Serve ``PATH`` on the API port."""
     is_usable = node.database != "foreign" and not node.is_removed
+    history = node.lineage.history
     with suppress(StorageError):
+        history = history and zone_history.read(node.store)
         is_usable = is_usable and activation.inactive_copy(node.store) is None
     has_leader = node.core.is_leading or node.core.leader_id != NO_SERVER
-    history = node.lineage.history if is_usable else ""
-    found = Answer(history=history, has_leader=has_leader)
+    found = Answer(history=history if is_usable else "", has_leader=has_leader)
     if is_usable:  # for a standby's drill, and to choose among survivors
         found["applied"] = node.core.applied
         found["archive_seconds"] = archive.interval_seconds if archive else 0

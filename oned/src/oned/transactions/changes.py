@@ -119,6 +119,7 @@ class Changes:
         ask: sends a decision's query to a host, on behalf of the user with this id.
         forward: has the master zone run a call, or returns None if this zone is to run it.
         federation_changed: called after a change of the zone's role, or of its federation's log.
+        is_held: clients' writes wait, because the zone may have gone back in time.
     """
 
     def __init__(self, services: TransactionServices) -> None:
@@ -126,6 +127,7 @@ class Changes:
         self.ask: Callable[[Target, Query, int], Awaitable[Result]] = _ask_without_driver
         self.forward: Forward | None = None
         self.federation_changed: Callable[[], None] = lambda: None
+        self.is_held = False
         self.outbox = Outbox(services)
         self.effects = Effects(services.database, services.sources.now)
         self._pending = Pending()
@@ -171,7 +173,7 @@ class Changes:
         Raises:
             Failure, TemplateError, ProposalError: nothing was changed, unless they say otherwise.
         """
-        if caller is not SERVER and self.services.zone.value.phase is activation.Phase.ASKING:
+        if caller is not SERVER and self._is_asking():
             await self._wait_while_asking(method)
             caller = authenticate()
         is_shared = False
@@ -216,8 +218,13 @@ class Changes:
             return
         with suppress(TimeoutError):
             async with asyncio.timeout(ASKING_SECONDS):
-                while self.services.phase is activation.Phase.ASKING:  # noqa: ASYNC110
+                while self._is_asking():  # noqa: ASYNC110
                     await asyncio.sleep(_POLL_SECONDS)
+        if self.is_held:
+            raise transient("Nothing was changed: the zone is checking for lost changes, try again")
+
+    def _is_asking(self) -> bool:
+        return self.is_held or self.services.zone.value.phase is activation.Phase.ASKING
 
     async def _report_forwarded(
         self, method: Method, arguments: list[Any], caller: Caller, error: Failure

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
+from functools import cached_property
 
 from oned.agent import files
 from oned.agent.errors import Stale
@@ -22,6 +24,7 @@ class LeaderToken:
         self._directory = directory
         self._path = f"{directory}/token.json"
         self.token = token
+        self._latest_mark = self._stored_mark = ""
 
     async def accept(self) -> None:
         """Store the token, so that lower ones are rejected from now on; or raise ``Stale``."""
@@ -35,12 +38,36 @@ class LeaderToken:
             content = json.dumps({**stored, **self.token}) + "\n"
             await files.replace(self._system, self._path, content.encode())
 
+    async def keep_mark(self, mark: str) -> None:
+        """Store how far the leader's log has come, or raise ``Stale``.
+
+        A zone whose disks were reverted learns from this that it has lost entries. Concurrent
+        calls share one write.
+        """
+        if not mark or mark == self._stored_mark:
+            return
+        self._latest_mark = mark
+        async with self._marking:
+            if (mark := self._latest_mark) != self._stored_mark:
+                async with files.locked(self._system, f"{self._directory}/token.lock"):
+                    content = json.dumps({**await self._load_obeyed(), "mark": mark}) + "\n"
+                    await files.replace(self._system, self._path, content.encode())
+                self._stored_mark = mark
+
+    @cached_property
+    def _marking(self) -> asyncio.Lock:
+        return asyncio.Lock()  # Python 3.9 needs a running loop for this.
+
     async def check(self) -> None:
         """Raise ``Stale`` unless the host still obeys this token."""
+        await self._load_obeyed()
+
+    async def _load_obeyed(self) -> _Stored:
         stored = await self._load()
         if stored is None:
             raise Stale("The host was released, or has lost its journal")
         self._admit(stored)
+        return stored
 
     def _admit(self, stored: _Stored) -> None:
         history, term = self.token["history"], self.token["term"]

@@ -71,13 +71,19 @@ class Deposit(TypedDict):
     is_detached: bool
 
 
-class Carrier(TypedDict, total=False):
+class Marked(TypedDict, total=False):
+    """How far the leader's log had come when it sent this. The host keeps the last mark."""
+
+    mark: str
+
+
+class Carrier(Marked, total=False):
     """The record that an order gets when it is sent. Neither the log nor a journal stores it."""
 
     record: Deposit
 
 
-class WriteRecords(TypedDict):
+class WriteRecords(Marked):
     """Write records. The result's ``details`` are ``Written``.
 
     Attributes:

@@ -1,4 +1,4 @@
-"""The history of a zone's content: its bootstrap, and each rebuild since.
+"""The history of a zone's content: its bootstrap, and each rebuild or revert since.
 
 Two databases with equal histories are copies of one zone at different moments. The history is in
 ``db_versioning``, which is replicated, so every member, snapshot and backup has it, even on a
@@ -15,7 +15,9 @@ from oned.model.tables import rows
 from oned.model.tables.entry import Reader, Statement
 
 _REBUILT = "Founded anew by oned"
-_INSERT = "INSERT INTO db_versioning (oid, version, timestamp, comment) VALUES (?, ?, ?, ?)"
+_REVERTED = f"{_REBUILT} after a revert"
+_INSERT = rows.insert("db_versioning", "oid", "version", "timestamp", "comment")
+_LAST = rows.loose("db_versioning", "SELECT MAX(oid) FROM db_versioning")
 _BEGINNINGS = rows.loose(
     "db_versioning",
     f"SELECT timestamp, comment FROM db_versioning WHERE oid=0 OR comment LIKE '{_REBUILT}%'"  # noqa: S608
@@ -25,24 +27,47 @@ _BEGINNINGS = rows.loose(
 
 def read(reader: Reader) -> str:
     """The history of the content: a name for the bootstrap and each rebuild, joined by dots."""
-    return ".".join(
-        f"{zlib.crc32(f'{timestamp} {comment}'.encode()):08x}"
+    return ".".join(name for name, _ in _names(reader))
+
+
+def of_log(reader: Reader) -> str:
+    """Return the history without its reverts, which is what peers compare.
+
+    A revert is an entry of the log, so a member that lacks it merely lags.
+    """
+    return ".".join(name for name, is_revert in _names(reader) if not is_revert)
+
+
+def last_revert(reader: Reader) -> str:
+    """Return the name of the last revert in the history; empty if there was none."""
+    return next((name for name, is_revert in reversed(_names(reader)) if is_revert), "")
+
+
+def _names(reader: Reader) -> list[tuple[str, bool]]:
+    return [
+        (f"{zlib.crc32(f'{timestamp} {comment}'.encode()):08x}", str(comment).startswith(_REVERTED))
         for timestamp, comment in reader.rows(*_BEGINNINGS())
-    )
+    ]
 
 
 def begun(now: int, token: Callable[[int], str]) -> Statement:
     """Record the bootstrap of a new zone."""
-    return Statement(
-        _INSERT, (0, OPENNEBULA_VERSION, now, _unique("Database created by oned", token))
-    )
+    return _INSERT(0, OPENNEBULA_VERSION, now, _unique("Database created by oned", token))
 
 
 def rebuilt(reader: Reader, now: int, token: Callable[[int], str]) -> Statement:
     """Record a rebuild: one server continues with this content, without the other servers."""
-    ((last,),) = reader.rows("SELECT MAX(oid) FROM db_versioning")
-    oid = int(last or 0) + 1
-    return Statement(_INSERT, (oid, OPENNEBULA_VERSION, now, _unique(_REBUILT, token)))
+    return _appended(reader, now, _unique(_REBUILT, token))
+
+
+def reverted(reader: Reader, now: int, unique: str) -> Statement:
+    """Record a revert: all servers went back to this content, and continue together."""
+    return _appended(reader, now, f"{_REVERTED}, history {unique}")
+
+
+def _appended(reader: Reader, now: int, comment: str) -> Statement:
+    ((last,),) = reader.rows(*_LAST())
+    return _INSERT(int(last or 0) + 1, OPENNEBULA_VERSION, now, comment)
 
 
 def rebuilt_at(reader: Reader) -> int | None:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import time
+from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
 
@@ -52,6 +53,8 @@ class Archiver:
     ) -> None:
         self._node = node
         self._keyring = keyring
+        self.is_held: Callable[[], bool] = bool
+        """Whether the zone may yet turn out to be a copy."""
         self._may_archive = Followed(node, attributes.TABLE, activation.may_archive)
         self._is_on = settings is not None
         self._settings = settings or ArchiveSettings()
@@ -123,7 +126,7 @@ class Archiver:
 
     def _is_allowed(self) -> bool:
         with suppress(StorageError):  # the store has reported it
-            return self._node.database == "ok" and self._may_archive.value
+            return self._node.database == "ok" and self._may_archive.value and not self.is_held()
         return False
 
     def _leads(self, *, is_confirmed: bool = False) -> bool:

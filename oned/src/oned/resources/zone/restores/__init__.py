@@ -11,6 +11,7 @@ differences   stores a verdict, with ``reservations`` and ``holds``
 progress      the decisions of ``controller.comparer``
 methods       ``one.zone.differences`` and ``one.zone.giveup``
 copies        keeps the zone inactive while ``original`` finds the zone that it was copied from
+reverts       recognizes volumes that went back in time without a restore
 
 ``oned.model.comparison`` has what other resources must refuse meanwhile.
 """

@@ -100,6 +100,9 @@ def take(draft: Draft, future: Future, *, hold: bool = False) -> Findings:
         marker = attributes.Attribute(holds.RESTORED, str(last_ids[Vm.KIND.table]))
         draft.put(attributes.ROWS, marker)
     raised: list[Statement] = [counters.raise_to(*each) for each in sorted(last_ids.items())]
+    for table, oid in last_ids.items():  # A running leader counts in memory.
+        if (allocated := draft.call.ids.get(table, reader.last_id(table))) is not None:
+            draft.call.ids[table] = max(allocated, oid)
     draft.call.replicates = True
     federation = promotion.after_restore(
         reader,

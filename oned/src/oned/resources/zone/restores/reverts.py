@@ -1,0 +1,175 @@
+"""Recognizes a zone whose volumes all went back in time, and treats it as a restored one.
+
+Its servers cannot tell by themselves, so leaders leave a ``Mark`` on hosts and on the
+EndpointSlice. A leader's log has every committed entry. After a cold start, in which all servers
+were down, a mark beyond that log therefore proves a loss. ``oned.server.reverts`` does the I/O.
+
+A host is heard once after each cold start, so it cannot disturb a running zone.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from typing import NamedTuple, Self
+
+import msgspec
+from msgspec.structs import replace
+
+from oned.model import activation, takeover
+from oned.model.activation import Copy, Phase
+from oned.model.audit import histories as audit
+from oned.model.calls.call import Call
+from oned.model.calls.draft import Draft
+from oned.model.calls.json_rows import JsonRows
+from oned.model.tables import attributes, zone_history
+from oned.model.tables.entry import Reader
+from oned.model.tables.levels import Level
+from oned.model.zones import Zone
+from oned.resources.zone.restores import copies, original, precautions
+from oned.resources.zone.restores.future import Future
+
+LEVEL = Level.SHARED_FAULTS
+NAME = "COLD_START"
+
+SCRIPT = "cat ~/journal/token.json; echo end"
+"""Prints what a host knows of its leaders."""
+
+_MARK = re.compile(r"([0-9a-f.]+):([0-9]{1,19}):([0-9a-f]*)")
+
+
+class Mark(NamedTuple):
+    """Says that a history has committed an entry, after the cold start with the ID ``start``."""
+
+    history: str
+    applied: int
+    start: str
+
+    @classmethod
+    def parse(cls, text: str) -> Self | None:
+        parts = _MARK.fullmatch(text)
+        return cls(parts[1], int(parts[2]), parts[3]) if parts else None
+
+    def __str__(self) -> str:
+        return f"{self.history}:{self.applied}:{self.start}"
+
+
+class ColdStart(msgspec.Struct, frozen=True):
+    """The check after a history's last cold start. Each new leader continues it.
+
+    Attributes:
+        account: the UID of the pods' ServiceAccount, which no restored namespace keeps.
+        id: tells later marks from lost ones. One machine may be known by two names.
+        kept: the last entry that the zone had when it started.
+        unasked: the hosts that have not shown their mark since.
+        is_asking: the zone still waits for them.
+        evidence: why the zone must begin a new history.
+    """
+
+    history: str
+    account: str = ""
+    id: str = ""
+    kept: int = 0
+    unasked: tuple[str, ...] = ()
+    is_asking: bool = False
+    evidence: str = ""
+
+    @property
+    def holds_zone(self) -> bool:
+        return self.is_asking or bool(self.evidence)
+
+    def has_lost(self, mark: Mark) -> bool:
+        return mark.history == self.history and mark.start != self.id and mark.applied > self.kept
+
+
+class _HostToken(msgspec.Struct):
+    history: str
+    term: int
+    mark: str = ""
+
+
+_ROW = JsonRows(NAME, ColdStart)
+
+
+def read(reader: Reader) -> ColdStart:
+    """Return the check of the current history. A row from a backup or a primary is ignored."""
+    stored, history = _ROW.get(reader), zone_history.read(reader)
+    return stored if stored and stored.history == history else ColdStart(history)
+
+
+def note_account(call: Call, account: str) -> None:
+    """Record the ServiceAccount of a zone that has kept running."""
+    _store(call, replace(read(call.reader), account=account))
+
+
+def open_check(call: Call, kept: int, account: str) -> None:
+    """Record a cold start, with all hosts still to be asked."""
+    before, hosts = read(call.reader), tuple(original.hosts(call))
+    if before.evidence:
+        return
+    start = ColdStart(before.history, account, call.fresh[:8], kept, hosts, is_asking=bool(hosts))
+    if account and before.account and account != before.account:
+        start = replace(start, evidence="its ServiceAccount was created again while it was down")
+    _store(call, start)
+
+
+def note_slice(call: Call, text: str) -> None:
+    """Judge the mark that the EndpointSlice had before this server wrote to it."""
+    start, mark = read(call.reader), Mark.parse(text)
+    if mark and (start.has_lost(mark) or zone_history.is_older(start.history, than=mark.history)):
+        _store(call, replace(start, evidence=f"its EndpointSlice has seen entry {mark.applied}"))
+
+
+def note_hosts(call: Call, outputs: Mapping[str, str], term: int) -> None:
+    """Judge the output of ``SCRIPT`` by host, and stop waiting for the other hosts.
+
+    A deposed leader also meets terms above its ``term``, but cannot commit this change.
+    """
+    start = read(call.reader)
+    evidence, unasked = start.evidence, []
+    for host in start.unasked:
+        output = outputs.get(host, "")
+        if not output.endswith("end\n"):
+            unasked.append(host)
+        elif lost := _find_loss(start, output, term):
+            evidence = evidence or f"host {host} has seen {lost}"
+    _store(call, replace(start, unasked=tuple(unasked), is_asking=False, evidence=evidence))
+
+
+def _find_loss(start: ColdStart, output: str, term: int) -> str:
+    # The login shell may print something first.
+    line = output.removesuffix("end\n").rstrip().rpartition("\n")[2]
+    try:
+        token = msgspec.json.decode(line, type=_HostToken)
+    except (msgspec.MsgspecError, RecursionError):
+        return ""
+    if token.history != start.history:  # A zone that has taken over keeps its hosts.
+        return ""
+    if (mark := Mark.parse(token.mark)) and start.has_lost(mark):
+        return f"entry {mark.applied}"
+    return "a later term" if token.term > term else ""
+
+
+def begin_history(call: Call, future: Future) -> None:
+    """Give a reverted zone a new history and a restore's precautions, in one entry."""
+    if not read(call.reader).evidence:
+        return
+    draft, nested, zone = Draft(call), call.again(), call.view(Zone, call.zone_id)
+    _ROW.put(draft, "", None)
+    changes = [zone_history.reverted(call.reader, call.now, call.fresh[:8])]
+    # A single server's copied database has had its precautions at startup.
+    if activation.phase(call.reader) is Phase.ACTIVE:
+        own = {server.get("ENDPOINT") for server in zone.servers.values()}
+        others = tuple(url for url in copies.endpoints_of(zone) if url not in own)
+        draft.put(attributes.ROWS, Copy(endpoints=others).row())
+        draft.delete(attributes.ROWS, takeover.NAME)
+        precautions.take(Draft(nested), future)
+        call.ids.update(nested.ids)
+        changes += [*nested.changes, *audit.begin_in(call, "reverted volumes")]
+    call.replicates = True
+    draft.commit(*changes)
+
+
+def _store(call: Call, start: ColdStart) -> None:
+    with Draft(call) as draft:
+        _ROW.put(draft, "", start)

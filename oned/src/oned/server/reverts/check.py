@@ -1,0 +1,181 @@
+"""Starts a leader's work once it is known that the zone has not gone back in time.
+
+A server that has followed another leader since it started checks nothing, so no failover waits.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from contextlib import suppress
+from functools import partial
+from typing import Protocol
+
+import structlog
+
+from oned.constants import LEVEL
+from oned.controller.tasks import Tasks
+from oned.errors import StorageError, describe
+from oned.leader_hooks.witness import ClusterWitness
+from oned.model import activation
+from oned.model.activation import Phase
+from oned.model.tables import zone_history
+from oned.model.tables.row_changes import RowChange
+from oned.node import Node
+from oned.raft.types import Index, Term
+from oned.resources.zone.restores import original, reverts
+from oned.resources.zone.restores.future import Future
+from oned.server import later_data
+from oned.server.reverts.hosts import Witnesses
+from oned.transactions.changes import Changes
+
+HOSTS_SECONDS = 5.0
+SLICE_SECONDS = 2.0
+"""How long the zone waits for its witnesses. A later answer still counts."""
+
+ARCHIVE_SECONDS = 120.0
+"""How long a reverted zone reads its archive for what it has lost."""
+
+SPREAD_SECONDS = 1.0
+"""For followers to apply the new history. Until then, they answer as the zone's original."""
+
+_log = structlog.get_logger()
+
+
+class LeaderWork(Protocol):
+    """Loops that act outside the zone while this server leads."""
+
+    def leading(self, term: Term, /) -> None: ...
+
+    def following(self, term: Term, /) -> None: ...
+
+
+class RevertCheck:
+    """Passes changes of role on to ``work``, and holds it and clients' writes during a check."""
+
+    def __init__(
+        self,
+        node: Node,
+        changes: Changes,
+        witnesses: Witnesses,
+        cluster: ClusterWitness,
+        work: Sequence[LeaderWork],
+    ) -> None:
+        self._node = node
+        self._changes = changes
+        self._witnesses = witnesses
+        self._cluster = cluster
+        self._work = work
+        self._tasks = Tasks()
+        self._term: Term | None = None
+        self._is_working = False
+        self._is_cold = True
+        cluster.mark = witnesses.mark
+
+    def leading(self, term: Term) -> None:
+        self._tasks.cancel_all()
+        if self._is_working:
+            self._stop_work(term)
+        self._term = term
+        self._advance(term)
+
+    def following(self, term: Term) -> None:
+        self._tasks.cancel_all()
+        self._term = None
+        self._changes.is_held = False
+        self._stop_work(term)
+
+    def changed(self, changes: Sequence[RowChange]) -> None:
+        """Follow the rows of ``system_attributes``."""
+        is_relevant = any(row.key in (reverts.NAME, LEVEL, activation.COPY) for row in changes)
+        if is_relevant and self._term is not None and self._is_working:
+            self._advance(self._term)
+
+    def report(self) -> dict[str, object]:
+        """Return fields of ``/status``. During a check, it is unknown if the zone stays active."""
+        fields: dict[str, object] = {"last_revert": ""}
+        with suppress(StorageError):  # the store has reported it
+            if self._node.database == "ok":
+                fields["last_revert"] = zone_history.last_revert(self._node.reader)
+                if self._changes.is_held and self._changes.services.phase is Phase.ACTIVE:
+                    fields["activation"] = None
+        return fields
+
+    async def close(self) -> None:
+        self._tasks.cancel_all()
+        await self._tasks.ended()
+
+    def _advance(self, term: Term) -> None:
+        """Begin a check if one is due, and otherwise let the leader work."""
+        zone = self._changes.services.zone.value
+        may_act = zone.phase in (Phase.ACTIVE, Phase.ASKING)
+        if not may_act or self._node.roles.elections.has_followed:
+            self._is_cold = False
+        if may_act and zone.level >= reverts.LEVEL:
+            self._is_cold = self._is_cold and self._has_witnesses()
+            if self._is_cold or self._witnesses.start.holds_zone:
+                self._changes.is_held = True
+                self._stop_work(term)
+                self._tasks.start("cold start", partial(self._check, term))
+                return
+            if (account := self._cluster.account()) not in ("", self._witnesses.start.account):
+                note = partial(self._changes.decide, reverts.note_account, account)
+                self._tasks.start("ServiceAccount", note)
+        self._changes.is_held = False
+        if not self._is_working:
+            self._is_working = True
+            for work in self._work:
+                work.leading(term)
+
+    def _has_witnesses(self) -> bool:
+        return self._cluster.is_used or bool(self._changes.read(original.hosts))
+
+    def _stop_work(self, term: Term) -> None:
+        self._is_working = False
+        for work in self._work:
+            work.following(term)
+
+    async def _check(self, term: Term) -> None:
+        if self._is_cold:
+            kept = self._last_entry_before(term)
+            await self._changes.decide(reverts.open_check, kept, self._cluster.account())
+            if self._cluster.is_used:
+                with suppress(TimeoutError):
+                    async with asyncio.timeout(SLICE_SECONDS):
+                        await self._tasks.wait_for(self._ask_slice)
+            self._is_cold = False
+        start = self._witnesses.start
+        if start.is_asking and not start.evidence:
+            await self._witnesses.ask(start.unasked, term, HOSTS_SECONDS)
+        start = self._witnesses.start
+        if start.evidence:
+            _log.warning("the zone went back in time", evidence=start.evidence, kept=start.kept)
+            await self._changes.decide(reverts.begin_history, await self._read_future(start.kept))
+            await asyncio.sleep(SPREAD_SECONDS)
+        self._advance(term)
+
+    def _last_entry_before(self, term: Term) -> int:
+        log = self._node.core.log
+        index = log.last_index
+        while index > log.base_index and log.term_at(index) == term:
+            index = Index(index - 1)
+        return index
+
+    async def _ask_slice(self) -> None:
+        await self._changes.decide(reverts.note_slice, await self._cluster.first_mark())
+
+    async def _read_future(self, kept: int) -> Future:
+        """Return what the archive has beyond entry ``kept``. The hosts tell the rest."""
+        store, config = self._node.store, self._changes.services.config
+        warnings: list[str] = []
+        search = later_data.Search(store, warnings)
+        future = search.future = Future.after(store, kept)
+        try:
+            async with asyncio.timeout(ARCHIVE_SECONDS):
+                await asyncio.to_thread(search.read_configured_archive, config, store.path.parent)
+        except OSError as error:  # also the timeout
+            warnings.append(f"the archive was not read to its end: {describe(error)}")
+            future = Future.after(store, kept)
+        for warning in warnings:
+            _log.warning("a later copy of the zone is left out", reason=warning)
+        return future
