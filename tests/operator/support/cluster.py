@@ -285,7 +285,7 @@ class Cluster:
             self.check_delete_backup(name)
             self.writes += 1
         else:
-            optional = {"fireedge", "oneflow", "service-keys", "unsealed"}
+            optional = {"fireedge", "oneflow", "service-keys", "unsealed", "leader-ipv6"}
             is_optional = name.removeprefix(f"{ZONE}-") in optional
             assert is_optional or kind in {naming.TASK_KIND, "NetworkPolicy", "Ingress", "Service"}
             del self.objects[(kind, name)]

@@ -2,7 +2,7 @@
 
     RAFT_LEADER_HOOK = [ COMMAND = "kubernetes", ARGUMENTS = "leader zone-leader" ]
 
-The Service has no selector. The leader writes its only EndpointSlice, with the pod's token and
+The Service has no selector. The leader writes its EndpointSlice, with the pod's token and
 compare-and-swap. ``endpoint_slice`` decides, and this module does the I/O. The leader reconciles
 the slice periodically, which repairs a lost write or a change by someone else.
 
@@ -20,7 +20,7 @@ import json
 import os
 import re
 import ssl
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -31,7 +31,16 @@ from oned import constants
 from oned.agent.backoff import Backoff
 from oned.agent.trust import client_context
 from oned.errors import ConfigError, HookError
-from oned.leader_hooks.endpoint_slice import Keep, Me, Write, Yield, decide, decide_release, term_of
+from oned.leader_hooks.endpoint_slice import (
+    Keep,
+    Me,
+    Write,
+    Yield,
+    decide,
+    decide_release,
+    decide_second,
+    term_of,
+)
 from oned.leader_hooks.rehearsal import Costly
 from oned.leader_hooks.resident import Side
 from oned.leader_hooks.witness import ClusterWitness
@@ -208,7 +217,23 @@ class KubernetesHook:
                 case Keep():
                     pass
             self._confirmed = asyncio.get_running_loop().time()
+            await self._route_second_family(request, term, me)
             await asyncio.sleep(ASSERT_SECONDS)
+
+    async def _route_second_family(self, request: _Request, term: int, me: Me) -> None:
+        """Copy the route to the second family's slice. The operator repairs a failure."""
+        for address in self._environment.pod_ips[1:]:
+            name = f"{request.endpoint_slice}-ipv{6 if ':' in address else 4}"
+            second = replace(request, endpoint_slice=name)
+            try:
+                observed = await self._call("GET", second)
+                decision = decide_second(observed, me=replace(me, address=address))
+                if isinstance(decision, Keep):
+                    return
+                if not isinstance(await self._reconcile(request, term, me), Yield):
+                    await self._call("PUT", second, decision.slice)
+            except (HookError, _Conflict) as error:
+                _log.debug("second route not written", slice=name, error=str(error))
 
     async def _reconcile(self, request: _Request, term: int, me: Me) -> Write | Keep | Yield:
         for _ in range(CONFLICTS_MAX):
