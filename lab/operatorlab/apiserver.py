@@ -91,7 +91,7 @@ class ApiServer:
         self.stop()
 
     def _start(self, kube: Path) -> None:
-        for name in ("etcd", "kube-apiserver", "kube-controller-manager"):
+        for name in ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"):
             (self.directory / name).symlink_to(kube)
         etcd, peer, port = free_ports(3)
         store = f"http://127.0.0.1:{etcd}"
@@ -143,6 +143,13 @@ class ApiServer:
                 "--kube-api-burst=2000",
                 "--concurrent-statefulset-syncs=20",
             )
+
+    def start_scheduler(self) -> None:
+        """Run kube-scheduler until the API server stops."""
+        login = self.kubeconfig("system:kube-scheduler", groups=("system:masters",))
+        self._child(
+            "kube-scheduler", f"--kubeconfig={login}", "--leader-elect=false", "--secure-port=0"
+        )
 
     def _child(self, name: str, *options: str) -> None:
         command = [str(self.directory / name), *options]

@@ -72,10 +72,13 @@ class Lab:
         network: the servers' addresses; concurrent labs need different ones. It is in the range
             reserved for benchmarks, and is routed locally while the lab runs, because the API
             server refuses loopback addresses as endpoints.
+        has_scheduler: pods run only once they have a node. The test creates Nodes and volumes.
     """
 
-    def __init__(self, network: str = "") -> None:
-        self.api = ApiServer(controllers=CONTROLLERS)
+    def __init__(self, network: str = "", *, has_scheduler: bool = False) -> None:
+        self._has_scheduler = has_scheduler
+        binder = ("persistentvolume-binder-controller",) if has_scheduler else ()
+        self.api = ApiServer(controllers=CONTROLLERS + binder)
         self._network = network or f"198.18.{os.getpid() % 256}.0/24"
         self.children: list[Child] = []
 
@@ -84,6 +87,8 @@ class Lab:
             self._route("replace")
             self.api.__enter__()
             self.api.install_crds()
+            if self._has_scheduler:
+                self.api.start_scheduler()
             kubeconfig = self.api.kubeconfig("simulator", groups=("system:masters",))
             self._simulator = Child(
                 [
@@ -93,6 +98,7 @@ class Lab:
                     str(kubeconfig),
                     self._network,
                     str(self.api.directory / _BACKEND),
+                    *(["--scheduled"] if self._has_scheduler else []),
                 ],
                 self.api.directory / "simulator.log",
                 {"PYTHONPATH": os.pathsep.join(sys.path)},

@@ -29,7 +29,8 @@ SOON_SECONDS = 0.2
 class Simulator:
     """Watches pods and makes them run."""
 
-    def __init__(self, client: KubeReader, servers: Servers) -> None:
+    def __init__(self, client: KubeReader, servers: Servers, *, needs_nodes: bool) -> None:
+        self._needs_nodes = needs_nodes
         self._client = client
         self._servers = servers
         self._due: asyncio.Queue[tuple[str, str]] = asyncio.Queue()
@@ -60,6 +61,7 @@ class Simulator:
             live["metadata"]["name"]: live
             for live in self.store.of_zone("Pod", namespace, zone)
             if "deletionTimestamp" not in live["metadata"]
+            and (live["spec"].get("nodeName") or not self._needs_nodes)
         }
         running = self._running.setdefault((namespace, zone), {})
         for name in running.keys() - pods.keys():
@@ -69,6 +71,17 @@ class Simulator:
             if running.get(name) != live["metadata"]["uid"]:
                 await self._start(namespace, zone, live)
                 running[name] = live["metadata"]["uid"]
+        for live in self.store.of_zone("Pod", namespace, zone):
+            if self._needs_nodes and "deletionTimestamp" in live["metadata"]:
+                await self._finish(namespace, live["metadata"]["name"], live["metadata"]["uid"])
+
+    async def _finish(self, namespace: str, name: str, uid: str) -> None:
+        """Remove a terminating pod from its node, as the kubelet does."""
+        change = {"metadata": {"uid": uid}, "status": {"phase": "Succeeded"}}
+        await self._client.patch(
+            "Pod", namespace, name, change, manager="simulator", subresource="status"
+        )
+        await self._client.delete("Pod", namespace, name, uid=uid)
 
     async def _start(self, namespace: str, zone: str, live: Manifest) -> None:
         name = live["metadata"]["name"]
@@ -98,7 +111,7 @@ async def main(kubeconfig: Path, network: ipaddress.IPv4Network, backend: Path) 
     servers = Servers(network, backend)
     await servers.start()
     async with KubeReader(request_seconds=30, kubeconfig=kubeconfig) as client:
-        simulator = Simulator(client, servers)
+        simulator = Simulator(client, servers, needs_nodes="--scheduled" in sys.argv)
         tasks = [asyncio.create_task(simulator.work()) for _ in range(WORKERS)]
         async with Informers(client, simulator.store):
             await stopped.wait()

@@ -33,6 +33,8 @@ ELSEWHERE = {
     # In test_refusals.py.
     ("events", "list"),
     ("resourcequotas", "list"),
+    # In test_placement.py.
+    ("persistentvolumes", "get"),
     # In test_unsealing.py.
     ("onezones", "patch"),
     # In test_tutorial.py.
@@ -234,7 +236,9 @@ def test_used_is_what_is_granted(lab: Lab, mode: str):
     namespace = f"roles-{mode}"
     lab.api.make_namespace(namespace)
     objects = render(mode, [namespace] if mode == "namespaced" else ["*"])
-    assert any(each["kind"] == "ClusterRole" for each in objects) == (mode == "clusterwide")
+    everywhere = granted([role for role in objects if role["kind"] == "ClusterRole"])
+    resources = {resource for resource, _ in everywhere}
+    assert (resources == {"nodes", "persistentvolumes"}) == (mode == "namespaced")
     account = install(lab, objects)
     user = f"system:serviceaccount:{SYSTEM}:{account}"
     login = lab.api.kubeconfig(user, token=lab.api.token(SYSTEM, account))
