@@ -244,6 +244,8 @@ SLOW = (
             "tests/oned/processes/test_later_data.py",
             "tests/oned/processes/test_encrypted_archive.py",
             "tests/oned/server/enrolment/test_sealed_zone.py",
+            "tests/oned/processes/test_reverted_volumes.py",
+            "tests/cloud/test_reverted_zone.py",
             "tests/cloud/test_takeover.py",
             "tests/cloud/test_total_loss.py",
             "tests/cloud/test_reclaiming.py",

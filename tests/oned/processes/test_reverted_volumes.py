@@ -133,7 +133,7 @@ async def test_only_a_loss_begins_a_history_and_only_once(namespace):
     await namespace.wait_for(lambda status: status["serving"])
     assert await namespace.create_vm("at-once") > lost + 1000
     assert await namespace.start() == 1  # The third server missed the entry, and keeps its data.
-    assert not list(zone.local.directory.glob("*/var/one.db.[dr]*"))
+    assert not list(zone.local.directory.glob("*/var/one.db.*-*"))
     assert "<NAME>latecomer</NAME><KIND>later</KIND>" in await namespace.call("zone.differences", 0)
     assert "reverted volumes" in await namespace.call("zone.audit", "0", -1, "zone", 0)
     await namespace.wait_for(namespace.is_archived)

@@ -214,6 +214,8 @@ class ServerReport:
     """None from 0.4 and earlier."""
     time: datetime | None = field(default=None, compare=False, kw_only=True)
     """The zone's time; None if the server does not report it."""
+    last_revert: str = field(default="", kw_only=True)
+    """Changes whenever the zone finds that its volumes went back in time."""
     takeover: str = field(default="", kw_only=True)
     """A host's unconfirmed report that another zone has taken over, and what to do."""
     problems: tuple[ProblemStatus, ...] | None = field(default=None, kw_only=True)

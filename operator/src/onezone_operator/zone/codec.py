@@ -135,6 +135,7 @@ def parse_report(data: Any) -> ServerReport:
             standby=_parse_standby(data["standby"]) if data.get("standby") else None,
             fitness=_parse_overview(data["fitness"]) if data.get("fitness") else None,
             time=_parse_time(data["time"]) if data.get("time") else None,
+            last_revert=_typed(data.get("last_revert", ""), str),
             takeover=_typed(data.get("takeover", ""), str)[:_TEXT_MAX],
             problems=None if data.get("problems") is None else _parse_problems(data["problems"]),
             backup=_parse_backup(data["backup"]) if data.get("backup") else None,
