@@ -17,6 +17,7 @@ from onezone_operator.reconcile.objects.certificates import (
     plan_api_certificate,
     plan_peers_certificates,
 )
+from onezone_operator.reconcile.refusals import unless_refused
 from onezone_operator.reconcile.steps import (
     CreateAuthority,
     CreateCredentials,
@@ -154,7 +155,8 @@ def _plan_owner(zone: OneZone, observed: ObservedZone, secret: str) -> Step | No
     owners = (live or {}).get("metadata", {}).get("ownerReferences") or []
     is_owned = any(owner.get("uid") == zone.metadata.uid for owner in owners)
     owned = _deletes_volumes(zone)
-    return None if is_owned == owned else SetCredentialsOwner(secret, owned=owned)
+    step = None if is_owned == owned else SetCredentialsOwner(secret, owned=owned)
+    return unless_refused(zone, observed, step)
 
 
 def _deletes_volumes(zone: OneZone) -> bool:
