@@ -108,6 +108,9 @@ APPROVE_IMPORT_ANNOTATION: Final = f"{GROUP}/approve-import"
 MEMO_ANNOTATION: Final = f"{GROUP}/memo"
 """On a OneZone, task, backup or fixture: what it has done, so that a restore repeats nothing."""
 
+COPY_ANNOTATION: Final = f"{GROUP}/copy"
+"""On a OneZone that was copied from another namespace or name, until it is activated."""
+
 UNSEALED_ANNOTATION: Final = f"{GROUP}/unsealed"
 """On a OneZone that has got the spec of its sealed backup: what was left out, or follows later."""
 

@@ -17,7 +17,7 @@ async def write_copy_mark(kube: KubeApi, zone: OneZone, mark: CopyMark | None) -
     """
     metadata = {
         "resourceVersion": zone.metadata.resource_version,
-        "annotations": {f"{naming.GROUP}/copy": mark.model_dump_json() if mark else None},
+        "annotations": {naming.COPY_ANNOTATION: mark.model_dump_json() if mark else None},
     }
     change = {"metadata": metadata}
     try:

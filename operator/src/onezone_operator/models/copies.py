@@ -42,7 +42,7 @@ class CopyMark(Model):
     @classmethod
     def read(cls, annotations: Mapping[str, str], uid: str) -> CopyMark | None:
         """Return the mark of the OneZone with these annotations and this UID, if it has one."""
-        if (text := annotations.get(f"{naming.GROUP}/copy")) is None:
+        if (text := annotations.get(naming.COPY_ANNOTATION)) is None:
             return None
         try:
             mark = cls.model_validate_json(text)

@@ -9,12 +9,14 @@ The mark is removed once an administrator has activated that.
 from __future__ import annotations
 
 from dataclasses import dataclass
+from datetime import datetime
 
 from onezone_operator import naming
 from onezone_operator.models.copies import CopyMark, home_of
 from onezone_operator.models.observed import Manifest, ObservedZone, ServerReport
 from onezone_operator.models.onezone import OneZone
-from onezone_operator.reconcile.bootstrap.forced_bootstrap import live_request
+from onezone_operator.models.onezonetask import OneZoneTask
+from onezone_operator.reconcile.bootstrap.forced_bootstrap import live_request, request_of
 from onezone_operator.reconcile.diagnosis import describe_closed_copy
 from onezone_operator.reconcile.identity import zone_uuid
 from onezone_operator.reconcile.quorum import Diagnosis, diagnose
@@ -27,7 +29,7 @@ from onezone_operator.reconcile.steps import (
     Step,
     Wait,
 )
-from onezone_operator.reconcile.tasks import active_task
+from onezone_operator.reconcile.tasks import active_task, fail
 from onezone_operator.resources.children import Shape
 from onezone_operator.resources.companions import COMPANIONS
 from onezone_operator.resources.console import INGRESS
@@ -55,7 +57,7 @@ class MarkCopy(Step):
         return Notice("Normal", "CopyOpened" if self.mark else "CopyActivated", self.sentence)
 
 
-def plan_copy(zone: OneZone, observed: ObservedZone) -> Step | None:
+def plan_copy(zone: OneZone, observed: ObservedZone, now: datetime) -> Step | None:
     """Detect a copy and isolate it, or release one that is active. This comes first."""
     uuid, mark = zone_uuid(zone, observed), zone.copy_mark
     certified = {
@@ -84,7 +86,12 @@ def plan_copy(zone: OneZone, observed: ObservedZone) -> Step | None:
             return None
         original = min((registered - {""}) or certified.values())
         return MarkCopy(CopyMark(of=original, uid=zone.metadata.uid, opened=is_at_home))
-    opened = is_at_home if databases else mark.opened or _is_rebuilding(zone, observed)
+    task = _rebuilding_task(zone, observed)
+    if task is not None and databases and not is_at_home:
+        return fail(
+            task, f"The task belongs to {mark.of}, where it ran when the copy was made", now
+        )
+    opened = is_at_home if databases else mark.opened or task is not None
     if opened != mark.opened:
         return MarkCopy(mark.model_copy(update={"opened": opened}))
     return _plan_fences(zone, observed) or _plan_restored_objects(zone, observed)
@@ -113,10 +120,12 @@ def _show_a_copy(databases: list[ServerReport], *, is_at_home: bool) -> bool:
     return any(report.state == "fenced" or len(report.members) > 1 for report in databases)
 
 
-def _is_rebuilding(zone: OneZone, observed: ObservedZone) -> bool:
-    """Whether a task has stopped all servers, and each will drop its members before it starts."""
+def _rebuilding_task(zone: OneZone, observed: ObservedZone) -> OneZoneTask | None:
+    """Return the task that has told all servers to drop their members before they start."""
     task = active_task(observed)
-    return task is not None and task.is_started and f'"{task.uid}"' in live_request(zone, observed)
+    if task is None or not task.is_started:
+        return None
+    return task if f'"{request_of(task).id}"' in live_request(zone, observed) else None
 
 
 def _plan_fences(zone: OneZone, observed: ObservedZone) -> Step | None:

@@ -42,6 +42,7 @@ from onezone_operator.reconcile.bootstrap.retirement import retired_request
 from onezone_operator.reconcile.bootstrap.seed import plan_bootstrap, plan_record, plan_secrets
 from onezone_operator.reconcile.bootstrap.source_check import checked_storages
 from onezone_operator.reconcile.bootstrap.unsealing import plan_after_bundle, plan_unsealing
+from onezone_operator.reconcile.copies import plan_closed_copy, plan_copy
 from onezone_operator.reconcile.diagnosis import explain
 from onezone_operator.reconcile.identity import is_bootstrapped, zone_uuid
 from onezone_operator.reconcile.objects.certificates import (
@@ -125,7 +126,8 @@ def plan(zone: OneZone, observed: ObservedZone, now: datetime) -> Step:
     if zone.spec.paused:
         return Nothing("Paused", "The operator is paused for this zone (spec.paused)")
     first = (
-        plan_not_allowed(zone, observed)
+        plan_copy(zone, observed, now)
+        or plan_not_allowed(zone, observed)
         or plan_foreign(zone, observed)
         or plan_record(zone, observed)
         or plan_missing_backup(zone, observed)
@@ -225,6 +227,7 @@ def _plan_configured(zone: OneZone, observed: ObservedZone, now: datetime) -> St
         or plan_forced_bootstrap(zone, observed, diagnosis, shape, now)
         or optional(plan_waiting_backup(zone, observed, diagnosis, now))
         or plan_hibernation(zone, observed, shape)
+        or plan_closed_copy(zone, observed, diagnosis, shape)
         or optional(plan_fence(zone, observed, diagnosis))
         or optional(plan_full_volume(zone, observed, diagnosis))
         or _plan_without_quorum(zone, observed, diagnosis, shape)

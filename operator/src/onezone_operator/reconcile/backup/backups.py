@@ -98,6 +98,8 @@ def _plan_taking(
     backup = active_backup(zone, observed)
     if backup is None:
         return None
+    if zone.copy_of:  # Its files would go into the original's folder.
+        return _report_waiting(backup, "Waiting", "Waiting until the copy is activated", now)
     if not backup.is_started:
         return _begin(zone, observed, diagnosis, backup, now)
     name = backup_job_name(backup.name, backup.status.attempts)

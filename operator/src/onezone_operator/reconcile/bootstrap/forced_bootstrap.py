@@ -18,7 +18,7 @@ from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonetask import OneZoneTask
 from onezone_operator.models.recovery import RecoveryTarget
 from onezone_operator.reconcile.allowlist import find_refused_location
-from onezone_operator.reconcile.bootstrap import federated, point_in_time, source_check
+from onezone_operator.reconcile.bootstrap import federated, opening, point_in_time, source_check
 from onezone_operator.reconcile.bootstrap.restore_sources import source_of_task
 from onezone_operator.reconcile.quorum import Diagnosis, Health
 from onezone_operator.reconcile.servers.federation import explain_federation
@@ -118,7 +118,7 @@ def plan_forced_bootstrap(
         return _plan_abandoned(zone, observed, diagnosis, shape)
     if not task.is_started:
         return _begin(zone, observed, diagnosis, task, now)
-    request = request_of(task)
+    request = replace(request_of(task), inactive=bool(zone.copy_of))
     live = live_request(zone, observed)
     if live == replace(request, server="").text():
         return _plan_completion(zone, observed, diagnosis, task, now)
@@ -130,7 +130,7 @@ def plan_forced_bootstrap(
 def _begin(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, task: OneZoneTask, now: datetime
 ) -> Step | None:
-    if task.spec.type == "RecoverQuorum" and diagnosis.is_quorate:
+    if task.spec.type == "RecoverQuorum" and diagnosis.is_quorate and not zone.is_closed_copy:
         return fail(task, f"The zone has a quorum ({diagnosis.health}): nothing to do", now)
     fault, sentences = _preview(zone, observed, diagnosis, task, now)
     if fault:
@@ -158,6 +158,8 @@ def _preview(
     """Return why the task cannot start now, or else the sentences of its preview."""
     if zone.spec.hibernated:
         return "The zone is hibernated: wake it first (spec.hibernated)", []
+    if task.spec.type == "RecoverQuorum" and zone.is_closed_copy:
+        return opening.preview(zone, observed, task)
     if task.spec.type == "RecoverQuorum":
         fault, sentences = _recovery_preview(observed, diagnosis, task)
         return fault, sentences and [*sentences, *federated.describe(zone, task)]
@@ -262,6 +264,8 @@ def _choose_server(
 ) -> str:
     if task.spec.server is not None:
         return task.spec.server
+    if task.spec.type == "RecoverQuorum" and zone.is_closed_copy:
+        return opening.candidates(zone, observed)[0].name
     if task.spec.type == "RecoverQuorum":
         return max(_answering(observed, diagnosis), key=_log_end).name
     return naming.server_name(zone.name, 0)

@@ -10,7 +10,7 @@ from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.activation import advice, takeover
 from onezone_operator.reconcile.backup.backup_status import judge_backups
 from onezone_operator.reconcile.bootstrap.restore import is_restored
-from onezone_operator.reconcile.diagnosis import explain
+from onezone_operator.reconcile.diagnosis import describe_closed_copy, explain
 from onezone_operator.reconcile.identity import is_bootstrapped
 from onezone_operator.reconcile.objects.certificates import certificate_trouble
 from onezone_operator.reconcile.objects.configuration import choose_config
@@ -114,7 +114,9 @@ def _activated(zone: OneZone, diagnosis: Diagnosis) -> dict[str, Verdict]:
     """Only zones that were ever seen inactive, or have spec.bootstrap, have this condition."""
     known = zone.status.condition("Activated")
     phase = diagnosis.leader.activation if diagnosis.leader is not None else ""
-    if phase == "inactive":
+    if zone.is_closed_copy:
+        verdict = Verdict("False", "CopyNotOpened", describe_closed_copy(zone))
+    elif phase == "inactive":
         verdict = Verdict("False", "NotActivated", advice(diagnosis))
     elif phase == "asking":
         verdict = Verdict("False", "Activating", "The zone is asking whether its original is alive")

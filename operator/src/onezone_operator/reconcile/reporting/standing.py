@@ -45,6 +45,7 @@ STALLING = frozenset(
         "CertManagerMissing",
         "CertificateRefused",
         "CompanionNotStarting",
+        "CopyNotOpened",
         "CredentialsMissing",
         "EndpointUnusable",
         "ExpansionRefused",
