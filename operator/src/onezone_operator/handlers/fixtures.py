@@ -79,6 +79,7 @@ class FixtureMemory:
         silent_since: since when the zone has not answered.
         restore: the history of the last restore that was reported.
         passes: reconciliations since the last one that had work, including that one.
+        arrivals: when each fixture's present spec was first seen.
     """
 
     parsed: dict[str, AnyFixture] = field(default_factory=dict)
@@ -89,6 +90,13 @@ class FixtureMemory:
     passes: int = 0
     restore: str = ""
     searches: Searches = field(default_factory=dict)
+    arrivals: dict[str, datetime] = field(default_factory=dict)
+
+    def note_arrivals(self, fixtures: list[AnyFixture], now: datetime) -> dict[str, datetime]:
+        """Record ``now`` for the specs that are new, and return the times of all these fixtures."""
+        uids = (fixture.metadata.uid for fixture in fixtures)
+        return {uid: self.arrivals.setdefault(uid, now) for uid in uids}
+
     memo_failures: MemoFailures = field(default_factory=MemoFailures, kw_only=True)
 
     def update(self, listed: list[tuple[str, Manifest]]) -> None:
@@ -97,6 +105,8 @@ class FixtureMemory:
         for kind, live in listed:
             metadata = live["metadata"]
             found = known.get(metadata["uid"])
+            if found is not None and found.metadata.generation != metadata.get("generation", 0):
+                self.arrivals.pop(metadata["uid"], None)
             try:
                 if found is None or found.metadata.resource_version != metadata["resourceVersion"]:
                     found = FIXTURES[kind].model_validate(live)
@@ -106,6 +116,7 @@ class FixtureMemory:
         for uid in known.keys() - self.parsed.keys():
             self.attempts.pop(uid, None)
             self.served.pop(uid, None)
+            self.arrivals.pop(uid, None)
         missing = [name for name, data in self.secrets.items() if data is None]
         for name in [
             *missing[:SECRETS_PER_PASS],
@@ -177,6 +188,7 @@ class FixtureReconciler:
         if isinstance(zone, Connection):
             zone.cloud.fixtures = [recall(peer, zone.cloud) for peer in zone.cloud.fixtures]
             zone.cloud.departed = self.departures.note(zone.cloud.fixtures, self.clock())
+            zone.cloud.arrivals = memory.note_arrivals(zone.cloud.fixtures, self.clock())
         executor = FixtureExecutor(
             self.kube,
             zone,

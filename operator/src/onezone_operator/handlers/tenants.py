@@ -25,15 +25,17 @@ from onezone_operator.errors import (
 )
 from onezone_operator.execute.fixtures import Connection
 from onezone_operator.fixtures import login
-from onezone_operator.fixtures.cloud import ONEADMIN, Cloud, Login, derive_key
+from onezone_operator.fixtures.cloud import ONEADMIN, Cloud, Login, SecretData, derive_key
 from onezone_operator.fixtures.login import Logins
 from onezone_operator.fixtures.outage import BRIEF_SECONDS, Outage
+from onezone_operator.fixtures.sources import find_outdated
 from onezone_operator.fixtures.steps import Halt
 from onezone_operator.handlers.fixtures import WORK_SECONDS, FixtureMemory, FixtureReconciler, Turn
 from onezone_operator.handlers.metrics import note_fixtures
 from onezone_operator.handlers.reconciler import Outcome
 from onezone_operator.kube.fixtures import (
     list_all_fixtures,
+    list_fixtures,
     list_passwords,
     list_zone_secrets,
     read_secret_data,
@@ -69,11 +71,21 @@ class TenantMemory:
     Attributes:
         served: when each login last had its turn.
         silent_since: since when the zone has not answered a login.
+        last_read: each login's Secret when it last existed, and that time.
     """
 
     fixtures: FixtureMemory = field(default_factory=FixtureMemory)
     served: dict[Group, datetime] = field(default_factory=dict)
     silent_since: dict[Group, datetime] = field(default_factory=dict)
+    last_read: dict[Group, tuple[SecretData, datetime]] = field(default_factory=dict, repr=False)
+
+    def recall(self, group: Group, now: datetime) -> SecretData | None:
+        """Return a login's Secret if it existed a moment ago, and otherwise forget it."""
+        data, time = self.last_read.get(group, (None, _NEVER))
+        if abs(now - time) <= timedelta(seconds=login.REMEMBERED_SECONDS):
+            return data
+        self.last_read.pop(group, None)
+        return None
 
 
 @dataclass(slots=True)
@@ -158,19 +170,30 @@ class TenantReconciler:
         now = memory.served[group] = self.fixtures.clock()
         since = memory.silent_since.pop(group, now)
         is_brief = now - since < timedelta(seconds=BRIEF_SECONDS)
+
+        async def serve(zone: Connection | Outage, served: list[AnyFixture]) -> Turn:
+            if isinstance(zone, Outage) and not is_brief:
+                zone = replace(zone, is_brief=False)
+            return await self.fixtures.serve(
+                zone, served, memory.fixtures, is_brief=is_brief, workers=WORKERS_PER_KIND
+            )
+
         zone = await self.connect(namespace, group, peers)
-        if isinstance(zone, Outage) and not is_brief:
-            zone = replace(zone, is_brief=False)
-        turn = await self.fixtures.serve(
-            zone, fixtures, memory.fixtures, is_brief=is_brief, workers=WORKERS_PER_KIND
-        )
+        remembered = memory.recall(group, now)
+        deleted = [fixture for fixture in fixtures if fixture.is_deleted]
+        if isinstance(zone, Outage) and zone.standing and remembered and deleted:
+            # The Secret may have been deleted together with these fixtures.
+            await serve(zone, [fixture for fixture in fixtures if not fixture.is_deleted])
+            zone = await self.connect(namespace, group, peers, remembered)
+            fixtures = deleted
+        turn = await serve(zone, fixtures)
         if turn.is_silent:
             memory.silent_since[group] = since
         return turn
 
     def _forget_others(self, namespace: str, groups: dict[Group, list[AnyFixture]]) -> None:
         memory = self.memories[namespace]
-        for known in (memory.served, memory.silent_since):
+        for known in (memory.served, memory.silent_since, memory.last_read):
             for group in known.keys() - groups.keys():
                 del known[group]
         for (place, zone), logins in self.logins.items():
@@ -180,9 +203,16 @@ class TenantReconciler:
             del self.memories[namespace]
 
     async def connect(
-        self, namespace: str, group: Group, peers: list[AnyFixture]
+        self,
+        namespace: str,
+        group: Group,
+        peers: list[AnyFixture],
+        remembered: SecretData | None = None,
     ) -> Connection | Outage:
-        """Log in to a zone, unless its objects must not be changed now."""
+        """Log in to a zone, unless its objects must not be changed now.
+
+        ``remembered`` replaces the login's Secret if that does not exist.
+        """
         if group == _WITHOUT_LOGIN:
             return login.MISSING
         key, secret = group
@@ -194,7 +224,9 @@ class TenantReconciler:
                 return zone
             cloud = await self._build_cloud(zone.cloud, namespace, scope, peers)
             login.check_secret(secret, cloud)
-            session = login.parse_session(secret, data)
+            session = login.parse_session(secret, remembered if data is None else data)
+            if data is not None and namespace in self.memories:
+                self.memories[namespace].last_read[group] = data, self.fixtures.clock()
             logins = self.logins.setdefault((namespace, key), Logins())
             objects, user = await self._log_in(zone.objects.address, logins, secret, session)
             if ONEADMIN in user.ids("GROUPS") and self.fixtures.settings.manages(namespace):
@@ -225,6 +257,7 @@ class TenantReconciler:
             zone_key=zone.key,
             zone_secrets=await list_zone_secrets(kube, namespace) if is_managed else frozenset(),
             passwords=await list_passwords(kube, namespace) if is_managed else frozenset(),
+            outdated=zone.outdated if scope else frozenset(),
             pools={},
             secrets={},
         )
@@ -268,6 +301,15 @@ class TenantReconciler:
             zone = Outage(f"OneZone {key[1]} cannot be observed", is_brief=True)
         return login.unavailable(key, zone) if is_remote and isinstance(zone, Outage) else zone
 
+    async def _list_shared(self, key: ZoneKey) -> list[AnyFixture]:
+        """List the fixtures in a zone's own namespace. Only those that have changed are parsed."""
+        known = (
+            self.fixtures.memories.get(key) or self.memories.get(key[0], TenantMemory()).fixtures
+        )
+        memory = FixtureMemory(parsed=known.parsed)
+        memory.update(await list_fixtures(self.fixtures.kube, *key))
+        return list(memory.parsed.values())
+
     async def _find_leader(self, key: ZoneKey) -> Connection | Outage:
         """Observe a zone once for all tenants that ask at about the same time."""
         now = self.fixtures.clock()
@@ -275,5 +317,7 @@ class TenantReconciler:
         self._found = {it: found for it, found in self._found.items() if found[0] > oldest}
         if (found := self._found.get(key)) is None:
             zone = await self.fixtures.connect(*key, [], is_brief=True)
+            if isinstance(zone, Connection):
+                zone.cloud.outdated = find_outdated(await self._list_shared(key), zone.cloud)
             found = self._found[key] = now, zone
         return found[1]
