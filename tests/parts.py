@@ -239,6 +239,8 @@ SLOW = (
             "tests/oned/processes/test_federation_failover.py",
             "tests/oned/processes/test_displaced_servers.py",
             "tests/oned/processes/test_standby_zone.py",
+            "tests/operator/test_mysql_of_real_servers.py",
+            "tests/operator/fixtures/test_same_apply.py",
             "tests/oned/processes/test_awaited_deposit.py",
             "tests/oned/processes/test_ageing_zone.py",
             "tests/oned/processes/test_later_data.py",
@@ -255,7 +257,7 @@ SLOW = (
             "tests/cloud/test_faults.py::*[disconnected]",
             "tests/cloud/test_faults.py::*[paused]",
         ),
-        needs=("network tools", "host lab"),
+        needs=("network tools", "host lab", "MariaDB"),
     ),
     Part(
         "limits",
@@ -276,6 +278,7 @@ SLOW = (
             "tests/oned/importing/test_import_from_mariadb.py",
             "tests/oned/processes/test_zone_with_mysql.py",
             "tests/oned/storage/test_mysql.py",
+            "tests/oned/storage/test_mysql_shared.py",
             "tests/alerts/test_alerts.py::test_alerts_fire_and_rest",
             "tests/alerts/test_scraped.py",
             "tests/alerts/test_cloud_scraped.py",
@@ -428,7 +431,7 @@ SLOW = (
         _files(
             "tests/e2e",
             """backup_to_a_volume backup_to_s3 fixtures import tasks point_in_time restored_copy
-            standby_promoted volumes_grow archive_on_a_volume""",
+            standby_promoted volumes_grow archive_on_a_volume mysql""",
         ),
         "MariaDB",
         "S3 server",
