@@ -34,6 +34,7 @@ from onezone_operator.resources.children import Shape
 from onezone_operator.resources.companions import COMPANIONS
 from onezone_operator.resources.console import INGRESS
 from onezone_operator.resources.metadata import is_foreign
+from onezone_operator.resources.services import second_slice_name
 
 
 @dataclass(frozen=True, slots=True)
@@ -143,6 +144,7 @@ def _plan_restored_objects(zone: OneZone, observed: ObservedZone) -> Step | None
     """
     replaced = (
         ("EndpointSlice", naming.leader_slice_name(zone.name)),
+        ("EndpointSlice", second_slice_name(zone)),
         ("Service", naming.leader_service_name(zone.name)),
     )
     unwanted = (
