@@ -147,6 +147,9 @@ reasons:
   CompanionNotStarting:
     means: A pod of FireEdge or OneFlow has not become ready, or has not ended, for ten minutes.
     do: 'Correct the image or its settings: [Sunstone and OneFlow](../how-to/sunstone.md#on-kubernetes).'
+  CopyNotOpened:
+    means: The volumes or Secrets come from another namespace or OneZone, so the servers are fenced.
+    do: '[Open the copy](../how-to/velero-and-volume-snapshots.md#inspect-a-copy), or delete it.'
   CredentialsMissing:
     means: The Secret in `spec.credentialsSecretRef` does not exist.
     do: 'Create it with the key `one_auth`: `oneadmin:PASSWORD`.'
@@ -500,6 +503,9 @@ events:
   ServerRemoved: A server was removed from the zone.
   ServersImpaired: A server has become unfit to lead.
   ServersNotReady: Servers are missing or not ready.
+  CopyActivated: A copied zone is active, and gets its addresses.
+  CopyDetected: The zone is a copy of another OneZone, and is isolated.
+  CopyOpened: The servers of a copied zone are no longer fenced.
   SettingsRestored: The spec was completed from a sealed backup. The annotation `onezone.dev/unsealed` says what was left out.
   ShrinkRefused: '`storage.size` is less than the size of the volumes.'
   StatefulSetRecreated: The StatefulSet was recreated; pods kept running.
@@ -516,4 +522,4 @@ events:
   ZoneRecovered: The zone is no longer degraded.
 
 # Words in the source that look like reasons and are none.
-other: [Apply, Auto, AwaitingApproval, Both, Checking, ConfigMap, Delete, "False", FileSystemResizePending, HandOver, Imported, Importing, Normal, PersistentVolumeClaim, RecoverQuorum, Refused, ReleaseLeader, ReplaceServer, Restore, Retain, Secret, Service, ServiceAccount, StatefulSet, Succeeded, "True", Warning]
+other: [Apply, Auto, AwaitingApproval, Both, Checking, ClusterIP, ConfigMap, Delete, EndpointSlice, "False", FileSystemResizePending, HandOver, Imported, Importing, Normal, PersistentVolumeClaim, RecoverQuorum, Refused, ReleaseLeader, ReplaceServer, Restore, Retain, Secret, Service, ServiceAccount, StatefulSet, Succeeded, "True", Warning]
