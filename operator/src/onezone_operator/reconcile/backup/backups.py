@@ -22,6 +22,7 @@ from onezone_operator.reconcile.allowlist import NOT_ALLOWED, find_refused_stora
 from onezone_operator.reconcile.backup.schedule import find_expired, read_calendar, redated
 from onezone_operator.reconcile.clock import find_skew, is_future
 from onezone_operator.reconcile.quorum import Diagnosis
+from onezone_operator.reconcile.refusals import find_refusal, unless_refused
 from onezone_operator.reconcile.sealing_steps import StartSealedBackup, WriteDeposit
 from onezone_operator.reconcile.steps import (
     CreateObject,
@@ -75,9 +76,9 @@ def plan_backups(
 ) -> Step | None:
     """Plan the next step for backups, if any. Requires a quorum."""
     return (
-        _plan_taking(zone, observed, diagnosis, now)
-        or _plan_schedule(zone, observed, now)
-        or _plan_retention(zone, observed, now)
+        unless_refused(zone, observed, _plan_taking(zone, observed, diagnosis, now))
+        or unless_refused(zone, observed, _plan_schedule(zone, observed, now))
+        or unless_refused(zone, observed, _plan_retention(zone, observed, now))
     )
 
 
@@ -117,9 +118,13 @@ def _plan_taking(
             location=backup.status.location,
         )
         purpose = f"which takes backup {backup.name} from {backup.status.server}"
+        step = CreateObject(manifest, purpose)
         if _is_sealed(backup):
-            return StartSealedBackup(manifest, purpose, backup, now)
-        return CreateObject(manifest, purpose)
+            step = StartSealedBackup(manifest, purpose, backup, now)
+        refusal = find_refusal(zone, observed, step)
+        return step if refusal is None else _plan_refused_job(backup, refusal.message, now)
+    if job.state == "Running" and job.refusal is not None:
+        return _report_waiting(backup, "Waiting", job.refusal.message, now, is_refused=True)
     if job.state == "Running":
         text = f"Taking the backup from {backup.status.server}"
         return _report_waiting(
@@ -132,6 +137,14 @@ def _plan_taking(
     if backup.status.attempts < ATTEMPTS_MAX and _is_sealed(backup) == bool(zone.spec.sealing):
         return _try_again(observed, diagnosis, backup, reason, now)
     return fail_backup(backup, reason, now)
+
+
+def _plan_refused_job(backup: OneZoneBackup, message: str, now: datetime) -> Step | None:
+    """Report the refusal. Fail the backup at its timeout, because later ones wait for it."""
+    waited = now - datetime.fromisoformat(str(backup.status.started_at))
+    if waited.total_seconds() > backup.spec.timeout_seconds * backup.status.attempts:
+        return fail_backup(backup, message, now)
+    return _report_waiting(backup, "Waiting", message, now, is_refused=True)
 
 
 def fail_backup(backup: OneZoneBackup, reason: str, now: datetime) -> ReportBackup:
@@ -314,15 +327,20 @@ def _delete(backup: OneZoneBackup) -> DeleteObject:
 
 
 def _report_waiting(
-    backup: OneZoneBackup, reason: str, message: str, now: datetime
+    backup: OneZoneBackup, reason: str, message: str, now: datetime, *, is_refused: bool = False
 ) -> ReportBackup | None:
     """Report what the backup waits for, unless its status already says so."""
-    step = _status_step(backup, Verdict("Unknown", reason, message), now)
+    step = _status_step(backup, Verdict("Unknown", reason, message), now, is_refused=is_refused)
     return None if step.status == backup.status else step
 
 
 def _status_step(
-    backup: OneZoneBackup, verdict: Verdict, now: datetime, **record: Any
+    backup: OneZoneBackup,
+    verdict: Verdict,
+    now: datetime,
+    *,
+    is_refused: bool = False,
+    **record: Any,
 ) -> ReportBackup:
-    fields = record | progress(backup, verdict, now)
+    fields = record | progress(backup, verdict, now, is_refused=is_refused)
     return ReportBackup(backup, backup.status.model_copy(update=fields))

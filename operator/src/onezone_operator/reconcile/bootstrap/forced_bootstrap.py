@@ -21,6 +21,7 @@ from onezone_operator.reconcile.allowlist import find_refused_location
 from onezone_operator.reconcile.bootstrap import federated, opening, point_in_time, source_check
 from onezone_operator.reconcile.bootstrap.restore_sources import source_of_task
 from onezone_operator.reconcile.quorum import Diagnosis, Health
+from onezone_operator.reconcile.refusals import find_refusal
 from onezone_operator.reconcile.servers.federation import explain_federation
 from onezone_operator.reconcile.servers.membership import known_size
 from onezone_operator.reconcile.steps import ApplyObjects, SetReplicas, Step, Wait
@@ -139,6 +140,8 @@ def _begin(
     if isinstance(check, Wait):
         conclude = fail if check.reason == source_check.REFUSED else report
         return conclude(task, check.message, now)
+    if refusal := find_refusal(zone, observed, check):
+        return report(task, refusal.message, now, is_refused=True)
     if check is not None:
         return check
     server = _choose_server(zone, observed, diagnosis, task)
