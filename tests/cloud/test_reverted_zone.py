@@ -32,10 +32,10 @@ def test_a_later_guest_is_found_and_its_id_is_not_used_again(cloud: Cloud, zone:
     for snapshot in snapshots:
         snapshot.revert()
     zone.heal()
-    assert cloud.call("vm.allocate", template, True) >= later + 1000
     assert last_revert(zone)
     settle(lambda: obeyed(cloud) & histories)
     settle(lambda: "<KIND>later</KIND>" not in cloud.call("zone.differences", 0))
+    assert cloud.call("vm.allocate", template, True) >= later + 1000
     assert cloud.lab.hosts[1].domains() == [f"one-{later}"]
 
 

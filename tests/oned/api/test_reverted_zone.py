@@ -2,6 +2,7 @@
 
 import json
 
+import pyone
 import pytest
 
 from oned.model import activation
@@ -45,6 +46,15 @@ async def test_what_a_host_proves(server, database, start, stored, is_lost):
     await server.changes.decide(reverts.note_hosts, {"node1": token(start, **stored)}, TERM)
     after = reverts.read(database)
     assert (after.holds_zone, after.unasked) == (is_lost, ("node2",))
+
+
+async def test_a_held_write_is_refused_in_time(server, one, monkeypatch):
+    monkeypatch.setattr("oned.transactions.changes.HELD_SECONDS", 0.01)
+    server.changes.is_held = True
+    with pytest.raises(pyone.OneException, match="Nothing was changed: the zone is checking"):
+        await one("group.allocate", "early")
+    server.changes.is_held = False
+    assert await one("group.allocate", "early") == 100
 
 
 async def test_a_host_is_heard_only_once(server, database, start):

@@ -61,6 +61,9 @@ ROUNDS_MAX = 100
 ASKING_SECONDS = 25.0
 """How long a call waits for a restored zone to find out whether it is active."""
 
+HELD_SECONDS = 8.0
+"""The same for ``Changes.is_held``. A follower that forwards the call gives up after 10 seconds."""
+
 _POLL_SECONDS = 0.05
 
 _USERS = users.KIND.table
@@ -216,11 +219,12 @@ class Changes:
         """Wait until a restored zone knows its phase, so that calls run, and run their hooks."""
         if method.name.startswith("one.zone."):  # servers may be added meanwhile
             return
+        was_held = self.is_held
         with suppress(TimeoutError):
-            async with asyncio.timeout(ASKING_SECONDS):
+            async with asyncio.timeout(HELD_SECONDS if was_held else ASKING_SECONDS):
                 while self._is_asking():  # noqa: ASYNC110
                     await asyncio.sleep(_POLL_SECONDS)
-        if self.is_held:
+        if was_held and self._is_asking():
             raise transient("Nothing was changed: the zone is checking for lost changes, try again")
 
     def _is_asking(self) -> bool:

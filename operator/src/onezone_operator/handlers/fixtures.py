@@ -251,7 +251,7 @@ class FixtureReconciler:
         cloud = Cloud(
             fixtures,
             self.settings.allowed,
-            history=digest([zone.metadata.uid, uuid, rebuild]),
+            history=digest([zone.metadata.uid, uuid, rebuild, *filter(None, [leader.last_revert])]),
             key=key,
             is_slave=leader.federation is not None and leader.federation.role != "master",
             zone_id=leader.zone_id,
