@@ -127,6 +127,10 @@ class PeerHandler:
         hello = self._admission.check(link)
         # Only once: an open connection must be able to deliver the entry that changes an address.
         if not link.is_located:
+            level = self._replica.store.state.level
+            if link.is_incoming and levels.supported(hello.supports) < level:
+                # A copy from before an upgrade does not fence itself. A member is dialled anyway.
+                raise Untold(f"{link.name} does not support zone level {level}: it may be a copy")
             if reason := whereabouts.disagreement(self._addresses(link.name), hello.addresses):
                 raise Untold(reason)
             link.is_located = True
