@@ -124,6 +124,12 @@ ALLOW_VERSION_ANNOTATION: Final = f"{GROUP}/allow-version"
 FENCED_ANNOTATION: Final = f"{GROUP}/fenced"
 """On a server's pod: true while the server is fenced."""
 
+PLACEMENT_ANNOTATION: Final = f"{GROUP}/placement"
+"""On the StatefulSet: the limits on servers in one failure domain, and the last attempted move."""
+
+TEMPLATE_ANNOTATION: Final = f"{GROUP}/template"
+"""On a server's pod: a hash of its template without those limits, which restart no pod."""
+
 FENCE_ANY_ANNOTATION: Final = f"{GROUP}/fence-beyond-quorum"
 """On the OneZone, set by users: true fences servers even if the quorum is lost by that."""
 

@@ -47,6 +47,7 @@ def test_healthy_zone():
         "VolumesInSync": "True",
         "CertificatesReady": "True",
         "BackupReady": "Unknown",
+        "ServersSpread": "True",
         "Paused": "False",
         "Hibernated": "False",
         "Reconciled": "True",

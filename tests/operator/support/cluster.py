@@ -16,6 +16,7 @@ from onezone_operator.errors import Conflict, Forbidden, Invalid, KubeError, Not
 from onezone_operator.kube.interface import KINDS
 from onezone_operator.models.quantity import amount
 from onezone_operator.resources.metadata import digest
+from tests.operator.support.nodes import run_scheduler
 
 ZONE = "zone"
 NAMESPACE = "front"
@@ -64,6 +65,10 @@ class Cluster:
     """Ticks until a volume has what its PVC asks for."""
     template_revision: str = ""
     """Of the last StatefulSet that its controller saw."""
+    templates: dict[str, str] = field(default_factory=dict)
+    """By revision, a hash of all that matters to a pod that has a node."""
+    volumes_bound_to: str = ""
+    """The node label to whose value new volumes are tied; see ``support.nodes``."""
     calls: int = 0
     """Calls that write."""
     writes: int = 0
@@ -91,6 +96,7 @@ class Cluster:
             if kind == "Pod"
             and name not in self.down
             and "going" not in pod
+            and pod["spec"].get("nodeName")
             and name not in fenced
             and pod["image"] not in self.bad_images
         }
@@ -346,6 +352,8 @@ class Cluster:
             return
         self._controller_rests = self.controller_takes
         revision = self.template_revision = digest(live["spec"]["template"])
+        if revision not in self.templates:
+            self.templates[revision] = hash_running_part(live["spec"]["template"])
         live["status"] = {
             "observedGeneration": live["metadata"]["generation"],
             "updateRevision": revision,
@@ -413,7 +421,7 @@ class Cluster:
                 "labels": labels,
                 "creationTimestamp": self.now.strftime("%Y-%m-%dT%H:%M:%SZ"),
             },
-            "spec": {"nodeName": "node", **_copy(template["spec"])},
+            "spec": _copy(template["spec"]) | {"nodeName": None},
             "status": {"podIP": f"10.0.0.{self._next()}"},
             "image": template["spec"]["containers"][0]["image"],
             # What a server reads once, when it starts.
@@ -423,6 +431,7 @@ class Cluster:
         }
         self._admit("Pod", name, pod)
         self.put("Pod", name, pod)
+        run_scheduler(self)
 
     def run_pods(self, ready: set[str]) -> None:
         """Remove terminating pods and PVCs, and set the readiness of the others."""
@@ -435,6 +444,9 @@ class Cluster:
             elif kind == "Pod":
                 state = "True" if name in ready else "False"
                 live["status"]["conditions"] = [{"type": "Ready", "status": state}]
+                if not live["spec"].get("nodeName"):
+                    waits = {"type": "PodScheduled", "status": "False", "reason": "Unschedulable"}
+                    live["status"]["conditions"] = [waits]
 
     def _gone(self, kind: str, name: str) -> None:
         if kind == "PersistentVolumeClaim":
@@ -524,6 +536,10 @@ class Cluster:
     def _cut(self) -> None:
         self.is_dead, self.cuts = True, self.cuts + 1
         raise CutOffError
+
+
+def hash_running_part(template: dict[str, Any]) -> str:
+    return digest(template | {"spec": template["spec"] | {"topologySpreadConstraints": None}})
 
 
 def _size_of(claim: dict[str, Any]) -> str:

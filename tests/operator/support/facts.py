@@ -6,6 +6,7 @@ from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
+from onezone_operator.models.nodes import HOSTNAME
 from onezone_operator.models.observed import (
     Member,
     ObservedAuthority,
@@ -17,6 +18,7 @@ from onezone_operator.models.observed import (
     ServerReport,
 )
 from onezone_operator.models.onezone import OneZone
+from onezone_operator.models.placement import Placement
 from onezone_operator.reconcile.objects.console import wants_ready_only
 from onezone_operator.resources.children import Shape, build_children
 from onezone_operator.resources.console import build_console
@@ -101,11 +103,13 @@ def build_observed(zone: OneZone, servers: int = 3, **changes: Any) -> ObservedZ
     if reports is None:
         reports = build_reports(servers)
     voters = [each for report in reports.values() for each in report.members if each.voter]
+    limits = Placement(keys=(HOSTNAME,), limit=max(servers, zone.spec.replicas, 3) // 2)
     shape = Shape(
         zone_uuid=UUID,
         replicas=servers,
         voters=len({each.name for each in voters}) or servers,
         bootstrap="",
+        placement=limits if servers >= 3 and zone.spec.scheduling.spread == "Required" else None,
     )
     ready_only = wants_ready_only(ObservedZone(pods=changes.get("pods", ())))
     children = (*build_children(zone, shape), *build_console(zone, ready_only=ready_only))

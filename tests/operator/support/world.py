@@ -24,9 +24,15 @@ from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonebackup import OneZoneBackup
 from onezone_operator.models.onezonetask import OneZoneTask
 from onezone_operator.models.quantity import amount
-from onezone_operator.resources.metadata import digest
 from tests.operator.support.backups import Backups
-from tests.operator.support.cluster import NAMESPACE, ZONE, CutOffError, ViolationError
+from tests.operator.support.cluster import (
+    NAMESPACE,
+    ZONE,
+    CutOffError,
+    ViolationError,
+    hash_running_part,
+)
+from tests.operator.support.nodes import run_scheduler
 
 __all__ = ["NAMESPACE", "ZONE", "Wire", "World"]
 
@@ -91,6 +97,7 @@ class World(Backups):
         """Advance the cluster by one second."""
         self.now += timedelta(seconds=seconds)
         self.run_statefulset()
+        run_scheduler(self)
         self.run_volumes()
         self.run_servers()
         self.run_certificates()
@@ -214,12 +221,15 @@ class World(Backups):
     def is_in_sync(self) -> bool:
         live = self.objects.get(("StatefulSet", ZONE))
         # While the StatefulSet is recreated, its last revision applies.
-        revision = self.template_revision if live is None else digest(live["spec"]["template"])
+        wanted = self.templates.get(self.template_revision)
+        if live is not None:
+            wanted = hash_running_part(live["spec"]["template"])
         # A terminating pod will be recreated from the current template.
         pods = [
             pod for (kind, _), pod in self.objects.items() if kind == "Pod" and "going" not in pod
         ]
-        return all(pod["metadata"]["labels"][naming.REVISION_LABEL] == revision for pod in pods)
+        revisions = {pod["metadata"]["labels"][naming.REVISION_LABEL] for pod in pods}
+        return all(self.templates.get(revision) == wanted for revision in revisions)
 
     def is_converged(self) -> bool:
         """Whether members, pods and their template really match the spec."""

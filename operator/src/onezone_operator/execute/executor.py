@@ -54,13 +54,16 @@ from onezone_operator.kube.importing import read_imported_key
 from onezone_operator.kube.interface import KubeApi
 from onezone_operator.kube.observe import Credentials
 from onezone_operator.kube.patches import patch_object
+from onezone_operator.kube.revisions import mark_current_pods
 from onezone_operator.kube.ssh import create_ssh_files
 from onezone_operator.kube.volumes import delete_stateful_set, expand_volume
 from onezone_operator.models.observed import Manifest, ObservedZone, ServerReport
 from onezone_operator.models.onezone import OneZone
+from onezone_operator.models.placement import read_placement
 from onezone_operator.reconcile.copies import MarkCopy
 from onezone_operator.reconcile.objects.patches import PatchObject
 from onezone_operator.reconcile.sealing_steps import BundleStep
+from onezone_operator.reconcile.servers.placement import SetPlacement
 from onezone_operator.reconcile.servers.routing import ResetRoute
 from onezone_operator.reconcile.steps import (
     AnnounceAuthority,
@@ -188,6 +191,11 @@ class Executor:
         await apply_objects(self.kube, (step.manifest,), seen=self.observed.objects)
 
     @_do.register
+    async def _set_placement(self, step: SetPlacement) -> None:
+        await mark_current_pods(self.kube, self.zone, self.observed)
+        await apply_objects(self.kube, (step.manifest,), seen=self.observed.objects)
+
+    @_do.register
     async def _fence_server(self, step: FenceServer) -> None:
         await fence_pod(self.kube, self.zone, step.server, uid=step.uid, is_fenced=step.is_fenced)
 
@@ -204,6 +212,8 @@ class Executor:
 
     @_do.register
     async def _recreate_stateful_set(self, step: RecreateStatefulSet) -> None:
+        if read_placement(step.manifest):  # Its successor starts without limits.
+            await mark_current_pods(self.kube, self.zone, self.observed)
         await delete_stateful_set(self.kube, self.zone, uid=step.uid, version=step.version)
 
     @_do.register

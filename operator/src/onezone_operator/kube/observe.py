@@ -32,6 +32,7 @@ from onezone_operator.kube.interface import KubeApi
 from onezone_operator.kube.nodes import observe_nodes, observe_volume_affinity
 from onezone_operator.kube.patches import observe_label_patches, observe_spare_slice
 from onezone_operator.kube.references import find_missing_reference
+from onezone_operator.kube.revisions import carry_revisions
 from onezone_operator.kube.sealing import observe_sealing
 from onezone_operator.models.observed import (
     Manifest,
@@ -159,7 +160,7 @@ async def observe_kubernetes(kube: KubeApi, zone: OneZone) -> Observation:
         nodes=await observe_nodes(kube, zone.namespace),
         volume_affinity=await observe_volume_affinity(kube, zone.namespace, volumes),
     )
-    return Observation(observed, credentials)
+    return Observation(carry_revisions(zone, observed), credentials)
 
 
 def _unprotected(
@@ -327,6 +328,7 @@ def parse_pod(live: Manifest) -> ObservedPod:
         trouble=_trouble(status, conditions),
         import_failure=_import_failure(status),
         protocols=None if tls is None else tls.protocols,
+        template=_annotations(live).get(naming.TEMPLATE_ANNOTATION),
         seals=any(volume["name"] == SEALING_VOLUME for volume in volumes),
     )
 

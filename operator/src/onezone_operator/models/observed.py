@@ -245,6 +245,8 @@ class ObservedPod:
     """What its API port takes, by its spec."""
     seals: bool = False
     """Whether it mounts the sealing key."""
+    template: str | None = None
+    """The value of ``naming.TEMPLATE_ANNOTATION``."""
     second_address: str | None = None
     """Its address of the other IP family, on a dual-stack cluster."""
 

@@ -61,8 +61,8 @@ class Scheduling(Model):
     spread: Literal["Required", "Preferred", "Off"] = "Required"
     """How servers are spread over nodes.
 
-    Required: the numbers of servers on any two usable nodes differ by one at most (three servers on
-    three nodes, five on three are 2, 2, 1). Preferred: the same if possible. Off: no constraint.
+    Required: evenly (five servers on three nodes are 2, 2, 1), and with no majority on one node or
+    in one availability zone if there are three. Preferred: evenly if possible. Off: no constraint.
     """
 
     topology_key: Annotated[str, Field(max_length=317)] = "kubernetes.io/hostname"
@@ -93,7 +93,7 @@ class Scheduling(Model):
 
         maxSkew 1 with DoNotSchedule puts three servers on three nodes and five on three as 2, 2, 1,
         where anti-affinity would refuse the fourth. Cordoned and tainted nodes are not counted, so
-        a drained node does not keep its server from running elsewhere.
+        only the limits of ``models.placement`` keep a drain from gathering a majority.
         """
         own = SpreadConstraint.model_construct(
             topology_key=self.topology_key,

@@ -17,6 +17,7 @@ from onezone_operator.reconcile.allowlist import NOT_ALLOWED
 from onezone_operator.reconcile.forecast import STEPS_MAX
 from onezone_operator.reconcile.reporting.fitness import explain_fitness
 from onezone_operator.reconcile.reporting.problems import list_problems
+from onezone_operator.reconcile.reporting.spread import CONDITION as SPREAD
 from onezone_operator.reconcile.servers.federation import CONDITION as FEDERATION
 from onezone_operator.reconcile.servers.fitness import read_fitness
 from onezone_operator.reconcile.steps import Nothing, Wait
@@ -69,6 +70,7 @@ class ZoneView:
         fitness: the reason of the condition AllServersFit.
         findings: the lines of its message, with the present figures.
         problems: as in ``status.problems``, but all of them, with the present figures.
+        spread: which failure domain holds a majority, by the operator, which can read Nodes.
         refused: what Kubernetes refuses, according to the operator.
     """
 
@@ -93,6 +95,7 @@ class ZoneView:
     findings: tuple[str, ...] = ()
     fixtures: FixturesView | None = None
     problems: tuple[dict[str, Any], ...] = ()
+    spread: str | None = None
     refused: str = ""
 
 
@@ -133,6 +136,7 @@ def build_view(facts: Facts, now: datetime) -> ZoneView:
             )
         )
     admitted = zone.status.condition(refusals.CONDITION)
+    spread = zone.status.condition(SPREAD)
     return ZoneView(
         namespace=zone.namespace,
         name=zone.name,
@@ -154,6 +158,7 @@ def build_view(facts: Facts, now: datetime) -> ZoneView:
         fitness=verdict.reason if verdict else None,
         findings=tuple(verdict.message.splitlines()) if verdict else (),
         refused=admitted.message if admitted else "",
+        spread=spread.message if spread and spread.status == "False" else None,
         fixtures=fixtures.build_view(facts.fixtures),
         problems=tuple(
             problem.model_dump() for problem in list_problems(zone, observed, diagnosis, now)
@@ -262,6 +267,8 @@ def render_table(view: ZoneView) -> str:
         head.append(("Fitness", f"{view.fitness}: {findings}"))
     if view.refused:
         head.append(("Refused", view.refused))
+    if view.spread is not None:
+        head.append(("Spread", view.spread))
     if view.problems:
         entries = map("{severity}: {text} [{name}]. {remedy}".format_map, view.problems)
         head.append(("Problems", f"\n{'':<10}".join(entries)))

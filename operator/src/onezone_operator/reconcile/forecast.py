@@ -29,6 +29,7 @@ from onezone_operator.models.observed import (
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.objects.patches import PatchObject
 from onezone_operator.reconcile.plan import plan
+from onezone_operator.reconcile.servers.placement import SetPlacement
 from onezone_operator.reconcile.servers.routing import ResetRoute
 from onezone_operator.reconcile.steps import (
     ApplyObjects,
@@ -185,6 +186,12 @@ def _(step: DeleteObject, world: _World) -> ObservedZone:
 def _(step: SetReplicas | RecreateStatefulSet, world: _World) -> ObservedZone:
     """A recreated StatefulSet has the same template, so its pods do not become outdated."""
     return _with_object(world.observed, step.manifest, world.now)
+
+
+@_after.register
+def _(step: SetPlacement, world: _World) -> ObservedZone:
+    objects = _with_object(world.observed, step.manifest, world.now).objects
+    return replace(world.observed, objects=objects)
 
 
 @_after.register

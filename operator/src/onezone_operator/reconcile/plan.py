@@ -68,6 +68,7 @@ from onezone_operator.reconcile.objects.policies import backup_storages, plan_sp
 from onezone_operator.reconcile.protocols import choose_stage, plan_zone_endpoint
 from onezone_operator.reconcile.quorum import Diagnosis, Health, diagnose
 from onezone_operator.reconcile.refusals import explain_refusals, find_refusal, unless_refused
+from onezone_operator.reconcile.reporting.spread import note_majority
 from onezone_operator.reconcile.results import plan_results
 from onezone_operator.reconcile.servers.federation import explain_federation, plan_join
 from onezone_operator.reconcile.servers.fencing import explain_fences, fenced_servers, plan_fence
@@ -80,6 +81,7 @@ from onezone_operator.reconcile.servers.membership import (
     plan_lost_quorum,
     plan_membership,
 )
+from onezone_operator.reconcile.servers.placement import initial_placement, plan_limits, plan_move
 from onezone_operator.reconcile.servers.rollout import plan_broken_pod, plan_rollout
 from onezone_operator.reconcile.servers.routing import plan_route
 from onezone_operator.reconcile.servers.upgrade import find_blocked, hold_image
@@ -220,6 +222,7 @@ def _plan_configured(zone: OneZone, observed: ObservedZone, now: datetime) -> St
     volumes = optional(plan_volumes(zone, observed, diagnosis, shape))
     return (
         optional(_plan_broken(zone, observed, diagnosis, now))
+        or optional(plan_limits(zone, observed, diagnosis, shape, now))
         or plan_import_progress(zone, observed)
         or plan_bootstrap(zone, observed, shape)
         or optional(plan_finished_tasks(observed, now))
@@ -244,6 +247,7 @@ def _plan_configured(zone: OneZone, observed: ObservedZone, now: datetime) -> St
             optional(_plan_certificates(zone, observed, diagnosis, now)),
             volumes,
         )
+        or optional(plan_move(zone, observed, diagnosis, shape, now))
         or _plan_steady(zone, observed, diagnosis)
     )
 
@@ -343,6 +347,7 @@ def _shape(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Shape
         keeps_volumes=(
             keeps_volumes(observed) or zone.spec.hibernated or lacks_pods(zone, diagnosis, replicas)
         ),
+        placement=initial_placement(zone, observed),
         releases_volumes=releases_volumes(zone, observed, diagnosis),
     )
 
@@ -394,4 +399,5 @@ def _plan_steady(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) ->
         return wait
     servers = len(diagnosis.members)
     note = f". {advice(diagnosis)}" if is_inactive(diagnosis) else ""
+    note = note_majority(zone, observed) + note
     return Nothing("AsDesired", f"{servers} of {zone.spec.replicas} servers, all healthy{note}")

@@ -10,8 +10,10 @@ from onezone_operator.models.backups import BackupStorage
 from onezone_operator.models.base import SecretReference
 from onezone_operator.models.observed import Manifest, ObjectKey
 from onezone_operator.models.onezone import OneZone
+from onezone_operator.models.placement import Placement, read_placement
 from onezone_operator.resources.configuration import build_config_map
 from onezone_operator.resources.metadata import with_digest
+from onezone_operator.resources.pod_settings import build_spread
 from onezone_operator.resources.policies import build_policies
 from onezone_operator.resources.servers import build_disruption_budget, build_stateful_set
 from onezone_operator.resources.services import (
@@ -44,6 +46,7 @@ class Shape:
         releases_volumes: the StatefulSet is about to be deleted, and its volumes must survive.
         import_digest: the digest of the approved import, until the first server has run it.
         recovery_key: the Secret with the key of the backup that a server restores.
+        placement: the limits to set; None keeps those of the existing StatefulSet.
         retired_bootstrap: a request that servers must no longer read.
     """
 
@@ -60,10 +63,12 @@ class Shape:
     import_digest: str = ""
     recovery_key: SecretReference | None = None
     retired_bootstrap: str = ""
+    placement: Placement | None = None
 
     def with_new_claims(self) -> Shape:
         """The shape of a StatefulSet that is recreated, with the PVCs that the spec asks for."""
-        return replace(self, live_stateful_set=None, releases_volumes=False)
+        placement = read_placement(self.live_stateful_set)
+        return replace(self, live_stateful_set=None, releases_volumes=False, placement=placement)
 
 
 def build_children(zone: OneZone, shape: Shape) -> tuple[Manifest, ...]:
@@ -89,9 +94,7 @@ def build_children(zone: OneZone, shape: Shape) -> tuple[Manifest, ...]:
 
 def build_found_config_map(zone: OneZone, shape: Shape) -> Manifest:
     """The ConfigMap alone, with its hash."""
-    return with_digest(
-        _build_config_map(zone, shape)
-    )
+    return with_digest(_build_config_map(zone, shape))
 
 
 def _build_config_map(zone: OneZone, shape: Shape) -> Manifest:
@@ -134,6 +137,10 @@ def build_sized_stateful_set(zone: OneZone, shape: Shape) -> Manifest:
         import_digest=shape.import_digest,
         recovery_key=shape.recovery_key,
     )
+    if placement := shape.placement or read_placement(shape.live_stateful_set):
+        record = placement.model_dump_json(by_alias=True, exclude_none=True)
+        manifest["metadata"].setdefault("annotations", {})[naming.PLACEMENT_ANNOTATION] = record
+        manifest["spec"]["template"]["spec"] |= build_spread(zone, placement)
     # Leave out the claims: they are copied as the API server normalizes them, which is no drift.
     hashed = {key: value for key, value in manifest["spec"].items() if key != _CLAIMS}
     return with_digest(manifest, of={**manifest, "spec": hashed})

@@ -10,6 +10,7 @@ from typing import Any
 from onezone_operator import naming
 from onezone_operator.models.base import Model
 from onezone_operator.models.onezone import OneZone
+from onezone_operator.models.placement import Placement
 from onezone_operator.models.pods import Pods, Volume
 from onezone_operator.resources.metadata import digest
 
@@ -67,7 +68,7 @@ def build_affinity(zone: OneZone, *, is_server: bool) -> dict[str, Any]:
     return {"affinity": stated} if (stated := _stated(affinity)) else {}
 
 
-def build_spread(zone: OneZone) -> dict[str, Any]:
+def build_spread(zone: OneZone, placement: Placement | None = None) -> dict[str, Any]:
     """The servers' topologySpreadConstraints field, if any."""
     servers = {"matchLabels": naming.selector_labels(zone.name)}
     constraints = [
@@ -77,7 +78,7 @@ def build_spread(zone: OneZone) -> dict[str, Any]:
             if each.label_selector is None
             else _stated(each.label_selector)
         }
-        for each in zone.spec.scheduling.constraints
+        for each in (placement or Placement()).constraints(zone.spec.scheduling)
     ]
     return {"topologySpreadConstraints": constraints} if constraints else {}
 

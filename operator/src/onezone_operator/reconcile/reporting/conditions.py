@@ -17,6 +17,7 @@ from onezone_operator.reconcile.objects.configuration import choose_config
 from onezone_operator.reconcile.quorum import Diagnosis, Health
 from onezone_operator.reconcile.refusals import judge_admission
 from onezone_operator.reconcile.reporting.fitness import judge_fitness
+from onezone_operator.reconcile.reporting.spread import judge_spread
 from onezone_operator.reconcile.reporting.standing import judge_standing
 from onezone_operator.reconcile.servers.federation import judge_federation
 from onezone_operator.reconcile.servers.fencing import fenced_servers
@@ -47,6 +48,7 @@ CONDITIONS = (
     VOLUMES,
     "CertificatesReady",
     "BackupReady",
+    "ServersSpread",
     "Paused",
     "Hibernated",
     *STANDINGS,
@@ -103,6 +105,7 @@ def _judge_health(
         VOLUMES: judge_volumes(zone, observed, diagnosis),
         "CertificatesReady": _certificates_ready(observed, now),
         "BackupReady": judge_backups(zone, observed, now),
+        "ServersSpread": judge_spread(zone, observed, diagnosis, now),
         "Paused": Verdict("True", "SpecPaused", "spec.paused is set")
         if zone.spec.paused
         else Verdict("False", "NotPaused"),

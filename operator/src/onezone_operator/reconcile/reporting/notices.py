@@ -8,6 +8,8 @@ from __future__ import annotations
 from onezone_operator.models.status import OneZoneStatus
 from onezone_operator.reconcile.refusals import CONDITION as ADMITTED
 from onezone_operator.reconcile.reporting.fitness import CONDITION as FITNESS
+from onezone_operator.reconcile.reporting.spread import CONDITION as SPREAD
+from onezone_operator.reconcile.reporting.spread import CROWDED
 from onezone_operator.reconcile.servers.federation import CONDITION as FEDERATION
 from onezone_operator.reconcile.servers.federation import NEEDS_A_PERSON
 from onezone_operator.reconcile.servers.volumes import CONDITION as VOLUMES
@@ -59,7 +61,7 @@ def notices_of_change(before: OneZoneStatus, after: OneZoneStatus) -> tuple[Noti
         notices.append(
             Notice("Normal" if is_good else "Warning", reason, new.message or new.reason)
         )
-    for kind, reasons in ((VOLUMES, REFUSALS), (FEDERATION, NEEDS_A_PERSON)):
+    for kind, reasons in ((VOLUMES, REFUSALS), (FEDERATION, NEEDS_A_PERSON), (SPREAD, CROWDED)):
         old, new = before.condition(kind), after.condition(kind)
         if new is not None and new.reason in reasons:
             if old is None or (old.reason, old.message) != (new.reason, new.message):

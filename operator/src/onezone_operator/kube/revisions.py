@@ -1,0 +1,57 @@
+"""Keeps running pods up to date while only the placement limits of their template change.
+
+Any change gives a StatefulSet a new revision, but limits matter only to a pod without a node. So
+before they change, the current pods are annotated with a hash of the rest of the template.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from onezone_operator import naming
+from onezone_operator.errors import Conflict, FactsChanged, NotFound
+from onezone_operator.kube.interface import KubeApi
+from onezone_operator.models.observed import Manifest, ObservedPod, ObservedZone
+from onezone_operator.models.onezone import OneZone
+from onezone_operator.resources.metadata import digest
+from onezone_operator.resources.pod_settings import build_spread
+
+
+async def mark_current_pods(kube: KubeApi, zone: OneZone, observed: ObservedZone) -> None:
+    """Annotate the up-to-date pods, so that new limits do not make them outdated.
+
+    Raises:
+        FactsChanged: a pod was replaced, or it is not known yet which are up to date.
+    """
+    if observed.statefulset is None or not observed.statefulset.is_current:
+        raise FactsChanged("the StatefulSet's controller has not observed its last change")
+    template = _hash_template(zone, observed.objects["StatefulSet", zone.name])
+    annotations = {naming.TEMPLATE_ANNOTATION: template}
+    for pod in observed.pods:
+        if pod.revision != observed.statefulset.update_revision or pod.template == template:
+            continue
+        change = {"metadata": {"uid": pod.uid, "annotations": annotations}}
+        try:
+            await kube.patch("Pod", zone.namespace, pod.name, change, manager=naming.FIELD_MANAGER)
+        except (Conflict, NotFound) as error:
+            raise FactsChanged(f"pod {pod.name} was replaced meanwhile") from error
+
+
+def carry_revisions(zone: OneZone, observed: ObservedZone) -> ObservedZone:
+    """Give the latest revision to the scheduled pods that differ from it only in their limits."""
+    if observed.statefulset is None or not any(pod.template for pod in observed.pods):
+        return observed
+    template = _hash_template(zone, observed.objects["StatefulSet", zone.name])
+    revision = observed.statefulset.update_revision
+
+    def carry(pod: ObservedPod) -> ObservedPod:
+        return replace(pod, revision=revision) if pod.node and pod.template == template else pod
+
+    return replace(observed, pods=tuple(map(carry, observed.pods)))
+
+
+def _hash_template(zone: OneZone, stateful_set: Manifest) -> str:
+    """Hash the live pod template, with only the constraints that the spec states."""
+    template = stateful_set["spec"]["template"]
+    spec = {**template["spec"], "topologySpreadConstraints": [], **build_spread(zone)}
+    return digest({**template, "spec": spec})

@@ -1,0 +1,84 @@
+"""Evaluates the condition ServersSpread: whether one failure domain holds a majority."""
+
+from __future__ import annotations
+
+from datetime import datetime
+
+from onezone_operator.models.nodes import AVAILABILITY_ZONE, HOSTNAME
+from onezone_operator.models.observed import ObservedZone
+from onezone_operator.models.onezone import OneZone
+from onezone_operator.models.placement import DOMAINS_MIN, domain_keys
+from onezone_operator.reconcile.quorum import Diagnosis
+from onezone_operator.reconcile.servers.moves import choose_move, find_delay, has_tried_in_vain
+from onezone_operator.reconcile.servers.topology import Topology
+from onezone_operator.reconcile.verdict import Verdict
+
+CONDITION = "ServersSpread"
+
+CROWDED = frozenset({"MajorityOnOneNode", "MajorityInOneDomain"})
+"""The reasons that get an Event."""
+
+_DOMAINS = {HOSTNAME: "node", AVAILABILITY_ZONE: "availability zone"}
+
+
+def judge_spread(
+    zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
+) -> Verdict:
+    """Judge the placement. A majority in one of fewer than three wider domains is only noted."""
+    topology = Topology(zone, observed)
+    if zone.spec.hibernated:
+        return Verdict("Unknown", "Hibernated", "The zone is hibernated (spec.hibernated)")
+    if topology.size < DOMAINS_MIN:
+        return Verdict("Unknown", "SpreadNotRequested", "The zone has fewer than three servers")
+    crowded = [key for key in domain_keys(topology.scheduling) if topology.find_majority(key)]
+    findings = [_describe(topology, key) for key in reversed(crowded)]
+    if topology.scheduling.spread == "Off" and not topology.scheduling.topology_spread_constraints:
+        message = ". ".join(["spec.scheduling.spread is Off", *findings])
+        return Verdict("Unknown", "SpreadNotRequested", message)
+    if topology.excess:
+        message = ". ".join([*findings, _advise(zone, observed, diagnosis, topology, now)])
+        if HOSTNAME in crowded:
+            return Verdict("False", "MajorityOnOneNode", message)
+        return Verdict("False", "MajorityInOneDomain", message)
+    if waiting := [pod.name for pod in topology.pods if pod.node is None and pod.trouble]:
+        return Verdict("Unknown", "WaitingForNode", f"No node can take {', '.join(waiting)} yet")
+    notes = [f"{finding}, since there are fewer than three" for finding in findings]
+    return Verdict("True", "NoMajority", ". ".join(["No node holds a majority", *notes]))
+
+
+def note_majority(zone: OneZone, observed: ObservedZone) -> str:
+    """Return a sentence to append to "all healthy" if there are domains enough to do better."""
+    topology = Topology(zone, observed)
+    for key in reversed(domain_keys(topology.scheduling)):
+        is_crowded = topology.size >= DOMAINS_MIN and topology.find_majority(key)
+        if is_crowded and topology.has_enough(key, topology.eligible):
+            return f". {_describe(topology, key)}"
+    return ""
+
+
+def _describe(topology: Topology, key: str) -> str:
+    servers = topology.find_majority(key)
+    domain = topology.placed[servers[0]].labels[key]
+    return f"A majority ({', '.join(servers)}) shares the {_DOMAINS.get(key, key)} {domain}"
+
+
+def _advise(
+    zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, topology: Topology, now: datetime
+) -> str:
+    if not topology.is_complete:
+        return "Not every server has a node yet"
+    if (move := choose_move(zone, observed, diagnosis, now)) is not None:
+        return f"{move.pod.name} moves {find_delay(zone, observed, diagnosis, move, now) or 'next'}"
+    if not topology.nodes:
+        return (
+            "The operator cannot read Nodes (the chart's rbac.readNodes). If there is a third node,"
+            " delete the pod of a follower among them"
+        )
+    if not topology.has_enough(HOSTNAME, topology.usable):
+        return "Fewer than three nodes are usable: add or uncordon one"
+    if has_tried_in_vain(topology, now):
+        return "The scheduler found no better node. The operator tries again when the nodes change"
+    return (
+        "Their volumes, the usable nodes or spec.scheduling allow no move."
+        " A ReplaceServer task gives a server a new volume"
+    )

@@ -1,0 +1,204 @@
+"""Plans the limits with which the scheduler keeps a majority out of one failure domain.
+
+A limit is set once there are three domains and the servers satisfy it, so it strands no volume. It
+stays while nodes come and go, and is lifted only after a server has waited for a node in vain.
+The scheduler enforces it even while the operator is down.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from dataclasses import dataclass, replace
+from datetime import datetime, timedelta
+
+from onezone_operator.models.nodes import HOSTNAME
+from onezone_operator.models.observed import Manifest, ObservedPod, ObservedZone
+from onezone_operator.models.onezone import OneZone
+from onezone_operator.models.placement import DOMAINS_MIN, Attempt, Placement, limitable_keys
+from onezone_operator.reconcile.quorum import Diagnosis, majority
+from onezone_operator.reconcile.servers.fitness import build_hand_over
+from onezone_operator.reconcile.servers.moves import (
+    choose_move,
+    find_delay,
+    hash_nodes,
+    is_move_announced,
+)
+from onezone_operator.reconcile.servers.topology import Topology, count_domains
+from onezone_operator.reconcile.steps import ReplacePod, Step
+from onezone_operator.resources.children import Shape, build_sized_stateful_set
+
+SCHEDULER_WAIT = timedelta(seconds=30)
+"""How long a server waits if the quorum needs it, or if its volume rules out a better node."""
+
+NEW_NODE_WAIT = timedelta(minutes=5)
+"""How long a server waits for an autoscaler, or for the successor of a deleted node."""
+
+MAINTENANCE_WAIT = timedelta(hours=1)
+"""How long a server waits for a cordoned node, or if Nodes cannot be read."""
+
+
+@dataclass(frozen=True, slots=True)
+class SetPlacement(Step):
+    """Apply the StatefulSet with another placement. No running server restarts for it."""
+
+    event = "PlacementChanged"
+
+    manifest: Manifest
+    reason: str
+
+    @property
+    def sentence(self) -> str:
+        return f"Updating the placement of servers: {self.reason}"
+
+
+def initial_placement(zone: OneZone, observed: ObservedZone) -> Placement | None:
+    """Return the limits of a zone that has neither a StatefulSet nor volumes yet."""
+    if observed.statefulset is not None or observed.volumes:
+        return None
+    topology = Topology(zone, observed)
+    keys = _choose_keys(topology, Placement(), is_moving=False)
+    return _build(topology, keys, None) if keys else None
+
+
+def plan_limits(
+    zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, shape: Shape, now: datetime
+) -> Step | None:
+    """Set, adjust or lift the limits. This needs no quorum, since it may bring one back."""
+    topology = Topology(zone, observed)
+    if zone.spec.hibernated or not _is_steady(observed, topology):
+        return None
+    current = topology.recorded or Placement()
+    is_moving = is_move_announced(topology) and bool(choose_move(zone, observed, diagnosis, now))
+    keys = _choose_keys(topology, current, is_moving=is_moving)
+    is_spread = topology.is_complete and not topology.excess
+    desired = _build(topology, keys, None if is_spread else current.attempt)
+    if desired != current:
+        limits = f"at most {desired.limit} for each {' and '.join(keys)}"
+        return _set(zone, shape, desired, limits if keys else "no limit applies")
+    for pod in topology.pods:
+        if lifted := _find_overdue_limits(topology, pod, keys, now):
+            moved_at = current.attempt.time if current.attempt else None
+            given_up = Attempt(nodes=hash_nodes(topology), time=moved_at)
+            desired = _build(topology, set(keys) - set(lifted), given_up)
+            reason = f"{pod.name} finds no node, so the limit for {' and '.join(lifted)} is lifted"
+            return _set(zone, shape, desired, reason)
+    return None
+
+
+def plan_move(
+    zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, shape: Shape, now: datetime
+) -> Step | None:
+    """Move one server out of a majority: record the attempt with its limit, then delete the pod."""
+    move = choose_move(zone, observed, diagnosis, now)
+    if move is None or find_delay(zone, observed, diagnosis, move, now):
+        return None
+    topology = Topology(zone, observed)
+    if not _is_steady(observed, topology):
+        return None
+    if diagnosis.leader is not None and diagnosis.leader.name == move.pod.name:
+        return build_hand_over(None, observed, diagnosis)
+    current = topology.recorded or Placement()
+    # A limit could strand a server whose volume is unknown. The spec's own constraint cannot.
+    keys = [*current.keys, move.key] if topology.nodes else current.keys
+    attempt = current.attempt
+    if attempt is None or attempt.pod != move.pod.uid:
+        nodes = hash_nodes(topology)
+        attempt = Attempt(nodes=nodes, excess=topology.excess, pod=move.pod.uid, time=now)
+    if (desired := _build(topology, keys, attempt)) != current:
+        return _set(zone, shape, desired, f"{move.pod.name} is to move")
+    return ReplacePod(move.pod.name, move.pod.uid, False, f"a majority has the same {move.key}")
+
+
+def _is_steady(observed: ObservedZone, topology: Topology) -> bool:
+    """Whether no pod is about to be created, which a change of the limits would make outdated."""
+    is_observed = observed.statefulset is not None and observed.statefulset.is_current
+    return is_observed and 0 < len(topology.pods) == topology.replicas
+
+
+def _choose_keys(topology: Topology, current: Placement, *, is_moving: bool) -> list[str]:
+    """Return the labels whose domains are to be limited."""
+
+    def is_wanted(key: str) -> bool:
+        if not topology.is_complete or is_moving:
+            return key in current.keys
+        # A server that gets a new volume can leave a majority, if a limit makes it.
+        crowd = topology.find_majority(key)
+        if (crowd and topology.replaced.isdisjoint(crowd)) or topology.lacks_label(key):
+            return False
+        return key in current.keys or topology.has_enough(key, topology.usable)
+
+    if topology.size < DOMAINS_MIN:
+        return []
+    return list(filter(is_wanted, limitable_keys(topology.scheduling)))
+
+
+def _build(topology: Topology, keys: Collection[str], attempt: Attempt | None) -> Placement:
+    ordered = tuple(key for key in limitable_keys(topology.scheduling) if key in keys)
+    is_pinned = _is_pinned(topology)
+    if not ordered:
+        return Placement(is_pinned=is_pinned, attempt=attempt)
+    # An even spread can contradict a second limit, and allows only one server in each domain as
+    # soon as fewer than three are usable.
+    spread_key = topology.scheduling.topology_key
+    has_spare_domain = topology.recorded is not None and topology.recorded.is_even
+    if topology.nodes:
+        usable = count_domains(spread_key, topology.usable)
+        has_spare_domain = usable >= DOMAINS_MIN < count_domains(spread_key, topology.eligible)
+    is_even = ordered == (spread_key,) and topology.limit > 1 and has_spare_domain
+    return Placement(
+        keys=ordered, limit=topology.limit, is_even=is_even, is_pinned=is_pinned, attempt=attempt
+    )
+
+
+def _is_pinned(topology: Topology) -> bool:
+    if topology.scheduling.spread != "Required":
+        return False
+    if topology.is_complete and topology.nodes:
+        return any(map(topology.is_pinned_unevenly, topology.placed))
+    # While a server is away, its empty domain says nothing about the others.
+    pending = (pod.name for pod in topology.pods if pod.node is None)
+    was_pinned = topology.recorded is not None and topology.recorded.is_pinned
+    return was_pinned or any(map(topology.is_pinned_unevenly, pending))
+
+
+def _find_overdue_limits(
+    topology: Topology, pod: ObservedPod, keys: list[str], now: datetime
+) -> list[str]:
+    """Return the fewest limits to lift for a pod that has waited long enough for a node."""
+    if not _is_waiting(pod, now) or now - pod.created <= _choose_wait(topology, pod, keys, now):
+        return []
+    if not topology.nodes:
+        return keys
+    obstacles = [
+        topology.find_obstacles(pod.name, node, keys)
+        for node in topology.usable
+        if topology.can_mount(pod.name, node) is not False
+    ]
+    return min(
+        filter(None, obstacles), key=lambda lifted: (HOSTNAME in lifted, len(lifted)), default=[]
+    )
+
+
+def _choose_wait(topology: Topology, pod: ObservedPod, keys: list[str], now: datetime) -> timedelta:
+    absent = sum(
+        _is_waiting(other, now)
+        or (other.node in topology.nodes and not topology.nodes[other.node].is_ready)
+        for other in topology.pods
+    )
+    servers = max(topology.replicas, DOMAINS_MIN)
+    if servers - absent < majority(servers):
+        return SCHEDULER_WAIT
+    free = [node for node in topology.eligible if not topology.find_obstacles(pod.name, node, keys)]
+    suitable = [node for node in free if topology.can_mount(pod.name, node) is not False]
+    if not topology.nodes or any(node.is_cordoned for node in suitable):
+        return MAINTENANCE_WAIT
+    return SCHEDULER_WAIT if free and not suitable else NEW_NODE_WAIT
+
+
+def _is_waiting(pod: ObservedPod, now: datetime) -> bool:
+    is_pending = pod.node is None and not pod.ready and not pod.is_terminating
+    return is_pending and now - pod.created > SCHEDULER_WAIT
+
+
+def _set(zone: OneZone, shape: Shape, placement: Placement, reason: str) -> SetPlacement:
+    return SetPlacement(build_sized_stateful_set(zone, replace(shape, placement=placement)), reason)
