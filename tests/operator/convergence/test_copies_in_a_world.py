@@ -65,6 +65,8 @@ async def test_copy_is_isolated_then_opened_then_activated(kinds):
         assert world.objects["Pod", name]["metadata"]["annotations"][naming.FENCED_ANNOTATION]
     assert "kubectl onezone recover zone -n front" in zone.status.condition("Stalled").message
     assert find_zone_outage(zone).is_final
+    budget = world.objects["PodDisruptionBudget", "zone"]["spec"]
+    assert budget["unhealthyPodEvictionPolicy"] == "AlwaysAllow"
     calls = world.calls
     await run(world, 3)
     assert world.calls == calls
@@ -123,6 +125,7 @@ async def test_opening_waits_for_every_log_unless_a_server_is_named():
     world.ask("named", type="RecoverQuorum", server="zone-1")
     await run(world, 5)
     assert "zone-2 may have a newer log" in world.task("any").status.message
+    assert "Refused" not in world.task("any").status.model_dump_json()
     assert "is rebuilt from zone-1" in world.task("named").status.preview[0]
 
 

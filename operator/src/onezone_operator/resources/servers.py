@@ -75,13 +75,15 @@ def build_disruption_budget(zone: OneZone, *, voters: int) -> Manifest:
     An unready pod may be evicted only while the others are a quorum (IfHealthyBudget). During an
     election all are briefly unready, and AlwaysAllow would let all of them be evicted.
     """
+    # The pods of a closed copy are never ready, and would block every drain.
+    policy = "AlwaysAllow" if zone.is_closed_copy else "IfHealthyBudget"
     return {
         "apiVersion": "policy/v1",
         "kind": "PodDisruptionBudget",
         "metadata": build_metadata(zone, zone.name),
         "spec": {
             "maxUnavailable": tolerated_losses(voters),
-            "unhealthyPodEvictionPolicy": "IfHealthyBudget",
+            "unhealthyPodEvictionPolicy": policy,
             "selector": {"matchLabels": naming.selector_labels(zone.name)},
         },
     }

@@ -103,7 +103,7 @@ def plan_previews(
         if task.is_finished or task.is_started or task.spec.confirm or not task.shows_first:
             continue
         fault, sentences = _preview(zone, observed, diagnosis, task, now)
-        is_refused = bool(fault) and not _is_passing(observed, diagnosis, task)
+        is_refused = bool(fault) and not _is_passing(zone, observed, diagnosis, task)
         step = report(task, fault or CONFIRM, now, preview=sentences, is_refused=is_refused)
         if step is not None:
             return step
@@ -135,7 +135,7 @@ def _begin(
         return fail(task, f"The zone has a quorum ({diagnosis.health}): nothing to do", now)
     fault, sentences = _preview(zone, observed, diagnosis, task, now)
     if fault:
-        return report(task, fault, now, is_refused=not _is_passing(observed, diagnosis, task))
+        return report(task, fault, now, is_refused=not _is_passing(zone, observed, diagnosis, task))
     check = source_check.plan_task_check(zone, observed, task, diagnosis.leader)
     if isinstance(check, Wait):
         conclude = fail if check.reason == source_check.REFUSED else report
@@ -169,8 +169,12 @@ def _preview(
     return _restore_preview(zone, observed, diagnosis, task, now)
 
 
-def _is_passing(observed: ObservedZone, diagnosis: Diagnosis, task: OneZoneTask) -> bool:
+def _is_passing(
+    zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, task: OneZoneTask
+) -> bool:
     """Whether the task may be waiting for something that ends by itself."""
+    if zone.is_closed_copy and task.spec.type == "RecoverQuorum":
+        return not zone.spec.hibernated  # Its pods are starting.
     backup = observed.backup(_backup_name(task))
     return diagnosis.health is Health.UNCERTAIN or (backup is not None and not backup.is_finished)
 
