@@ -46,6 +46,26 @@ tests:
         exp_samples:
           - labels: 'ALERTS{alertname="OneZoneQuorumLost", alertstate="firing", condition="Quorate", namespace="n", zone="awake", severity="critical"}'
             value: 1
+  - name: "OneZoneServersNotSpread fires when a majority stays on one node"
+    interval: 1m
+    input_series:
+      - series: 'onezone_zone_condition{condition="ServersSpread", namespace="n", zone="z"}'
+        values: '0+0x30'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneServersNotSpread", alertstate="firing"}
+        eval_time: 20m
+        exp_samples:
+          - labels: 'ALERTS{alertname="OneZoneServersNotSpread", alertstate="firing", condition="ServersSpread", namespace="n", zone="z", severity="warning"}'
+            value: 1
+  - name: "OneZoneServersNotSpread does not fire when spreading is off"
+    interval: 1m
+    input_series:
+      - series: 'onezone_zone_condition{condition="ServersSpread", namespace="n", zone="z"}'
+        values: '-1+0x30'
+    promql_expr_test:
+      - expr: ALERTS{alertname="OneZoneServersNotSpread", alertstate="firing"}
+        eval_time: 20m
+        exp_samples: []
   - name: "OneZoneRoutingStale fires when the Service leads elsewhere"
     interval: 15s
     input_series:

@@ -60,6 +60,9 @@ conditions:
   Admitted:
     healthy: 'True'
     means: Kubernetes refuses nothing that the zone needs. Only zones that have ever met a refusal have this condition.
+  ServersSpread:
+    healthy: 'True'
+    means: No node, and none of three or more availability zones, holds a majority of the servers. No other condition depends on it.
   KindsWatched:
     healthy: 'True'
     means: The operator can watch all its kinds. Only zones in whose namespace one was ever missing have this condition.
@@ -252,6 +255,9 @@ reasons:
   NoLeader:
     means: A majority answers, but no server leads.
     do: 'Wait a few seconds. If it lasts: [OneZoneNoLeader](../runbooks/OneZoneNoLeader.md).'
+  NoMajority:
+    means: No node holds a majority of the servers.
+    do: Nothing.
   NoQuorum:
     means: Fewer servers answer than a majority. Nothing can be written.
     do: 'Bring the servers back: [OneZoneQuorumLost](../runbooks/OneZoneQuorumLost.md).'
@@ -261,12 +267,21 @@ reasons:
   HandoverAwaited:
     means: '`spec.standby.promote` is `Planned`, and the primary has not handed over.'
     do: 'Run `onezone handover 0` on the primary: see [Keep a standby zone](../how-to/standby.md).'
+  SpreadNotRequested:
+    means: The zone has fewer than three servers, or `spread` is `Off`.
+    do: Nothing.
   StandbyFailing:
     means: The standby cannot read or apply its primary's archive.
     do: 'Follow the message: see [When a standby stops](../how-to/standby.md#when-a-standby-stops).'
   TakeoverReported:
     means: A host reports that another zone has taken over. Until that is settled, the zone fences no host and restarts no VM.
     do: 'Follow the message: see [OneZoneTakeoverReported](../runbooks/OneZoneTakeoverReported.md).'
+  MajorityInOneDomain:
+    means: One availability zone, or one domain of `topologyKey`, holds a majority of the servers.
+    do: See [Place servers on nodes](../how-to/place-servers.md#repair-a-bad-placement).
+  MajorityOnOneNode:
+    means: One node holds a majority of the servers.
+    do: See [Place servers on nodes](../how-to/place-servers.md#repair-a-bad-placement).
   MasterRecovering:
     means: The restored master is taking the newer accounts of its slaves. No zone can change them meanwhile.
     do: Wait.
@@ -463,6 +478,9 @@ reasons:
   Waiting:
     means: A task or backup waits; the message says for what.
     do: Nothing.
+  WaitingForNode:
+    means: The scheduler finds no node for a server.
+    do: Add or uncordon a node.
   WindowNeverOpens:
     means: A maintenance window has an invalid schedule or time zone.
     do: 'Correct it: [Maintenance windows](../how-to/operate-on-kubernetes.md#maintenance-windows).'
@@ -492,6 +510,7 @@ events:
   LeaderElected: Another server leads, or the same one in a new term.
   LevelHoldChanged: The zone's level is held, or released.
   StandbyPromoted: A standby has taken over its primary's hosts.
+  PlacementChanged: The limits on servers in one failure domain have changed, or a server is about to move.
   PodReplaced: A pod was replaced, for an update or a repair.
   PodsResized: The number of pods changed.
   ProtocolsSwitched: A change of `spec.tls` has entered its next stage.
@@ -522,4 +541,4 @@ events:
   ZoneRecovered: The zone is no longer degraded.
 
 # Words in the source that look like reasons and are none.
-other: [Apply, Auto, AwaitingApproval, Both, Checking, ClusterIP, ConfigMap, Delete, EndpointSlice, "False", FileSystemResizePending, HandOver, Imported, Importing, Normal, PersistentVolumeClaim, RecoverQuorum, Refused, ReleaseLeader, ReplaceServer, Restore, Retain, Secret, Service, ServiceAccount, StatefulSet, Succeeded, "True", Warning]
+other: ["Off", Required, Apply, Auto, AwaitingApproval, Both, Checking, ClusterIP, ConfigMap, Delete, EndpointSlice, "False", FileSystemResizePending, HandOver, Imported, Importing, Normal, PersistentVolumeClaim, RecoverQuorum, Refused, ReleaseLeader, ReplaceServer, Restore, Retain, Secret, Service, ServiceAccount, StatefulSet, Succeeded, "True", Warning]

@@ -1854,9 +1854,9 @@ spec:
                 properties:
                   spread:
                     default: Required
-                    description: 'How servers are spread over nodes. Required: the numbers of servers
-                      on any two usable nodes differ by one at most (three servers on three nodes, five
-                      on three are 2, 2, 1). Preferred: the same if possible. Off: no constraint.'
+                    description: 'How servers are spread over nodes. Required: evenly (five servers on
+                      three nodes are 2, 2, 1), and with no majority on one node or in one availability
+                      zone if there are three. Preferred: evenly if possible. Off: no constraint.'
                     enum:
                     - Required
                     - Preferred

@@ -35,6 +35,15 @@ groups:
           summary: Zone {{ $labels.namespace }}/{{ $labels.zone }} is degraded
           description: Something that was there is missing, or the operator is stuck; the condition's message says what.
           runbook_url: docs/runbooks/OneZoneDegraded.md
+      - alert: OneZoneServersNotSpread
+        expr: onezone_zone_condition{condition="ServersSpread"} == 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Zone {{ $labels.namespace }}/{{ $labels.zone }} has a majority in one failure domain
+          description: The loss of one node or availability zone would stop the zone.
+          runbook_url: docs/runbooks/OneZoneServersNotSpread.md
       - alert: OneZoneBackupFailing
         expr: onezone_backup_failures > 0
         for: 5m
