@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+import os
+import subprocess
+
 import pytest
 
 from lab.cloudlab.cloud import Cloud, settle, vm_template
 from lab.cloudlab.servers import Servers
 from lab.hostlab import guests
 from oned.model.vm_states import State
-from tests.cloud.restored_zones import obeyed
+from tests.cloud.restored_zones import ONEDB, obeyed
 
 pytestmark = [pytest.mark.integration, pytest.mark.alone, pytest.mark.timeout(580)]
 
@@ -36,6 +39,10 @@ def test_a_later_guest_is_found_and_its_id_is_not_used_again(cloud: Cloud, zone:
     settle(lambda: obeyed(cloud) & histories)
     settle(lambda: "<KIND>later</KIND>" not in cloud.call("zone.differences", 0))
     assert cloud.call("vm.allocate", template, True) >= later + 1000
+    settings = {"ONE_XMLRPC": cloud.client.endpoint, "ONE_AUTH": str(zone.local.auth_file)}
+    reclaim = [ONEDB.with_name("onezone"), "reclaim", "--confirm"]
+    subprocess.run(reclaim, env=os.environ | settings, check=True)
+    cloud.wait_for_vm(later, State.RUNNING)
     assert cloud.lab.hosts[1].domains() == [f"one-{later}"]
 
 

@@ -38,7 +38,11 @@ def settings(own: Path, followed: Path) -> str:
 
 
 def journals(cloud: Cloud) -> list[str]:
-    script = "find journal -name '*.json' -printf '%p %T@ ' -exec cat {} ';' | sort"
+    """Return the hosts' journals, without the mark that the primary moves with each record."""
+    script = r"""
+        find journal -name '*.json' ! -name token.json -printf '%p %T@ ' -exec cat {} ';' | sort
+        sed 's/, "mark": "[^"]*"//' journal/token.json
+    """
     return [host.run("sh", "-c", script) for host in cloud.lab.hosts]
 
 
