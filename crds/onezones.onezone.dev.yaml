@@ -4030,6 +4030,13 @@ spec:
                 additionalProperties:
                   nullable: true
                   x-kubernetes-preserve-unknown-fields: true
+              replaceUnreachableAfterSeconds:
+                maximum: 2592000
+                minimum: 30
+                type: integer
+                description: 'Seconds after which an unreachable server whose node is down or deleted
+                  is replaced on another node. Its old volume is kept. Absent: the status gives the command
+                  instead.'
               fencedServers:
                 description: Servers, such as zone-1, that are cut off from the zone while their pods
                   keep running for inspection. Only as many are fenced as the quorum can spare.

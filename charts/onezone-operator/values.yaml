@@ -126,6 +126,9 @@ rbac:
   # rbac.readNodes: let the operator read Nodes and PersistentVolumes, to place servers. This takes a ClusterRole.
   # null: if the chart creates ClusterRoles anyway, for rbac.aggregate or for all namespaces.
   readNodes: null
+  # rbac.keepVolumes: let the operator patch PersistentVolumes, to keep those of replaced servers. From Kubernetes 1.30, an admission
+  # policy confines that to watchNamespaces. null: as rbac.readNodes, if Helm finds such policies served or all namespaces are watched.
+  keepVolumes: null
 
 serviceAccount:
   # serviceAccount.create: make the account. false: it exists under serviceAccount.name.

@@ -35,6 +35,10 @@ ELSEWHERE = {
     ("resourcequotas", "list"),
     # In test_placement.py.
     ("persistentvolumes", "get"),
+    # In test_lost_node.py.
+    ("onezonetasks", "create"),
+    ("persistentvolumes", "list"),
+    ("persistentvolumes", "patch"),
     # In test_unsealing.py.
     ("onezones", "patch"),
     # In test_tutorial.py.

@@ -301,6 +301,8 @@ def build_rbac() -> str:
         *_rule_table(naming.RBAC_RULES),
         "\nEverywhere, with the chart's `rbac.readNodes`:\n",
         *_rule_table(naming.CLUSTER_RULES),
+        "\nEverywhere, with the chart's `rbac.keepVolumes`:\n",
+        *_rule_table(naming.VOLUME_RULES),
         "\nIn each of the chart's `tenantNamespaces`, unless it has the ClusterRole above:\n",
         *_rule_table(TENANT_RULES["operator"]),
         "\nAlso everywhere, to [release a deleted one](../how-to/tenants.md#remove-a-tenant):\n",

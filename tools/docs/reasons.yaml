@@ -252,6 +252,9 @@ reasons:
   NoBackup:
     means: No backup has succeeded yet.
     do: '`kubectl get onezonebackups` shows errors.'
+  NodeLost:
+    means: A server is unreachable, and its node is down or deleted.
+    do: 'Bring the node back, or [replace the server](../how-to/replace-a-server.md#its-node-is-gone-for-good).'
   NoLeader:
     means: A majority answers, but no server leads.
     do: 'Wait a few seconds. If it lasts: [OneZoneNoLeader](../runbooks/OneZoneNoLeader.md).'

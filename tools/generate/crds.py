@@ -23,6 +23,7 @@ RULES = {
     "rules.yaml": "RBAC_RULES",
     "lease-rules.yaml": "LEASE_RULES",
     "cluster-rules.yaml": "CLUSTER_RULES",
+    "volume-rules.yaml": "VOLUME_RULES",
 }
 """File of the chart -> name in ``onezone_operator.naming``."""
 

@@ -47,6 +47,9 @@ spec:
             - message: 'despite cannot be changed: delete the task and make another'
               rule: has(self.despite) == has(oldSelf.despite) && (!has(self.despite) || self.despite ==
                 oldSelf.despite)
+            - message: 'keepVolume cannot be changed: delete the task and make another'
+              rule: has(self.keepVolume) == has(oldSelf.keepVolume) && (!has(self.keepVolume) || self.keepVolume
+                == oldSelf.keepVolume)
             - message: 'backupRef cannot be changed: delete the task and make another'
               rule: has(self.backupRef) == has(oldSelf.backupRef) && (!has(self.backupRef) || self.backupRef
                 == oldSelf.backupRef)
@@ -74,6 +77,8 @@ spec:
                 it)
             - message: 'despite belongs to type HandOver, and needs server: the one that is to lead'
               rule: '!has(self.despite) || (self.type == ''HandOver'' && has(self.server))'
+            - message: keepVolume belongs to type ReplaceServer
+              rule: self.type == 'ReplaceServer' || !has(self.keepVolume)
             - message: archive belongs to type Restore
               rule: self.type == 'Restore' || !has(self.archive)
             - message: recoveryKeySecretRef belongs to type Restore
@@ -141,6 +146,9 @@ spec:
                   - descriptors
                   - all
                   type: string
+              keepVolume:
+                type: boolean
+                description: 'ReplaceServer: keep the old PersistentVolume, whatever its reclaim policy.'
               backupRef:
                 description: 'Restore: the backup.'
                 required:
@@ -294,6 +302,10 @@ spec:
                 maxLength: 253
                 type: string
                 description: 'ReplaceServer: uid of the PVC that the server had.'
+              keptVolume:
+                maxLength: 253
+                type: string
+                description: 'ReplaceServer: the PersistentVolume that was kept.'
               formerLeader:
                 maxLength: 253
                 type: string

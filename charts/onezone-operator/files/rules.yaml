@@ -32,6 +32,12 @@
 - apiGroups:
   - onezone.dev
   resources:
+  - onezonetasks
+  verbs:
+  - create
+- apiGroups:
+  - onezone.dev
+  resources:
   - onezonetasks/status
   verbs:
   - patch

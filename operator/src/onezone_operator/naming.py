@@ -77,6 +77,14 @@ REWRITTEN_ANNOTATION: Final = f"{GROUP}/rewritten"
 SKIP_DRY_RUN_ANNOTATION: Final = f"{GROUP}/skip-dry-run"
 """On a OneZone, "true": add and restart servers without a dry run of their pods."""
 
+AUTOMATIC_ANNOTATION: Final = f"{GROUP}/automatic"
+"""On a OneZoneTask that the operator has created, and may cancel."""
+
+KEPT_FROM_LABEL: Final = f"{GROUP}/kept-from"
+KEPT_AT_ANNOTATION: Final = f"{GROUP}/kept-at"
+RECLAIM_POLICY_ANNOTATION: Final = f"{GROUP}/reclaim-policy"
+"""On the PersistentVolume of a replaced server: its zone, the time, and its former policy."""
+
 DESIRED_ANNOTATION: Final = f"{GROUP}/desired"
 """Hash of the applied manifest. Only this reveals that a field was removed from it."""
 
@@ -429,6 +437,8 @@ RBAC_RULES: Final[tuple[dict[str, list[str]], ...]] = (
         "resources": [TASK_PLURAL],
         "verbs": ["list", "watch", "patch", "delete"],
     },
+    # Only for zones with spec.replaceUnreachableAfterSeconds.
+    {"apiGroups": [GROUP], "resources": [TASK_PLURAL], "verbs": ["create"]},
     {"apiGroups": [GROUP], "resources": [f"{TASK_PLURAL}/status"], "verbs": ["patch"]},
     # Deleted only to be recreated for the same pods: see reconcile.servers.volumes.
     {"apiGroups": ["apps"], "resources": ["statefulsets"], "verbs": [*_CHILD]},
@@ -511,6 +521,11 @@ CLUSTER_RULES: Final[tuple[dict[str, list[str]], ...]] = (
     {"apiGroups": [""], "resources": ["persistentvolumes"], "verbs": ["get"]},
 )
 """The rules of an optional ClusterRole, with which the operator sees where servers can run."""
+
+VOLUME_RULES: Final[tuple[dict[str, list[str]], ...]] = (
+    {"apiGroups": [""], "resources": ["persistentvolumes"], "verbs": ["list", "patch"]},
+)
+"""The rules of an optional ClusterRole, with which it keeps the volumes of replaced servers."""
 
 LEASE_RULES: Final[tuple[dict[str, list[str]], ...]] = (
     {"apiGroups": ["coordination.k8s.io"], "resources": ["leases"], "verbs": ["create"]},

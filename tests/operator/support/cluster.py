@@ -95,6 +95,7 @@ class Cluster:
             for (kind, name), pod in self.objects.items()
             if kind == "Pod"
             and name not in self.down
+            and "stranded" not in pod
             and "going" not in pod
             and pod["spec"].get("nodeName")
             and name not in fenced
@@ -265,6 +266,7 @@ class Cluster:
         uid: str,
         version: str | None = None,
         orphans: bool = False,
+        force: bool = False,
     ) -> None:
         assert namespace == NAMESPACE
         self._begin(f"delete {kind} {name}", writes=True)
@@ -283,6 +285,11 @@ class Cluster:
             self.touch(live, spec=False)
         elif kind == "Pod":
             self.check_delete(name)
+            if force:
+                if "condemned" not in self._claim(name):
+                    raise ViolationError(f"two processes may write to the volume of {name}")
+                live.pop("stranded", None)
+                live["metadata"]["deletionGracePeriodSeconds"] = 0
             self._terminate(name)
         elif kind == "PersistentVolumeClaim":
             self.check_delete_claim(name.removeprefix(f"{naming.DATA_VOLUME}-"))
@@ -436,6 +443,8 @@ class Cluster:
     def run_pods(self, ready: set[str]) -> None:
         """Remove terminating pods and PVCs, and set the readiness of the others."""
         for (kind, name), live in list(self.objects.items()):
+            if "stranded" in live:
+                continue
             if "going" in live:
                 live["going"] -= 1
                 if live["going"] < 0:

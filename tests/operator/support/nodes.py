@@ -66,6 +66,7 @@ def bind_volume(world: Cluster, server: str, key: str) -> None:
     claim = world.objects["PersistentVolumeClaim", f"data-{server}"]
     name = claim["spec"].setdefault("volumeName", f"pv-{claim['metadata']['uid']}")
     spec: Manifest = {"persistentVolumeReclaimPolicy": "Delete"}
+    spec["claimRef"] = {part: claim["metadata"][part] for part in ("namespace", "name")}
     if key:
         domain = _labels(world.objects["Node", placement(world)[server]])[key]
         term = {"matchExpressions": [{"key": key, "operator": "In", "values": [domain]}]}

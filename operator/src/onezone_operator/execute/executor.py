@@ -14,6 +14,7 @@ from functools import singledispatchmethod
 from onezone_operator import naming
 from onezone_operator.errors import FactsChanged, Invalid, ZoneFailure
 from onezone_operator.execute.bundles import Bundles
+from onezone_operator.execute.replacement import force_pod_deletion, start_with_kept_volume
 from onezone_operator.execute.routes import confirm_quorum
 from onezone_operator.kube.apply import (
     add_to_secret,
@@ -105,6 +106,7 @@ from onezone_operator.reconcile.steps import (
     WriteCompanionKeys,
     WriteConfigSecret,
 )
+from onezone_operator.reconcile.tasks import KeepVolume
 from onezone_operator.zone.interface import ApiAddress, ZoneApi
 
 _PASSWORD_BYTES = 24
@@ -219,6 +221,10 @@ class Executor:
     @_do.register
     async def _report_task(self, step: ReportTask) -> None:
         await write_task_status(self.kube, step.task, step.status)
+
+    @_do.register
+    async def _keep_volume(self, step: KeepVolume) -> None:
+        await start_with_kept_volume(self.kube, self.zone, step)
 
     @_do.register
     async def _report_backup(self, step: ReportBackup) -> None:
@@ -481,7 +487,8 @@ class Executor:
             self.kube, self.zone, "PersistentVolumeClaim", step.volume, uid=step.volume_uid
         )
         if step.pod_uid is not None:
-            await delete_pod(self.kube, self.zone, step.server, uid=step.pod_uid)
+            delete = force_pod_deletion if step.is_forced else delete_pod
+            await delete(self.kube, self.zone, step.server, uid=step.pod_uid)
 
     @_do.register
     async def _reset_route(self, step: ResetRoute) -> None:

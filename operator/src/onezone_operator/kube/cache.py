@@ -178,15 +178,20 @@ class CachedKube:
         uid: str,
         version: str | None = None,
         orphans: bool = False,
+        force: bool = False,
     ) -> None:
         self._may_write()
-        await self._api.delete(kind, namespace, name, uid=uid, version=version, orphans=orphans)
+        await self._api.delete(
+            kind, namespace, name, uid=uid, version=version, orphans=orphans, force=force
+        )
         if not self._store.watches(kind, namespace):
             return
 
         def is_known() -> bool:
             live = self._store.get(kind, namespace, name)
             metadata = live["metadata"] if live is not None else {}
+            if force:
+                return metadata.get("uid") != uid or metadata.get("deletionGracePeriodSeconds") == 0
             return metadata.get("uid") != uid or metadata.get("deletionTimestamp") is not None
 
         self._awaited[kind, namespace, name] = is_known

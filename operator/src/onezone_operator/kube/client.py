@@ -34,6 +34,7 @@ from onezone_operator.kube.compaction import compacted
 from onezone_operator.kube.connection import connect, open_session
 from onezone_operator.kube.interface import KINDS
 from onezone_operator.models.observed import Manifest
+from onezone_operator.naming import TASK_KIND
 
 _SERVICE_ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount/token")
 _ERRORS: dict[int, type[KubeError]] = {
@@ -218,11 +219,13 @@ class KubeClient:
         )
 
     async def create(self, manifest: Manifest, *, manager: str) -> Manifest:
+        # An older CRD would drop a field such as keepVolume, and the task would do something else.
+        strict = [("fieldValidation", "Strict")] if manifest["kind"] == TASK_KIND else []
         return await self._call(
             "POST",
             KINDS[manifest["kind"]].path(manifest["metadata"]["namespace"]),
             body=manifest,
-            query=[("fieldManager", manager)],
+            query=[("fieldManager", manager), *strict],
         )
 
     async def try_create(self, manifest: Manifest) -> None:

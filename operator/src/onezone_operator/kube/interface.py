@@ -112,9 +112,10 @@ class KubeApi(Protocol):
         uid: str,
         version: str | None = None,
         orphans: bool = False,
+        force: bool = False,
     ) -> None:
         """Delete an object, or raise ``Conflict`` if its uid or version differs.
 
-        With ``orphans``, its dependents are kept.
+        With ``orphans``, its dependents are kept. With ``force``, a pod gets no grace period.
         """
         ...

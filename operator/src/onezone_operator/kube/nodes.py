@@ -7,7 +7,7 @@ facts are then absent.
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 
 from onezone_operator.errors import KubeError
 from onezone_operator.kube.interface import KubeApi
@@ -39,6 +39,17 @@ def parse_node(live: Manifest) -> ObservedNode:
         is_ready=any((state["type"], state["status"]) == ("Ready", "True") for state in conditions),
         is_cordoned=bool(spec.get("unschedulable")),
     )
+
+
+def is_abandoned(conditions: Mapping[str, Manifest]) -> bool:
+    """Whether a pod's conditions, by type, show that its node has stopped reporting.
+
+    The node controller then resets only Ready, whereas a kubelet also resets ContainersReady.
+    """
+    ready = conditions.get("Ready", {})
+    if ready.get("status") != "False" or ready.get("reason") == "ReadinessGatesNotReady":
+        return False
+    return conditions.get("ContainersReady", {}).get("status") == "True"
 
 
 async def observe_volume_affinity(

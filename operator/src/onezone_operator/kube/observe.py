@@ -29,7 +29,7 @@ from onezone_operator.kube.configuration import observe_config
 from onezone_operator.kube.federation import observe_token
 from onezone_operator.kube.importing import find_secret_problem
 from onezone_operator.kube.interface import KubeApi
-from onezone_operator.kube.nodes import observe_nodes, observe_volume_affinity
+from onezone_operator.kube.nodes import is_abandoned, observe_nodes, observe_volume_affinity
 from onezone_operator.kube.patches import observe_label_patches, observe_spare_slice
 from onezone_operator.kube.references import find_missing_reference
 from onezone_operator.kube.revisions import carry_revisions
@@ -314,6 +314,7 @@ def parse_pod(live: Manifest) -> ObservedPod:
     conditions = {each["type"]: each for each in status.get("conditions") or []}
     tls = read_pod_tls(live.get("spec", {}))
     volumes = live.get("spec", {}).get("volumes", ())
+    changed = conditions.get("Ready", {}).get("lastTransitionTime")
     return ObservedPod(
         name=metadata["name"],
         uid=metadata["uid"],
@@ -326,6 +327,9 @@ def parse_pod(live: Manifest) -> ObservedPod:
         revision=(metadata.get("labels") or {}).get(naming.REVISION_LABEL),
         is_fenced=_annotations(live).get(naming.FENCED_ANNOTATION) == "true",
         trouble=_trouble(status, conditions),
+        readiness_changed=_moment(changed) if changed else None,
+        is_force_deleted=metadata.get("deletionGracePeriodSeconds") == 0,
+        is_abandoned=is_abandoned(conditions),
         import_failure=_import_failure(status),
         protocols=None if tls is None else tls.protocols,
         template=_annotations(live).get(naming.TEMPLATE_ANNOTATION),

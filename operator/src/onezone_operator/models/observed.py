@@ -249,6 +249,11 @@ class ObservedPod:
     """The value of ``naming.TEMPLATE_ANNOTATION``."""
     second_address: str | None = None
     """Its address of the other IP family, on a dual-stack cluster."""
+    readiness_changed: datetime | None = field(default=None, kw_only=True)
+    is_force_deleted: bool = field(default=False, kw_only=True)
+    """Whether only a finalizer still holds it."""
+    is_abandoned: bool = field(default=False, kw_only=True)
+    """Whether the control plane, and not its kubelet, has marked it as not ready."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -224,6 +224,10 @@ class OneZoneSpec(Model):
     attribute. Any value can be {secretKeyRef: {name, key}}. A change restarts the servers one by
     one; an invalid one is reported in the condition ConfigInSync, and restarts none."""
 
+    replace_unreachable_after_seconds: Annotated[int, Field(ge=30, le=2_592_000)] | None = None
+    """Seconds after which an unreachable server whose node is down or deleted is replaced on
+    another node. Its old volume is kept. Absent: the status gives the command instead."""
+
     fenced_servers: Annotated[
         list[Annotated[str, Field(max_length=63)]],
         Field(max_length=9, json_schema_extra={"x-kubernetes-list-type": "set"}),

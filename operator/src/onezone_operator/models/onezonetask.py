@@ -46,6 +46,7 @@ class OneZoneTaskSpec(RequestSpec):
                 "type",
                 "server",
                 "despite",
+                "keepVolume",
                 "backupRef",
                 "location",
                 "archive",
@@ -69,6 +70,10 @@ class OneZoneTaskSpec(RequestSpec):
             (
                 "!has(self.despite) || (self.type == 'HandOver' && has(self.server))",
                 "despite belongs to type HandOver, and needs server: the one that is to lead",
+            ),
+            (
+                "self.type == 'ReplaceServer' || !has(self.keepVolume)",
+                "keepVolume belongs to type ReplaceServer",
             ),
             ("self.type == 'Restore' || !has(self.archive)", "archive belongs to type Restore"),
             (
@@ -107,6 +112,9 @@ class OneZoneTaskSpec(RequestSpec):
     """HandOver: the impairments despite which server is to lead. The zone keeps it until a task
     ReleaseLeader, or a switchover to another server. Without this, an impaired server hands
     over again if another is fitter."""
+
+    keep_volume: bool | None = None
+    """ReplaceServer: keep the old PersistentVolume, whatever its reclaim policy."""
 
     backup_ref: BackupReference | None = None
     """Restore: the backup."""
@@ -147,6 +155,8 @@ class OneZoneTaskStatus(RequestStatus):
     """ReplaceServer: the id that the server had in the zone."""
     volume_uid: Annotated[Name | None, Field(alias="volumeUID")] = None
     """ReplaceServer: uid of the PVC that the server had."""
+    kept_volume: Name | None = None
+    """ReplaceServer: the PersistentVolume that was kept."""
     former_leader: Name | None = None
     """HandOver: the leader when it was started."""
     former_term: int | None = None

@@ -141,10 +141,12 @@ def release(
 @click.command()
 @click.argument("zone", shell_complete=completion.zones)
 @click.argument("server", shell_complete=completion.servers)
+@click.option("--keep-volume", is_flag=True, help="Keep the old PersistentVolume.")
 @_task_options
 def replace(
-    zone: str, server: str, *, wait: bool, seconds: float, output: str, **options: Any
-) -> None:
+    zone: str, server: str, *, keep_volume: bool, wait: bool, seconds: float, output: str,
+    **options: Any,
+) -> None:  # fmt: skip
     """Replace SERVER (name or number): it keeps its name and gets a new, empty volume."""
     login = login_from(options)
 
@@ -153,7 +155,7 @@ def replace(
             raw = await gather.read_one(kube, namespace, zone)
             task = await create(
                 kube, raw, naming.TASK_KIND, "replaceserver", type="ReplaceServer",
-                server=_server(zone, server),
+                server=_server(zone, server), keepVolume=keep_volume or None,
             )  # fmt: skip
             return await follow(kube, task, wait=wait, seconds=seconds, output=output)
 

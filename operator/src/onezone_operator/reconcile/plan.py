@@ -44,6 +44,7 @@ from onezone_operator.reconcile.bootstrap.source_check import checked_storages
 from onezone_operator.reconcile.bootstrap.unsealing import plan_after_bundle, plan_unsealing
 from onezone_operator.reconcile.copies import plan_closed_copy, plan_copy
 from onezone_operator.reconcile.diagnosis import explain
+from onezone_operator.reconcile.healing import explain_lost_node, plan_healing
 from onezone_operator.reconcile.identity import is_bootstrapped, zone_uuid
 from onezone_operator.reconcile.objects.certificates import (
     plan_certificate_request,
@@ -143,7 +144,7 @@ def plan(zone: OneZone, observed: ObservedZone, now: datetime) -> Step:
     step = explain_refusals(zone, observed, _plan_staged(zone, observed, now), now)
     if isinstance(step, Nothing) and stage.wait is not None and not zone.spec.hibernated:
         return stage.wait
-    return step
+    return explain_lost_node(zone, observed, step, now)
 
 
 def _plan_staged(zone: OneZone, observed: ObservedZone, now: datetime) -> Step:
@@ -226,6 +227,7 @@ def _plan_configured(zone: OneZone, observed: ObservedZone, now: datetime) -> St
         or plan_import_progress(zone, observed)
         or plan_bootstrap(zone, observed, shape)
         or optional(plan_finished_tasks(observed, now))
+        or optional(plan_healing(zone, observed, diagnosis, now))
         or optional(plan_previews(zone, observed, diagnosis, now))
         or plan_forced_bootstrap(zone, observed, diagnosis, shape, now)
         or optional(plan_waiting_backup(zone, observed, diagnosis, now))

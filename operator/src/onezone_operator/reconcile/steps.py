@@ -500,6 +500,8 @@ class DeleteVolume(Step):
     volume_uid: str
     pod_uid: str | None
     leader: str
+    is_forced: bool = False
+    """The pod's node is lost, so no kubelet will confirm its deletion."""
 
     @property
     def sentence(self) -> str:

@@ -7,6 +7,7 @@ An unconfirmed task does not block others.
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import Any
 
@@ -25,6 +26,7 @@ from onezone_operator.reconcile.servers.fitness import (
     read_fitness,
     would_hand_back,
 )
+from onezone_operator.reconcile.servers.lost_nodes import is_node_lost
 from onezone_operator.reconcile.servers.membership import build_registration, own_members
 from onezone_operator.reconcile.steps import (
     DeleteObject,
@@ -40,6 +42,13 @@ from onezone_operator.reconcile.verdict import TEXT_MAX, Verdict, progress
 
 HAND_OVER_WITHIN = timedelta(minutes=2)
 """A leadership transfer that takes longer fails."""
+
+
+@dataclass(frozen=True, slots=True)
+class KeepVolume(ReportTask):
+    """Make a PVC's volume outlive it, and only then start the task that replaces its server."""
+
+    claim: str
 
 
 def active_task(observed: ObservedZone) -> OneZoneTask | None:
@@ -183,9 +192,10 @@ def _plan_replacement(
         return build_registration(zone, diagnosis, ordinal)
     pod = observed.pod(server)
     if member.voter and server in diagnosis.healthy and pod is not None and pod.ready:
-        return succeed(
-            task, f"{server} was replaced and votes again (new server id {member.id})", now
-        )
+        text = f"{server} was replaced and votes again (new server id {member.id})"
+        if task.status.kept_volume:
+            text += f". Its old data is in PersistentVolume {task.status.kept_volume}"
+        return succeed(task, text, now)
     return None
 
 
@@ -209,7 +219,7 @@ def _begin_replacement(
     if veto:
         return report(task, veto, now)
     volume = observed.volume(naming.volume_name(zone.name, ordinal))
-    return start(
+    step = start(
         task,
         f"Replacing {server}",
         now,
@@ -217,6 +227,7 @@ def _begin_replacement(
         server_id=member.id,
         volume_uid=None if volume is None else volume.uid,
     )
+    return KeepVolume(task, step.status, volume.name) if volume and task.spec.keep_volume else step
 
 
 def _plan_volume_deletion(
@@ -228,11 +239,13 @@ def _plan_volume_deletion(
     if volume is None or not task.status.volume_uid or volume.uid != task.status.volume_uid:
         return None
     pod = observed.pod(server)
-    is_pod_there = pod is not None and not pod.is_terminating
+    # The process may still run, but it is no member, and its volume is never mounted again.
+    is_forced = pod is not None and not pod.is_force_deleted and is_node_lost(observed, pod)
+    is_pod_there = pod is not None and (is_forced or not pod.is_terminating)
     if volume.is_terminating and not is_pod_there:
         return Wait("VolumeTerminating", f"Waiting until the old volume of {server} is gone")
     uid = pod.uid if pod is not None and is_pod_there else None
-    return DeleteVolume(server, volume.name, volume.uid, uid, leader)
+    return DeleteVolume(server, volume.name, volume.uid, uid, leader, is_forced)
 
 
 def _replacement_veto(diagnosis: Diagnosis, server: str) -> str:

@@ -1,0 +1,140 @@
+"""Requests the replacement of a server whose node is lost, or says how a user can.
+
+The request is the OneZoneTask that ``kubectl onezone replace --keep-volume`` creates. Tasks run one
+at a time, and ``reconcile.tasks`` guards the quorum.
+"""
+
+from __future__ import annotations
+
+from datetime import datetime, timedelta
+
+from onezone_operator import naming
+from onezone_operator.models.observed import Manifest, Member, ObservedZone
+from onezone_operator.models.onezone import OneZone
+from onezone_operator.models.onezonetask import OneZoneTask
+from onezone_operator.reconcile.identity import zone_uuid
+from onezone_operator.reconcile.quorum import Diagnosis, diagnose, majority
+from onezone_operator.reconcile.servers.lost_nodes import find_lost, unreachable_seconds
+from onezone_operator.reconcile.servers.topology import Topology
+from onezone_operator.reconcile.steps import CreateObject, DeleteObject, Step, Wait
+from onezone_operator.reconcile.tasks import active_task, fail
+from onezone_operator.resources.metadata import build_metadata
+
+RETRY_AFTER = timedelta(minutes=5)
+"""The pause before a failed replacement is requested again."""
+
+_TASK_TTL_SECONDS = 30 * 86_400
+
+_AWAITS_SERVERS = frozenset({"ServerNotReady", "ServerNotStarting", "CatchUp", "RolloutWaiting"})
+"""Waits that a lost node explains."""
+
+
+def plan_healing(
+    zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
+) -> Step | None:
+    """Request the next replacement that is due, or end one that has lost its purpose."""
+    lost = find_lost(zone, observed, diagnosis)
+    if (task := active_task(observed)) is not None:
+        reason = _find_reason_to_end(zone, observed, diagnosis, task, lost)
+        return fail(task, reason, now) if reason else None
+    if zone.spec.replace_unreachable_after_seconds is None:
+        return None
+    for member in lost:
+        if _find_delay(zone, observed, diagnosis, member, now):
+            continue
+        if (earlier := _find_task(observed, member)) is None:
+            return CreateObject(_build_task(zone, member), f"as the node of {member.name} is lost")
+        if earlier.metadata.deletion_timestamp is None:
+            return DeleteObject(naming.TASK_KIND, earlier.name, earlier.uid, "to try it again")
+    return None
+
+
+def explain_lost_node(zone: OneZone, observed: ObservedZone, step: Step, now: datetime) -> Step:
+    """Return the step, or in place of a wait for a lost server, how that server is replaced."""
+    if step.awaited not in _AWAITS_SERVERS:
+        return step
+    diagnosis = diagnose(observed, zone_uuid=zone_uuid(zone, observed))
+    member = next(iter(find_lost(zone, observed, diagnosis)), None)
+    if member is None:
+        return step
+    sentences = [f"{member.name} is unreachable, and its node is down or deleted"]
+    if zone.spec.replace_unreachable_after_seconds is not None:
+        delay = _find_delay(zone, observed, diagnosis, member, now)
+        sentences.append(f"Its replacement waits {delay or 'for its turn'}")
+    command = f"kubectl onezone replace {zone.name} {member.name} -n {zone.namespace}"
+    if observed.nodes:
+        sentences.append(f"If the node is gone for good: {command} --keep-volume")
+    else:  # The operator has no rights outside its namespaces.
+        sentences.append(f"If the node is gone for good, and the volume may go too: {command}")
+    return Wait("NodeLost", ". ".join(sentences), is_trouble=True)
+
+
+def _find_delay(
+    zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, member: Member, now: datetime
+) -> str:
+    """Return what the automatic replacement of a lost member waits for, or ""."""
+    limit = zone.spec.replace_unreachable_after_seconds
+    assert limit is not None
+    if not Topology(zone, observed).has_node_for(member.name):
+        return "for a node that can take it without holding a majority"
+    if unreachable_seconds(zone, observed, diagnosis, member, now) < limit:
+        return f"until it has been unreachable for {limit} seconds"
+    if diagnosis.healthy_voters < majority(len(diagnosis.voters)):
+        return "for a healthy majority"
+    if any(not other.voter and other != member for other in diagnosis.members):
+        return "until all other servers vote"
+    earlier = _find_task(observed, member)
+    if earlier is not None and earlier.status.completed_at is not None:
+        if abs(now - datetime.fromisoformat(earlier.status.completed_at)) < RETRY_AFTER:
+            return f"to be tried again: {earlier.status.message}"
+    return ""
+
+
+def _find_reason_to_end(
+    zone: OneZone,
+    observed: ObservedZone,
+    diagnosis: Diagnosis,
+    task: OneZoneTask,
+    lost: list[Member],
+) -> str:
+    """Return why a replacement must not go on, or block later tasks; else ""."""
+    if task.spec.type != "ReplaceServer":
+        return ""
+    server = task.spec.server
+    member = next((member for member in diagnosis.members if member.name == server), None)
+    is_removed = task.is_started and (member is None or member.id != task.status.server_id)
+    if is_removed and member in lost:
+        return f"The new node of {server} is lost as well"
+    if naming.AUTOMATIC_ANNOTATION not in task.metadata.annotations:
+        return ""
+    for other in observed.tasks:
+        if other.shows_first and other.spec.confirm and not other.is_finished:
+            return f"Cancelled in favour of task {other.name}"
+    is_wanted = member in lost and zone.spec.replace_unreachable_after_seconds is not None
+    if diagnosis.is_quorate and not is_removed and not is_wanted:
+        return f"Cancelled: {server} no longer has to be replaced"
+    return ""
+
+
+def _task_name(member: Member) -> str:
+    return f"{member.name}-lost-{member.id}"
+
+
+def _find_task(observed: ObservedZone, member: Member) -> OneZoneTask | None:
+    return next((task for task in observed.tasks if task.name == _task_name(member)), None)
+
+
+def _build_task(zone: OneZone, member: Member) -> Manifest:
+    annotations = {naming.AUTOMATIC_ANNOTATION: "true"}
+    return {
+        "apiVersion": naming.API_VERSION,
+        "kind": naming.TASK_KIND,
+        "metadata": build_metadata(zone, _task_name(member), annotations=annotations),
+        "spec": {
+            "zoneRef": {"name": zone.name},
+            "type": "ReplaceServer",
+            "server": member.name,
+            "keepVolume": True,
+            "ttlSecondsAfterFinished": _TASK_TTL_SECONDS,
+        },
+    }
