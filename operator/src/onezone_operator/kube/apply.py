@@ -12,6 +12,7 @@ from typing import Any
 
 from onezone_operator import naming
 from onezone_operator.errors import Conflict, FactsChanged, Forbidden, NotFound
+from onezone_operator.kube.adoption import release_fields
 from onezone_operator.kube.interface import KubeApi
 from onezone_operator.kube.rewrites import apply_and_record
 from onezone_operator.models.observed import Manifest, ObjectKey
@@ -48,6 +49,8 @@ async def apply_objects(
     """
     for manifest in manifests:
         live = seen.get((manifest["kind"], manifest["metadata"]["name"]))
+        if live is not None:
+            live = await release_fields(kube, manifest, live)
         if live is None:
             condition = {"resourceVersion": _NEVER}
         elif manifest["kind"] in _CONDITIONAL:

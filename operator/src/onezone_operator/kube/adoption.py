@@ -1,0 +1,49 @@
+"""Takes the fields of a restored object away from the tool that restored it.
+
+Whoever creates an object manages all its fields, and an apply removes only those that nobody else
+manages. So a port, a volume or an annotation that leaves the spec would stay for good.
+"""
+
+from __future__ import annotations
+
+from onezone_operator import naming
+from onezone_operator.errors import Conflict, FactsChanged, NotFound
+from onezone_operator.kube.interface import KubeApi
+from onezone_operator.models.observed import Manifest
+
+
+async def release_fields(kube: KubeApi, manifest: Manifest, live: Manifest) -> Manifest:
+    """Remove the other field managers of an object that ``manifest`` is about to adopt.
+
+    No value changes. Returns the object as it is then; ``live`` if it needs no adoption.
+
+    Raises:
+        FactsChanged: it was changed or deleted since it was read as ``live``.
+    """
+    if live["metadata"].get("ownerReferences") or not manifest["metadata"].get("ownerReferences"):
+        return live
+    live = await _patch_metadata(kube, manifest, live, {})  # The cache drops managedFields.
+    applier = {"manager": naming.FIELD_MANAGER, "operation": "Apply"}
+    entries = live["metadata"].get("managedFields") or []
+    own = [entry for entry in entries if applier.items() <= entry.items()]
+    # Without any entry, the API server would give all fields to "before-first-apply".
+    first = {
+        **applier,
+        "apiVersion": manifest["apiVersion"],
+        "fieldsType": "FieldsV1",
+        "fieldsV1": {"f:metadata": {"f:labels": {f"f:{naming.ZONE_LABEL}": {}}}},
+    }
+    return await _patch_metadata(kube, manifest, live, {"managedFields": own or [first]})
+
+
+async def _patch_metadata(
+    kube: KubeApi, manifest: Manifest, live: Manifest, fields: Manifest
+) -> Manifest:
+    kind, metadata = manifest["kind"], live["metadata"]
+    change = {"metadata": {"resourceVersion": metadata["resourceVersion"], **fields}}
+    try:
+        return await kube.patch(
+            kind, metadata["namespace"], metadata["name"], change, manager=naming.FIELD_MANAGER
+        )
+    except (Conflict, NotFound) as error:
+        raise FactsChanged(f"{kind} {metadata['name']} was changed meanwhile") from error
