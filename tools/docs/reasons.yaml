@@ -264,6 +264,9 @@ reasons:
   NoQuorum:
     means: Fewer servers answer than a majority. Nothing can be written.
     do: 'Bring the servers back: [OneZoneQuorumLost](../runbooks/OneZoneQuorumLost.md).'
+  NotRepeated:
+    means: The task or backup was [restored](restored-resources.md) without a result.
+    do: Create a new one if it is still needed.
   NoStorage:
     means: The backup has no storage.
     do: Set `spec.storage` of the backup, or `spec.backup.storage` of the zone.
