@@ -153,6 +153,7 @@ async def test_a_restore_whose_check_is_refused_says_so_and_blocks_nothing():
     world = await sealed_zone()
     world.put_secret("onezone-recovery", recovery_key=KEY)
     world.policies.append(Refuse("Job"))
+    back_up(world)  # Each attempt of a sealed backup writes a Secret before its Job is refused.
     world.ask("restore", type="Restore", location=[*world.files][-1], confirm=True, **KEY_REFERENCE)
     world.declare(replicas=5)
     await run(world, 40)

@@ -146,7 +146,7 @@ class Reconciler:
         }
         reports = await self.zone_api.read_reports(addresses)
         memory = self.memories.setdefault((zone.namespace, zone.name), ZoneMemory())
-        memory.refusals.note_generation(zone.metadata.generation)
+        memory.refusals.note_inputs(zone, observation.zone)
         observed = replace(
             await observe_refusals(self.kube, zone, observation.zone),
             refused_steps=memory.refusals.steps,

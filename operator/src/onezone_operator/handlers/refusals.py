@@ -6,6 +6,8 @@ from dataclasses import dataclass, field
 from datetime import datetime
 
 from onezone_operator.backoff import Backoff
+from onezone_operator.models.observed import ObservedZone
+from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.refusals import RefusedStep
 
 RETRY = Backoff(1.0, 10.0)
@@ -29,18 +31,21 @@ class Refusals:
     """Failed steps by ``reconcile.refusals.step_key``."""
 
     _failures: dict[str, _Failure] = field(default_factory=dict)
-    _generation: int = field(default=0, compare=False)
+    _inputs: object = field(default=None, compare=False)
 
     @property
     def steps(self) -> dict[str, RefusedStep]:
         """The steps that count as refused, the oldest first."""
         return {key: failure.refused for key, failure in self._failures.items() if failure.refused}
 
-    def note_generation(self, generation: int) -> None:
-        """Forget everything if the spec has changed, which may be the correction."""
-        if generation != self._generation:
+    def note_inputs(self, zone: OneZone, observed: ObservedZone) -> None:
+        """Forget everything if a user may have corrected the spec, the credentials or the token."""
+        credentials = observed.objects.get(("Secret", zone.auth_secret_name), {})
+        version = credentials.get("metadata", {}).get("resourceVersion")
+        inputs = zone.metadata.generation, version, observed.token
+        if inputs != self._inputs:
             self._failures.clear()
-            self._generation = generation
+            self._inputs = inputs
 
     def note_failure(
         self, key: str, refused: RefusedStep, now: datetime, *, is_answered: bool

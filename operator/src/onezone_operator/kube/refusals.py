@@ -60,6 +60,8 @@ async def _read_refusal(
                 if (condition["type"], condition["status"]) == ("ReplicaFailure", "True"):
                     since = _moment(condition.get("lastTransitionTime"))
                     return ControllerRefusal(kind, name, condition.get("message", ""), since)
+        case _:
+            pass
     return None
 
 

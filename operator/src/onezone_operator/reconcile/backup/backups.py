@@ -174,7 +174,7 @@ def _begin(
         if any(pod.seals != (zone.spec.sealing is not None) for pod in observed.pods):
             text += ", and has restarted since spec.sealing was changed"
         return _report_waiting(backup, "Waiting", text, now)
-    record = {
+    record: dict[str, Any] = {
         "started_at": timestamp(now),
         "attempts": 1,
         "server": server,
@@ -197,7 +197,11 @@ def _try_again(
     server = _choose_server(observed, diagnosis, tuple(tried), seals=_is_sealed(backup))
     if server is None:
         return _report_waiting(backup, "Waiting", f"Waiting for a healthy server. {reason}", now)
-    record = {"attempts": backup.status.attempts + 1, "server": server, "tried": tried}
+    record: dict[str, Any] = {
+        "attempts": backup.status.attempts + 1,
+        "server": server,
+        "tried": tried,
+    }
     return _status_step(
         backup, Verdict("Unknown", "Running", f"Retrying with {server}. {reason}"), now, **record
     )
@@ -254,7 +258,7 @@ def _failure(job: ObservedJob) -> str:
 
 
 def _succeed(backup: OneZoneBackup, report: dict[str, Any], now: datetime) -> Step:
-    record = {
+    record: dict[str, Any] = {
         "zone_uuid": str(report.get("zone_uuid") or "") or None,
         "index": _number(report.get("index")),
         "size": _number(report.get("size")),

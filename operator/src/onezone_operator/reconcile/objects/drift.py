@@ -22,7 +22,8 @@ def plan_drift(zone: OneZone, observed: ObservedZone, wanted: Iterable[Manifest]
     Refused ones are left out while there are others. If only those are left, the step is one of
     them, so that no caller takes the objects for written.
     """
-    differing, reasons = [], []
+    differing: list[Manifest] = []
+    reasons: list[str] = []
     refused: dict[str, Step] = {}
     for manifest in wanted:
         kind, name = manifest["kind"], manifest["metadata"]["name"]
