@@ -530,7 +530,7 @@ class Servers(Cluster):
     def check_orphaning(self) -> None:
         """Check that the StatefulSet owns no PVC, and that no volume still has to grow."""
         claims = [live for (kind, _), live in self.objects.items() if kind.endswith("VolumeClaim")]
-        if any(claim["metadata"]["ownerReferences"] for claim in claims):
+        if any(claim["metadata"].get("ownerReferences") for claim in claims):
             raise ViolationError("volumes go with the StatefulSet")
         if not self.is_late and any(each.name not in self.running() for each in self.members):
             raise ViolationError("the StatefulSet is deleted while a server is away")
