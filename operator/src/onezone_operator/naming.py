@@ -81,9 +81,13 @@ AUTOMATIC_ANNOTATION: Final = f"{GROUP}/automatic"
 """On a OneZoneTask that the operator has created, and may cancel."""
 
 KEPT_FROM_LABEL: Final = f"{GROUP}/kept-from"
+"""On the PersistentVolume of a replaced server: the name of its zone."""
+
 KEPT_AT_ANNOTATION: Final = f"{GROUP}/kept-at"
+"""On a kept PersistentVolume: when its server was replaced."""
+
 RECLAIM_POLICY_ANNOTATION: Final = f"{GROUP}/reclaim-policy"
-"""On the PersistentVolume of a replaced server: its zone, the time, and its former policy."""
+"""On a kept PersistentVolume: its former reclaim policy."""
 
 DESIRED_ANNOTATION: Final = f"{GROUP}/desired"
 """Hash of the applied manifest. Only this reveals that a field was removed from it."""

@@ -2,6 +2,7 @@
 
 import pytest
 
+from oned.model.tables import zone_history
 from oned.model.tables.entry import Change
 from oned.raft.types import ServerId
 from tests.oned.node.zone_of_nodes import Zone, attributes, running_zone, until
@@ -32,6 +33,9 @@ async def test_it_is_told_of_its_removal_and_its_successor_keeps_the_vote(
         if not is_successor_running:
             await zone.stop(name)
         leader = await zone.leader()
+        # A revert changes the zone's history, but not the one that peers compare.
+        revert = zone_history.reverted(leader.reader, 1, "revert")
+        await leader.propose(Change((revert,)), term=leader.core.term)
         before = leader.core.term, leader.configuration()
 
         old = await lost_node.start(name)

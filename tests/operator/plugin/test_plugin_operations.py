@@ -197,6 +197,11 @@ async def test_replace_tells_its_steps(run, server):
     assert server.world.replaced == {"zone-1"}
 
 
+async def test_replace_asks_to_keep_the_volume(run, server):
+    await run("replace", "zone", "zone-1", "--keep-volume", "--no-wait", works=False)
+    assert [task.spec.keep_volume for task in server.world.tasks()] == [True]
+
+
 async def test_replace_does_not_wait_when_told_so(run, server):
     answer = await run("replace", "zone", "1", "--no-wait", "-o", "yaml", works=False)
     assert answer.exit_code == 0

@@ -88,7 +88,7 @@ class Admission:
         if not (link.is_incoming and hello.initialised):
             return False
         with suppress(StorageError):  # the store has reported it
-            return hello.history == zone_history.read(self._replica.store)
+            return hello.history == zone_history.of_log(self._replica.store)
         return True
 
     def check(self, link: Link | None) -> Hello:
