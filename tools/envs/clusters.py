@@ -26,7 +26,6 @@ NAME = "onezone"
 NAMESPACE = "onezone-system"
 RELEASE = "onezone-operator"
 CHART = commands.ROOT / "charts" / "onezone-operator"
-KIND_CONFIG = kind_config.DEFAULT
 KUBECONFIG = Path.home() / ".cache" / "onezone" / "kubeconfig"
 LOCK = KUBECONFIG.parent / "lock"
 LAB_HOME = Path(os.environ.get("KINDLAB_HOME", Path.home() / ".cache" / "kindlab"))
