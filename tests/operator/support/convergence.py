@@ -308,6 +308,8 @@ def _check_status(world: World) -> None:
     is_restored = zone.spec.bootstrap or zone.spec.standby
     assert conditions.pop("Activated", None) == ("True" if is_restored else None)
     assert conditions.pop("FederationReady", None) == ("True" if world.place else None)
+    conditions.pop("ServersSpread", None)  # It depends on the nodes, not on the operation.
+    assert conditions.pop("Admitted", "True") == "True"
     assert conditions == {
         "Ready": "True",
         "Quorate": "True",
