@@ -12,6 +12,13 @@ from tests.oned.server.enrolment.conftest import Machine
 
 pytestmark = [pytest.mark.integration, pytest.mark.timeout(900)]
 
+# uvloop resolves names in C, where the test's resolver would not see them.
+CLUSTER_DNS = f"""{RESOLVER.replace(".test", ".svc")}
+import asyncio, uvloop
+uvloop.Loop.getaddrinfo = asyncio.BaseEventLoop.getaddrinfo
+uvloop.Loop._debug = False
+"""
+
 
 @pytest.fixture
 def zone(tmp_path):
@@ -68,7 +75,7 @@ def test_copies_stay_fenced_beside_originals_that_all_state_an_alias(zone):
 
 def test_restored_pod_is_fenced_then_opened_and_takes_over_only_when_activated(zone):
     original, drill = (f"s0.zone-servers.{namespace}.svc" for namespace in ("front", "drill"))
-    (zone.home / "sitecustomize.py").write_text(RESOLVER.replace(".test", ".svc"))
+    (zone.home / "sitecustomize.py").write_text(CLUSTER_DNS)
     zone.set_dns({original: "127.0.1.1", drill: "127.0.2.1"})
     state_address(zone, 0, original, ONED_NAMESPACE="front", ONED_BOOTSTRAP="s0")
     zone.start(0)

@@ -125,7 +125,10 @@ async def test_opening_waits_for_every_log_unless_a_server_is_named():
     world.ask("named", type="RecoverQuorum", server="zone-1")
     await run(world, 5)
     assert "zone-2 may have a newer log" in world.task("any").status.message
-    assert "Refused" not in world.task("any").status.model_dump_json()
+    conditions = world.task("any").status.conditions
+    assert ("Reconciling", "True") in {
+        (condition.type, condition.status) for condition in conditions
+    }
     assert "is rebuilt from zone-1" in world.task("named").status.preview[0]
 
 
