@@ -22,7 +22,9 @@ from onezone_operator.models.sealing import SEALED_SUFFIX, Unsealed
 from onezone_operator.models.status import OneZoneStatus
 from onezone_operator.reconcile.allowlist import NOT_ALLOWED, find_refused_storage
 from onezone_operator.reconcile.bootstrap.forced_bootstrap import live_request, request_of
-from onezone_operator.reconcile.identity import zone_memo, zone_origin
+from onezone_operator.reconcile.identity import zone_memo, zone_origin, zone_uuid
+from onezone_operator.reconcile.quorum import diagnose
+from onezone_operator.reconcile.servers.federation import used_token
 from onezone_operator.reconcile.verdict import Verdict, progress
 from onezone_operator.resources.storages import file_location
 
@@ -57,7 +59,10 @@ def plan_zone_memo(zone: OneZone, observed: ObservedZone) -> dict[str, str]:
     """Return the annotations to write on the OneZone; none if its memo is up to date."""
     if zone.status.zone_uuid is None:
         return {}
-    memo = build_memo(zone.metadata, _kept(zone.status), origin=zone_origin(zone, observed))
+    # A join is the last step of a plan, so its token is recorded ahead of the status.
+    token = used_token(zone, observed, diagnose(observed, zone_uuid=zone_uuid(zone, observed)))
+    status = zone.status.model_copy(update={"used_token": token})
+    memo = build_memo(zone.metadata, _kept(status), origin=zone_origin(zone, observed))
     former = zone_memo(zone, observed)
     if memo == former:
         return {}
