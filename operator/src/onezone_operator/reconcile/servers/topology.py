@@ -39,8 +39,10 @@ class Topology:
             if pod.node and not pod.is_terminating
         }
         self.size = max(zone.spec.replicas, self.replicas)
-        if self.replicas <= DOMAINS_MIN and len(self.placed) < DOMAINS_MIN:
-            # The first three get a domain each, because they remain after a scale-down.
+        has_fourth = any(len(report.members) > DOMAINS_MIN for report in observed.reports.values())
+        if self.replicas <= DOMAINS_MIN and (len(self.placed) < DOMAINS_MIN or not has_fourth):
+            # The first three get a domain each: they remain after a scale-down, and the fourth
+            # server may be refused.
             self.size = min(self.size, DOMAINS_MIN)
 
     @property
