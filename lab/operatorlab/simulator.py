@@ -73,15 +73,9 @@ class Simulator:
                 running[name] = live["metadata"]["uid"]
         for live in self.store.of_zone("Pod", namespace, zone):
             if self._needs_nodes and "deletionTimestamp" in live["metadata"]:
-                await self._finish(namespace, live["metadata"]["name"], live["metadata"]["uid"])
-
-    async def _finish(self, namespace: str, name: str, uid: str) -> None:
-        """Remove a terminating pod from its node, as the kubelet does."""
-        change = {"metadata": {"uid": uid}, "status": {"phase": "Succeeded"}}
-        await self._client.patch(
-            "Pod", namespace, name, change, manager="simulator", subresource="status"
-        )
-        await self._client.delete("Pod", namespace, name, uid=uid)
+                # A pod on a node stays until its kubelet confirms that it has stopped.
+                name, uid = live["metadata"]["name"], live["metadata"]["uid"]
+                await self._client.delete("Pod", namespace, name, uid=uid, force=True)
 
     async def _start(self, namespace: str, zone: str, live: Manifest) -> None:
         name = live["metadata"]["name"]

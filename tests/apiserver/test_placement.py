@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from lab.operatorlab.lab import Lab
-from lab.processes import wait_until
+from lab.processes import BenchmarkError, wait_until
 from onezone_operator.models.nodes import AVAILABILITY_ZONE, HOSTNAME
 from tests.apiserver.chart_roles import SYSTEM, install, render, used_by
 
@@ -73,7 +73,11 @@ def wait_for(lab: Lab, **reasons: str) -> None:
             if condition["observedGeneration"] == zone["metadata"]["generation"]
         }
 
-    wait_until(has_reasons, f"reported: {reasons}", SECONDS)
+    try:
+        wait_until(has_reasons, f"reported: {reasons}", SECONDS)
+    except BenchmarkError as error:
+        error.add_note(str(lab.zone(NAMESPACE, "zone").get("status")))
+        raise
 
 
 def drain_and_return(lab: Lab, node: str) -> None:

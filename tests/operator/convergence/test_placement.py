@@ -244,6 +244,15 @@ async def test_a_move_waits_for_health_and_a_window():
     assert most_in_one(world) == 1
 
 
+async def test_a_lost_statefulset_returns_with_its_limits():
+    world = await zone_on("a1 a2 a3 b1 c1")
+    del world.objects["StatefulSet", "zone"]
+    for server in placement(world):
+        world.kill_pod(server)
+    await settle(world)
+    assert (most_in_one(world, AVAILABILITY_ZONE), deletions(world)) == (1, 0)
+
+
 async def test_nothing_moves_with_spread_off():
     world = await zone_on("a b c", scheduling={"spread": "Off"})
     assert (most_in_one(world), spread(world).reason) == (3, "SpreadNotRequested")

@@ -214,7 +214,7 @@ class Executor:
 
     @_do.register
     async def _recreate_stateful_set(self, step: RecreateStatefulSet) -> None:
-        if read_placement(step.manifest):  # Its successor starts without limits.
+        if read_placement(step.manifest):  # Its successor may get other limits.
             await mark_current_pods(self.kube, self.zone, self.observed)
         await delete_stateful_set(self.kube, self.zone, uid=step.uid, version=step.version)
 

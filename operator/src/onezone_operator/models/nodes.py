@@ -77,12 +77,12 @@ class ObservedNode:
 
 def _meets(labels: Mapping[str, str], requirement: Mapping[str, Any]) -> bool:
     value = labels.get(requirement["key"])
-    values = requirement.get("values") or ()
-    match operator := requirement["operator"]:
-        case "In" | "NotIn":
-            return (value in values) is (operator == "In")
-        case "Exists" | "DoesNotExist":
-            return (value is not None) is (operator == "Exists")
+    values = requirement.get("values") or []
+    operator = requirement["operator"]
+    if operator in {"In", "NotIn"}:
+        return (value in values) is (operator == "In")
+    if operator in {"Exists", "DoesNotExist"}:
+        return (value is not None) is (operator == "Exists")
     try:
         difference = int(value or "") - int(values[0])
     except (ValueError, IndexError):

@@ -11,8 +11,14 @@ from collections.abc import Collection
 from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 
+from onezone_operator import naming
 from onezone_operator.models.nodes import HOSTNAME
-from onezone_operator.models.observed import Manifest, ObservedPod, ObservedZone
+from onezone_operator.models.observed import (
+    Manifest,
+    ObservedPod,
+    ObservedStatefulSet,
+    ObservedZone,
+)
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.placement import DOMAINS_MIN, Attempt, Placement, limitable_keys
 from onezone_operator.reconcile.quorum import Diagnosis, majority
@@ -52,10 +58,16 @@ class SetPlacement(Step):
 
 
 def initial_placement(zone: OneZone, observed: ObservedZone) -> Placement | None:
-    """Return the limits of a zone that has neither a StatefulSet nor volumes yet."""
-    if observed.statefulset is not None or observed.volumes:
+    """Return the limits of a new StatefulSet, unless an idle volume may be tied to a domain."""
+    if observed.statefulset is not None:
         return None
-    topology = Topology(zone, observed)
+    mounted = {f"{naming.DATA_VOLUME}-{pod.name}" for pod in observed.pods}
+    idle = {volume.name for volume in observed.volumes} - mounted
+    # Beyond three servers, the limit depends on a membership that no server reports yet.
+    if len(idle) > DOMAINS_MIN or any(observed.volume_affinity.get(name) != () for name in idle):
+        return None
+    adopting = ObservedStatefulSet(len(observed.pods), None, is_current=True)
+    topology = Topology(zone, replace(observed, statefulset=adopting))
     keys = _choose_keys(topology, Placement(), is_moving=False)
     return _build(topology, keys, None) if keys else None
 
