@@ -34,7 +34,7 @@ class Level(IntEnum):
     FITNESS = 6
     """A kept leader, a confirmed clock, forgotten guests, revocations, guests' machine types."""
     SHARED_FAULTS = 7
-    """Failures and deadlines of backups, leaps of clocks, VM records, and what orders expect."""
+    """Backups' failures and deadlines, leaps of clocks, VM records, orders' data, and reverts."""
 
 
 FIRST = min(Level).value
