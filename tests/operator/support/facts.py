@@ -103,7 +103,9 @@ def build_observed(zone: OneZone, servers: int = 3, **changes: Any) -> ObservedZ
     if reports is None:
         reports = build_reports(servers)
     voters = [each for report in reports.values() for each in report.members if each.voter]
-    limits = Placement(keys=(HOSTNAME,), limit=max(servers, zone.spec.replicas, 3) // 2)
+    is_large = servers > 3 or any(len(report.members) > 3 for report in reports.values())
+    size = max(servers, zone.spec.replicas) if is_large else 3
+    limits = Placement(keys=(HOSTNAME,), limit=size // 2)
     shape = Shape(
         zone_uuid=UUID,
         replicas=servers,
