@@ -337,8 +337,8 @@ class OneZone(Model):
     def has_second_family(self) -> bool:
         """Whether the leader Service may use the IP family that is not ``address_type``."""
         endpoint = self.spec.endpoint
-        families = endpoint.ip_families or [self.address_type]
-        return endpoint.family_policy != "SingleStack" or families != [self.address_type]
+        names_another = any(family != self.address_type for family in endpoint.ip_families or ())
+        return endpoint.family_policy != "SingleStack" or names_another
 
     @property
     def api(self) -> TlsStatus:

@@ -69,7 +69,7 @@ from onezone_operator.reconcile.objects.policies import backup_storages, plan_sp
 from onezone_operator.reconcile.protocols import choose_stage, plan_zone_endpoint
 from onezone_operator.reconcile.quorum import Diagnosis, Health, diagnose
 from onezone_operator.reconcile.refusals import explain_refusals, find_refusal, unless_refused
-from onezone_operator.reconcile.reporting.spread import note_majority
+from onezone_operator.reconcile.servers.spread import note_majority
 from onezone_operator.reconcile.results import plan_results
 from onezone_operator.reconcile.servers.federation import explain_federation, plan_join
 from onezone_operator.reconcile.servers.fencing import explain_fences, fenced_servers, plan_fence
@@ -93,6 +93,7 @@ from onezone_operator.reconcile.servers.volumes import (
     releases_volumes,
 )
 from onezone_operator.reconcile.standby import explain_standby, plan_promotion
+from onezone_operator.reconcile.steady import plan_steady
 from onezone_operator.reconcile.steps import (
     Nothing,
     ProtectObjects,
@@ -250,7 +251,7 @@ def _plan_configured(zone: OneZone, observed: ObservedZone, now: datetime) -> St
             volumes,
         )
         or optional(plan_move(zone, observed, diagnosis, shape, now))
-        or _plan_steady(zone, observed, diagnosis)
+        or plan_steady(zone, observed, diagnosis)
     )
 
 
@@ -375,31 +376,3 @@ def _blocked(reason: str) -> Wait:
         f"{naming.ALLOW_VERSION_ANNOTATION} with the version)",
         is_trouble=True,
     )
-
-
-def _plan_steady(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Step:
-    fenced = fenced_servers(observed)
-    for member in diagnosis.members:
-        if member.name in fenced:
-            continue
-        pod = observed.pod(member.name)
-        if member.name not in diagnosis.healthy or pod is None or not pod.ready:
-            trouble = f": {pod.trouble}" if pod is not None and pod.trouble else ""
-            return Wait(
-                "ServerNotReady",
-                f"Waiting for {member.name} to become ready{trouble}",
-                is_trouble=True,
-            )
-    if observed.statefulset is not None and not observed.statefulset.is_current:
-        # It is not known yet whether pods are outdated, so a rollout may still follow.
-        return Wait(
-            "StatefulSetNotObserved",
-            "Waiting for the StatefulSet's controller to observe the last change",
-        )
-    # A fence may stay for days, so it must not hide another wait.
-    if wait := explain_standby(zone, diagnosis) or explain_fences(zone, observed, diagnosis):
-        return wait
-    servers = len(diagnosis.members)
-    note = f". {advice(diagnosis)}" if is_inactive(diagnosis) else ""
-    note = note_majority(zone, observed) + note
-    return Nothing("AsDesired", f"{servers} of {zone.spec.replicas} servers, all healthy{note}")

@@ -17,7 +17,7 @@ from onezone_operator.reconcile.objects.configuration import choose_config
 from onezone_operator.reconcile.quorum import Diagnosis, Health
 from onezone_operator.reconcile.refusals import judge_admission
 from onezone_operator.reconcile.reporting.fitness import judge_fitness
-from onezone_operator.reconcile.reporting.spread import judge_spread
+from onezone_operator.reconcile.servers.spread import judge_spread
 from onezone_operator.reconcile.reporting.standing import judge_standing
 from onezone_operator.reconcile.servers.federation import judge_federation
 from onezone_operator.reconcile.servers.fencing import fenced_servers
