@@ -17,9 +17,9 @@ from onezone_operator.reconcile.allowlist import NOT_ALLOWED
 from onezone_operator.reconcile.forecast import STEPS_MAX
 from onezone_operator.reconcile.reporting.fitness import explain_fitness
 from onezone_operator.reconcile.reporting.problems import list_problems
-from onezone_operator.reconcile.servers.spread import CONDITION as SPREAD
 from onezone_operator.reconcile.servers.federation import CONDITION as FEDERATION
 from onezone_operator.reconcile.servers.fitness import read_fitness
+from onezone_operator.reconcile.servers.spread import CONDITION as SPREAD
 from onezone_operator.reconcile.steps import Nothing, Wait
 
 EXIT_UNHEALTHY = 1

@@ -13,7 +13,6 @@ from functools import partial
 from onezone_operator import compat, naming
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
-from onezone_operator.reconcile.activation import advice, is_inactive
 from onezone_operator.reconcile.allowlist import plan_not_allowed
 from onezone_operator.reconcile.backup.backup_status import plan_backup_report
 from onezone_operator.reconcile.backup.backups import (
@@ -69,10 +68,9 @@ from onezone_operator.reconcile.objects.policies import backup_storages, plan_sp
 from onezone_operator.reconcile.protocols import choose_stage, plan_zone_endpoint
 from onezone_operator.reconcile.quorum import Diagnosis, Health, diagnose
 from onezone_operator.reconcile.refusals import explain_refusals, find_refusal, unless_refused
-from onezone_operator.reconcile.servers.spread import note_majority
 from onezone_operator.reconcile.results import plan_results
 from onezone_operator.reconcile.servers.federation import explain_federation, plan_join
-from onezone_operator.reconcile.servers.fencing import explain_fences, fenced_servers, plan_fence
+from onezone_operator.reconcile.servers.fencing import plan_fence
 from onezone_operator.reconcile.servers.hibernation import plan_hibernation
 from onezone_operator.reconcile.servers.level import plan_level
 from onezone_operator.reconcile.servers.membership import (
@@ -92,7 +90,7 @@ from onezone_operator.reconcile.servers.volumes import (
     plan_volumes,
     releases_volumes,
 )
-from onezone_operator.reconcile.standby import explain_standby, plan_promotion
+from onezone_operator.reconcile.standby import plan_promotion
 from onezone_operator.reconcile.steady import plan_steady
 from onezone_operator.reconcile.steps import (
     Nothing,

@@ -9,8 +9,8 @@ from __future__ import annotations
 from typing import Any
 
 from onezone_operator import naming
-from onezone_operator.models.memo import NOT_SAVED_LABELS
 from onezone_operator.models.backups import BackupStorage
+from onezone_operator.models.memo import NOT_SAVED_LABELS
 from onezone_operator.models.observed import Manifest
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.onezonebackup import OneZoneBackup

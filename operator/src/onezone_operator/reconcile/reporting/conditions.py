@@ -17,13 +17,13 @@ from onezone_operator.reconcile.objects.configuration import choose_config
 from onezone_operator.reconcile.quorum import Diagnosis, Health
 from onezone_operator.reconcile.refusals import judge_admission
 from onezone_operator.reconcile.reporting.fitness import judge_fitness
-from onezone_operator.reconcile.servers.spread import judge_spread
 from onezone_operator.reconcile.reporting.standing import judge_standing
 from onezone_operator.reconcile.servers.federation import judge_federation
 from onezone_operator.reconcile.servers.fencing import fenced_servers
 from onezone_operator.reconcile.servers.hibernation import is_asleep
 from onezone_operator.reconcile.servers.rollout import outdated_pods
 from onezone_operator.reconcile.servers.routing import route_difference
+from onezone_operator.reconcile.servers.spread import judge_spread
 from onezone_operator.reconcile.servers.upgrade import find_blocked
 from onezone_operator.reconcile.servers.volumes import CONDITION as VOLUMES
 from onezone_operator.reconcile.servers.volumes import judge_volumes

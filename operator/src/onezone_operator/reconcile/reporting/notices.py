@@ -8,10 +8,10 @@ from __future__ import annotations
 from onezone_operator.models.status import OneZoneStatus
 from onezone_operator.reconcile.refusals import CONDITION as ADMITTED
 from onezone_operator.reconcile.reporting.fitness import CONDITION as FITNESS
-from onezone_operator.reconcile.servers.spread import CONDITION as SPREAD
-from onezone_operator.reconcile.servers.spread import CROWDED
 from onezone_operator.reconcile.servers.federation import CONDITION as FEDERATION
 from onezone_operator.reconcile.servers.federation import NEEDS_A_PERSON
+from onezone_operator.reconcile.servers.spread import CONDITION as SPREAD
+from onezone_operator.reconcile.servers.spread import CROWDED
 from onezone_operator.reconcile.servers.volumes import CONDITION as VOLUMES
 from onezone_operator.reconcile.servers.volumes import REFUSALS
 from onezone_operator.reconcile.steps import Notice
