@@ -66,7 +66,16 @@ SPECS: dict[str, dict[str, Any]] = {
     },
     "second": {
         "tls": {"enabled": True, "secretRef": {"name": "tls"}},
-        "endpoint": {"type": "LoadBalancer", "loadBalancerIP": "192.0.2.2"},
+        "endpoint": {
+            "type": "LoadBalancer",
+            "loadBalancerIP": "192.0.2.2",
+            "loadBalancerClass": "lb",
+        },
+        "labels": {"team": "cloud"},
+        "pods": {
+            "hostAliases": [{"ip": "2001:db8::7", "hostnames": ["kvm1", "kvm1.example.org"]}],
+            "dnsConfig": {"nameservers": ["192.0.2.53"], "searches": ["example.org"]},
+        },
         "scheduling": {
             "tolerations": [{"operator": "Exists"}],
             "nodeSelector": {"example.org/pool": "a"},

@@ -15,7 +15,7 @@ from onezone_operator.models.memo import read_memo
 from tests.operator.support import nodes, returning
 from tests.operator.support.admission import Refuse, RewriteImages
 from tests.operator.support.convergence import check_truth
-from tests.operator.support.lost_nodes import lose_node, return_node
+from tests.operator.support.lost_nodes import lose_node, reclaim_volumes, return_node
 from tests.operator.support.reverts import VolumeSnapshots
 from tests.operator.support.settling import settle
 from tests.operator.support.world import ZONE, World
@@ -203,6 +203,9 @@ class History:
         for key in (("StatefulSet", ZONE), ("Service", ZONE), ("Secret", f"{ZONE}-ca")):
             (owner,) = world.objects[key]["metadata"]["ownerReferences"]
             assert owner["uid"] == world.zone().metadata.uid
+        kept = {task.status.kept_volume for task in world.tasks() if task.is_finished} - {None}
+        reclaim_volumes(world)
+        assert all(("PersistentVolume", volume) in world.objects for volume in kept)
         before = world.calls
         await self._wait(3, seconds=30)
         assert world.calls == before, "a zone at rest is written"
