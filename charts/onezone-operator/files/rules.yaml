@@ -140,6 +140,7 @@
   - list
   - watch
   - create
+  - delete
 - apiGroups:
   - ''
   resources:

@@ -74,6 +74,9 @@ SLICE_MANAGED_BY_LABEL: Final = "endpointslice.kubernetes.io/managed-by"
 REWRITTEN_ANNOTATION: Final = f"{GROUP}/rewritten"
 """On an object: the fields that admission has rewritten, with the applied and the stored value."""
 
+GENERATION_ANNOTATION: Final = f"{GROUP}/generation"
+"""On a Job: the generation of the OneZone from whose spec it was built."""
+
 SKIP_DRY_RUN_ANNOTATION: Final = f"{GROUP}/skip-dry-run"
 """On a OneZone, "true": add and restart servers without a dry run of their pods."""
 
@@ -476,7 +479,7 @@ RBAC_RULES: Final[tuple[dict[str, list[str]], ...]] = (
         "resources": [f"{each}/status" for each in FIXTURE_PLURALS.values()],
         "verbs": ["patch"],
     },
-    {"apiGroups": ["batch"], "resources": ["jobs"], "verbs": ["list", "watch", "create"]},
+    {"apiGroups": ["batch"], "resources": ["jobs"], "verbs": ["list", "watch", "create", "delete"]},
     {
         "apiGroups": [""],
         "resources": ["configmaps", "secrets", "serviceaccounts"],

@@ -30,6 +30,7 @@ async def test_copy_from_before_an_upgrade_is_refused(tmp_path):
                 await zone.write("afterwards")
                 await until(lambda: all("afterwards" in attributes(node) for node in nodes))
                 assert (await zone.leader()).configuration() == members
-                assert "afterwards" not in attributes(copy)
+                # Its database may be closed: the copy sets it aside as rolled back.
+                assert copy.core.applied < (await zone.leader()).core.applied
             finally:
                 await drill.stop(NAME)

@@ -198,6 +198,31 @@ async def test_a_new_zone_says_why_it_has_no_pod(kind, reason):
     await lift(world)
 
 
+async def test_a_refused_job_gets_the_corrected_resources(world):
+    def quota(kind, _, content):
+        if kind == "Pod" and "cpu" not in content["spec"]["containers"][0]["resources"]["limits"]:
+            raise Forbidden(DENIED)
+
+    world.policies.append(quota)
+    back_up(world)
+    await run(world, 12)
+    check_shown(world, "PodRefused")
+    world.declare(jobs={"resources": {"limits": {"cpu": "1"}}})
+    await run(world, 15)
+    assert world.backups()[0].has_succeeded
+    assert world.zone().status.condition("Admitted").status == "True"
+
+
+async def test_a_zone_without_its_leader_service_is_not_ready():
+    world = World(policies=[Refuse("Service", ZONE)])
+    world.declare(replicas=1)
+    await run(world, 20)
+    assert world.voters()
+    assert world.zone().status.condition("Ready").status == "False"
+    await lift(world)
+    assert world.zone().status.condition("Ready").status == "True"
+
+
 async def test_a_brief_or_old_refusal_of_a_pod_is_not_reported(world):
     world.warn(world.objects["StatefulSet", ZONE], "FailedCreate", "long ago")
     world.step(60)

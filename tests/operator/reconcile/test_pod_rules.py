@@ -8,6 +8,7 @@ import pytest
 
 from onezone_operator.config import Allowed
 from onezone_operator.models.backups import BackupStorage
+from onezone_operator.models.memo import NOT_SAVED_LABELS
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.reconcile.allowlist import find_refused_storage, plan_not_allowed
 from tests.operator.support.facts import build_zone
@@ -46,7 +47,8 @@ def test_nothing_that_the_operator_sets_can_be_set():
     for storage in (None, {"s3": IDENTITY}):
         for template in build_templates(storage, outbound=outbound, tls={"enabled": True}).values():
             for field, entries in template["metadata"].items():
-                for key in entries:
+                # Users may give all pods Velero's label. On Jobs, the operator's value wins.
+                for key in entries.keys() - NOT_SAVED_LABELS:
                     assert ALWAYS in refusal({"pods": {field: {key: "a"}}}), key
             for container in containers(template):
                 for variable in container["env"]:

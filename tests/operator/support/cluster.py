@@ -300,7 +300,13 @@ class Cluster:
         else:
             optional = {"fireedge", "oneflow", "service-keys", "unsealed", "leader-ipv6"}
             is_optional = name.removeprefix(f"{ZONE}-") in optional
-            assert is_optional or kind in {naming.TASK_KIND, "NetworkPolicy", "Ingress", "Service"}
+            assert is_optional or kind in {
+                naming.TASK_KIND,
+                "NetworkPolicy",
+                "Ingress",
+                "Service",
+                "Job",
+            }
             del self.objects[(kind, name)]
             self.writes += 1
         self._end()

@@ -105,7 +105,7 @@ def build_observed(zone: OneZone, servers: int = 3, **changes: Any) -> ObservedZ
     voters = [each for report in reports.values() for each in report.members if each.voter]
     is_large = servers > 3 or any(len(report.members) > 3 for report in reports.values())
     size = max(servers, zone.spec.replicas) if is_large else 3
-    limits = Placement(keys=(HOSTNAME,), limit=size // 2)
+    limits = Placement(keys=(HOSTNAME,), limit=max(size // 2, 1))
     shape = Shape(
         zone_uuid=UUID,
         replicas=servers,

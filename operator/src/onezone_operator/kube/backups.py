@@ -135,6 +135,8 @@ def _job(live: Manifest, pods: list[Manifest]) -> ObservedJob:
         outcome=_termination_message(newest),
         reason=reason.strip(": "),
         trouble=_trouble(newest),
+        uid=metadata.get("uid", ""),
+        generation=(metadata.get("annotations") or {}).get(naming.GENERATION_ANNOTATION, ""),
     )
 
 

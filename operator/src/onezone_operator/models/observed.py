@@ -376,6 +376,7 @@ class ObservedJob:
         reason: why it failed, as Kubernetes reports it.
         trouble: why its pod does not run.
         refusal: why it has never had a pod.
+        generation: the value of ``naming.GENERATION_ANNOTATION``.
     """
 
     name: str
@@ -385,6 +386,8 @@ class ObservedJob:
     reason: str = ""
     trouble: str | None = None
     refusal: ControllerRefusal | None = field(default=None, kw_only=True)
+    uid: str = field(default="", kw_only=True)
+    generation: str = field(default="", kw_only=True)
 
 
 @dataclass(frozen=True, slots=True)

@@ -67,7 +67,12 @@ from onezone_operator.reconcile.objects.patches import plan_labels, plan_second_
 from onezone_operator.reconcile.objects.policies import backup_storages, plan_spare_policy
 from onezone_operator.reconcile.protocols import choose_stage, plan_zone_endpoint
 from onezone_operator.reconcile.quorum import Diagnosis, Health, diagnose
-from onezone_operator.reconcile.refusals import explain_refusals, find_refusal, unless_refused
+from onezone_operator.reconcile.refusals import (
+    explain_refusals,
+    find_refusal,
+    plan_refused_jobs,
+    unless_refused,
+)
 from onezone_operator.reconcile.results import plan_results
 from onezone_operator.reconcile.servers.federation import explain_federation, plan_join
 from onezone_operator.reconcile.servers.fencing import plan_fence
@@ -225,6 +230,7 @@ def _plan_configured(zone: OneZone, observed: ObservedZone, now: datetime) -> St
         or optional(plan_limits(zone, observed, diagnosis, shape, now))
         or plan_import_progress(zone, observed)
         or plan_bootstrap(zone, observed, shape)
+        or plan_refused_jobs(zone, observed)
         or optional(plan_finished_tasks(observed, now))
         or optional(plan_healing(zone, observed, diagnosis, now))
         or optional(plan_previews(zone, observed, diagnosis, now))

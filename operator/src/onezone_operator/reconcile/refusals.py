@@ -15,6 +15,7 @@ from onezone_operator.reconcile.steps import (
     ApplyObjects,
     CreateCredentials,
     CreateSshKey,
+    DeleteObject,
     IssueApiCertificate,
     IssueCertificates,
     Nothing,
@@ -73,6 +74,19 @@ def find_refusal(zone: OneZone, observed: ObservedZone, step: Step | None) -> Wa
 def unless_refused(zone: OneZone, observed: ObservedZone, step: Step | None) -> Step | None:
     """Return the step, or None if it has to wait for a refusal."""
     return None if find_refusal(zone, observed, step) else step
+
+
+def plan_refused_jobs(zone: OneZone, observed: ObservedZone) -> Step | None:
+    """Delete a Job whose pod is refused, once the zone's spec has changed.
+
+    A Job's template cannot be corrected. Its planner creates it again if it is still needed.
+    """
+    for job in observed.jobs:
+        is_outdated = job.generation not in {"", str(zone.metadata.generation)}
+        if is_outdated and job.state == "Running" and job.refusal is not None:
+            step = DeleteObject("Job", job.name, job.uid, "to create it from the changed spec")
+            return unless_refused(zone, observed, step)
+    return None
 
 
 def holds_servers(zone: OneZone, observed: ObservedZone, part: Step) -> bool:

@@ -22,6 +22,7 @@ from onezone_operator.resources.containers import (
     build_job_pod,
     build_resources,
 )
+from onezone_operator.resources.metadata import build_job_annotations
 from onezone_operator.resources.outbound import build_outbound_access
 from onezone_operator.resources.pod_settings import adapt_pod
 from onezone_operator.resources.storages import build_access_to
@@ -157,6 +158,7 @@ def _job(  # noqa: PLR0917 - what the two have in common
                 naming.BACKUP_LABEL: backup.uid,
                 **NOT_SAVED_LABELS,
             },
+            "annotations": build_job_annotations(zone),
             "ownerReferences": [owner],
         },
         "spec": {**spec, "template": _template(zone, backup, command, storage)},

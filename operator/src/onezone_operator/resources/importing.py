@@ -23,7 +23,7 @@ from onezone_operator.resources.containers import (
     build_resources,
     build_user,
 )
-from onezone_operator.resources.metadata import build_metadata, digest
+from onezone_operator.resources.metadata import build_job_annotations, build_metadata, digest
 from onezone_operator.resources.outbound import build_outbound_access
 from onezone_operator.resources.pod_settings import adapt_pod, build_affinity
 from onezone_operator.resources.storages import build_access_to, file_location
@@ -81,7 +81,9 @@ def build_dry_run_job(zone: OneZone, source: ImportSource) -> Manifest:
     return {
         "apiVersion": "batch/v1",
         "kind": "Job",
-        "metadata": build_metadata(zone, dry_run_name(zone, source)),
+        "metadata": build_metadata(
+            zone, dry_run_name(zone, source), annotations=build_job_annotations(zone)
+        ),
         "spec": {
             "backoffLimit": 0,
             "podFailurePolicy": {"rules": [evicted]},

@@ -23,6 +23,11 @@ def build_owner(zone: OneZone) -> dict[str, Any]:
     }
 
 
+def build_job_annotations(zone: OneZone) -> dict[str, str]:
+    """Return the annotation that tells whether a Job was built from an earlier spec."""
+    return {naming.GENERATION_ANNOTATION: str(zone.metadata.generation)}
+
+
 def build_labels(zone: OneZone) -> dict[str, str]:
     """Return the labels of an object of the zone: those of spec.labels, and the operator's."""
     return zone.spec.labels | naming.object_labels(zone.name)

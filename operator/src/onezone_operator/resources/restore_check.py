@@ -18,7 +18,7 @@ from onezone_operator.resources.containers import (
     build_job_pod,
     build_resources,
 )
-from onezone_operator.resources.metadata import build_metadata
+from onezone_operator.resources.metadata import build_job_annotations, build_metadata
 from onezone_operator.resources.outbound import build_outbound_access
 from onezone_operator.resources.pod import build_token_access
 from onezone_operator.resources.pod_settings import adapt_pod
@@ -75,7 +75,7 @@ def build_check_job(
     return {
         "apiVersion": "batch/v1",
         "kind": "Job",
-        "metadata": build_metadata(zone, name),
+        "metadata": build_metadata(zone, name, annotations=build_job_annotations(zone)),
         "spec": {
             "backoffLimit": 0 if target is None else _ARCHIVE_RETRIES,
             "podFailurePolicy": {"rules": [evicted]},

@@ -5,6 +5,7 @@ from __future__ import annotations
 from datetime import datetime
 from typing import Literal
 
+from onezone_operator import naming
 from onezone_operator.models.observed import ObservedZone
 from onezone_operator.models.onezone import OneZone
 from onezone_operator.reconcile.activation import advice, takeover
@@ -174,6 +175,8 @@ def _routing(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Ver
     if diagnosis.leader is None:
         reason = "NoLeader" if is_bootstrapped(zone, observed) else "NotBootstrapped"
         return Verdict("Unknown", reason, "There is no leader to route to")
+    if ("Service", naming.leader_service_name(zone.name)) not in observed.objects:
+        return Verdict("False", "RouteDiffers", "the leader Service does not exist")
     difference = route_difference(observed, diagnosis)
     if difference is not None:
         return Verdict("False", "RouteDiffers", difference)
