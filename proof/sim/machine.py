@@ -223,7 +223,7 @@ class Machine(Host):
 
     async def _serve(self) -> None:
         environment: Any = SimpleNamespace(
-            var=self.directory, may_bootstrap=False, server_name=self.name
+            var=self.directory, may_bootstrap=False, server_name=self.name, namespace=""
         )
         store = await database.wait_until_open(
             self.config, environment, partial(WatchedStore, self), self.engine

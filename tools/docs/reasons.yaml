@@ -547,4 +547,4 @@ events:
   ZoneRecovered: The zone is no longer degraded.
 
 # Words in the source that look like reasons and are none.
-other: ["Off", Required, Apply, Auto, AwaitingApproval, Both, Checking, ClusterIP, ConfigMap, Delete, Deployment, EndpointSlice, "False", FileSystemResizePending, HandOver, Imported, Importing, Normal, PersistentVolumeClaim, RecoverQuorum, Refused, ReleaseLeader, ReplaceServer, Restore, Retain, Secret, Service, ServiceAccount, StatefulSet, Succeeded, "True", Warning]
+other: ["Off", Required, Apply, Auto, AwaitingApproval, Both, Checking, ClusterIP, ConfigMap, Delete, Deployment, EndpointSlice, "False", FileSystemResizePending, HandOver, Imported, Importing, Job, Normal, PersistentVolumeClaim, RecoverQuorum, Refused, ReleaseLeader, ReplaceServer, Restore, Retain, Secret, Service, ServiceAccount, StatefulSet, Succeeded, "True", Warning]

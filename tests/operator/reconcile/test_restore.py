@@ -71,7 +71,8 @@ def test_the_status_has_the_reason_and_the_command():
     status = build_status(zone, observed, plan(zone, observed, NOW), NOW)
     found = status.condition("Activated")
     assert (found.status, found.reason) == ("False", "NotActivated")
-    assert found.message.endswith(f"why. Run 'kubectl exec {status.leader} -- onezone activate 0'")
+    command = f"kubectl exec -n {zone.namespace} {status.leader} -- onezone activate 0"
+    assert found.message.endswith(f"why. Run '{command}'")
     assert found.message in status.plan.message
 
 

@@ -122,7 +122,7 @@ def test_a_reported_takeover_degrades_the_zone():
     assert conditions(zone, observe(zone, None))["Degraded"].status == "False"
     found = conditions(zone, observe(zone, None, takeover="run 'onezone activate 0'"))["Degraded"]
     assert (found.status, found.reason) == ("True", "TakeoverReported")
-    assert found.message == "run 'kubectl exec zone-0 -- onezone activate 0'"
+    assert found.message == f"run 'kubectl exec -n {zone.namespace} zone-0 -- onezone activate 0'"
 
 
 def test_the_handover_is_asked_for_with_the_id_of_the_zone():

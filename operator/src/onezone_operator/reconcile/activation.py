@@ -12,7 +12,7 @@ def is_inactive(diagnosis: Diagnosis) -> bool:
     return diagnosis.leader is not None and diagnosis.leader.activation == "inactive"
 
 
-def advice(diagnosis: Diagnosis) -> str:
+def advice(diagnosis: Diagnosis, namespace: str = "") -> str:
     """Say why the leader's zone is inactive, and what activates it."""
     leader = diagnosis.leader
     if leader is None or not leader.activation_advice:
@@ -20,13 +20,16 @@ def advice(diagnosis: Diagnosis) -> str:
     if leader.standby is not None:
         text = "The zone is a read-only standby until spec.standby.promote is set"
         return ". ".join(filter(None, (text, leader.standby.warning)))
-    return _in_pod(leader.activation_advice, leader.name)
+    return _in_pod(leader.activation_advice, leader.name, namespace)
 
 
-def takeover(diagnosis: Diagnosis) -> str:
+def takeover(diagnosis: Diagnosis, namespace: str = "") -> str:
     """Say that a host reports another zone's takeover, and what to do; empty if none does."""
-    return _in_pod(diagnosis.leader.takeover, diagnosis.leader.name) if diagnosis.leader else ""
+    leader = diagnosis.leader
+    return _in_pod(leader.takeover, leader.name, namespace) if leader else ""
 
 
-def _in_pod(text: str, pod: str) -> str:
-    return text.replace("'onezone ", f"'kubectl exec {pod} -- onezone ")
+def _in_pod(text: str, pod: str, namespace: str) -> str:
+    """Make the commands in a text run in a pod. A copy's pods have the names of its original's."""
+    target = f"-n {namespace} {pod}" if namespace else pod
+    return text.replace("'onezone ", f"'kubectl exec {target} -- onezone ")

@@ -40,6 +40,6 @@ def plan_steady(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> 
     if wait := explain_standby(zone, diagnosis) or explain_fences(zone, observed, diagnosis):
         return wait
     servers = len(diagnosis.members)
-    note = f". {advice(diagnosis)}" if is_inactive(diagnosis) else ""
+    note = f". {advice(diagnosis, zone.namespace)}" if is_inactive(diagnosis) else ""
     note = note_majority(zone, observed) + note
     return Nothing("AsDesired", f"{servers} of {zone.spec.replicas} servers, all healthy{note}")

@@ -121,7 +121,7 @@ def _activated(zone: OneZone, diagnosis: Diagnosis) -> dict[str, Verdict]:
     if zone.is_closed_copy:
         verdict = Verdict("False", "CopyNotOpened", describe_closed_copy(zone))
     elif phase == "inactive":
-        verdict = Verdict("False", "NotActivated", advice(diagnosis))
+        verdict = Verdict("False", "NotActivated", advice(diagnosis, zone.namespace))
     elif phase == "asking":
         verdict = Verdict("False", "Activating", "The zone is asking whether its original is alive")
     elif phase == "activating":
@@ -222,7 +222,7 @@ def _progressing(step: Step) -> Verdict:
 
 def _degraded(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, step: Step) -> Verdict:
     """True if a voter or the leader is missing, or the operator is stuck; not while scaling up."""
-    if reported := takeover(diagnosis):
+    if reported := takeover(diagnosis, zone.namespace):
         return Verdict("True", "TakeoverReported", reported)
     if isinstance(step, Wait) and step.is_trouble:
         return Verdict("True", step.reason, step.message)

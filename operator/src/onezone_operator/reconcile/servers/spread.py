@@ -10,6 +10,7 @@ from onezone_operator.models.onezone import OneZone
 from onezone_operator.models.placement import DOMAINS_MIN, domain_keys
 from onezone_operator.reconcile.quorum import Diagnosis
 from onezone_operator.reconcile.servers.moves import choose_move, find_delay, has_tried_in_vain
+from onezone_operator.reconcile.servers.placement import MAINTENANCE_WAIT, NEW_NODE_WAIT
 from onezone_operator.reconcile.servers.topology import Topology
 from onezone_operator.reconcile.verdict import Verdict
 
@@ -17,6 +18,11 @@ CONDITION = "ServersSpread"
 
 CROWDED = frozenset({"MajorityOnOneNode", "MajorityInOneDomain"})
 """The reasons that get an Event."""
+
+_LIMIT_ENDS = (
+    f". A limit that is in the way is lifted within {NEW_NODE_WAIT.seconds // 60} minutes,"
+    f" or {MAINTENANCE_WAIT.seconds // 60} if a cordoned node may return"
+)
 
 _DOMAINS = {HOSTNAME: "node", AVAILABILITY_ZONE: "availability zone"}
 
@@ -41,7 +47,10 @@ def judge_spread(
             return Verdict("False", "MajorityOnOneNode", message)
         return Verdict("False", "MajorityInOneDomain", message)
     if waiting := [pod.name for pod in topology.pods if pod.node is None and pod.trouble]:
-        return Verdict("Unknown", "WaitingForNode", f"No node can take {', '.join(waiting)} yet")
+        message = f"No node can take {', '.join(waiting)} yet"
+        if topology.recorded and topology.recorded.keys:
+            message += _LIMIT_ENDS
+        return Verdict("Unknown", "WaitingForNode", message)
     notes = [f"{finding}, since there are fewer than three" for finding in findings]
     return Verdict("True", "NoMajority", ". ".join(["No node holds a majority", *notes]))
 
