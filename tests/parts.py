@@ -148,7 +148,11 @@ SYSTEM = (
             "tests/oned/resources/vms/lifecycle/test_interruptions.py",
             "tests/oned/resources/backups/test_chains_after_a_restore.py",
             *_files("tests/oned/resources/zone", "fsck reclaiming reclaimed_references"),
-            "tests/operator/convergence/test_sealed_backups.py",
+            *_files(
+                "tests/operator/convergence",
+                """sealed_backups placement refusals_in_a_world restored_objects neighbours
+                lost_nodes copies_in_a_world""",
+            ),
             "tests/oned/storage/test_archive.py",
             "tests/oned/storage/test_backup.py",
             "tests/oned/storage/test_damage.py",

@@ -33,6 +33,8 @@ ELSEWHERE = {
     # In test_refusals.py.
     ("events", "list"),
     ("resourcequotas", "list"),
+    # In tests/e2e/test_among_other_tools.py.
+    ("jobs", "delete"),
     # In test_placement.py.
     ("persistentvolumes", "get"),
     # In test_lost_node.py.

@@ -84,6 +84,7 @@ def check_copy(zone, copy, written):
     copy.wait_until_ready(3, timeouts.SERVER_BACK)
     assert written.items() <= copy.documents(copy.leader()).items()
     assert condition(copy, "Activated")["status"] == "False"
+    assert f"-n {copy.namespace} " in condition(copy, "Activated")["message"]
     service = kube.kubectl_json("-n", copy.namespace, "get", "service", copy.name)
     assert service["spec"]["type"] == "ClusterIP"
     with pytest.raises(kube.CommandFailed, match=zone.namespace):
@@ -184,14 +185,11 @@ def test_reverted_volumes_and_a_restored_namespace(namespace, tmp_path):
     claim = onezonebackups.CLAIM
     claim_spec = claim["spec"] | {"storageClassName": movable_volumes.CLASS}
     kube.apply(claim | {"spec": claim_spec}, "-n", namespace)
-    zone = declare(
-        namespace,
-        resources=RESOURCES,
-        jobs={"resources": RESOURCES},
-        backup={"storage": onezonebackups.STORAGE},
-    )
+    zone = declare(namespace, resources=RESOURCES, backup={"storage": onezonebackups.STORAGE})
     zone.wait_until_ready(3)
     ask(namespace, "march", zoneRef={"name": zone.name})
+    zone.wait_until_waiting_for("PodRefused")
+    zone.patch(jobs={"resources": RESOURCES})
     location = onezonebackups.wait_until_taken(namespace, "march")["location"]
     task = Task(zone, "undo", type="Restore", location=location, confirm=True)
     task.wait_until_over(timeouts.SERVER_BACK * 2)

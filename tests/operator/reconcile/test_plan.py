@@ -427,6 +427,13 @@ def test_leader_that_is_the_last_hands_over_before_its_pod_is_deleted():
     assert step.sentence.endswith("to the best server, before its pod is replaced")
 
 
+def test_former_leader_stays_until_the_route_has_left_it():
+    former = build_pod(1, revision="old")
+    route = ObservedRoute((former.address,), former.name, 3)
+    observed = replace(build_observed(ZONE), pods=pods(former), route=route)
+    assert step_of(ZONE, observed).awaited == "RolloutWaiting"
+
+
 def test_only_server_is_replaced_while_it_leads():
     zone = build_zone(replicas=1)
     observed = build_observed(zone, 1)

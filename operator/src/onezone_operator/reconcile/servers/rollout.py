@@ -106,6 +106,9 @@ def plan_rollout(
         stuck = plan_lone_server(zone, diagnosis)
         if stuck is not None:
             return stuck
+    elif chosen.ready and observed.route and chosen.address in observed.route.addresses:
+        # Its last two seconds are for kube-proxy, which begins only once the route has changed.
+        return Wait("RolloutWaiting", f"Waiting until the leader Service has left {chosen.name}")
     return ReplacePod(chosen.name, chosen.uid, is_leader, "its template changed")
 
 
