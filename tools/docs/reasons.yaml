@@ -370,7 +370,7 @@ reasons:
     means: A Secret or ConfigMap that the spec names does not exist, or lacks a key. That is checked until the spec is in force.
     do: Create what the message names; the operator continues automatically.
   RolloutWaiting:
-    means: An update waits until another server is healthy.
+    means: An update waits until another server is healthy, or until the leader Service has left the former leader.
     do: 'If it lasts, look at that server, or set the old image again: [Upgrade](../how-to/upgrade.md#if-the-new-version-does-not-start).'
   RouteDiffers:
     means: The leader Service does not route to the leader.
