@@ -14,6 +14,7 @@ import pytest
 from lab.goprograms import KUBERNETES
 from lab.operatorlab.lab import ZONES, Lab
 from lab.processes import wait_until
+from onezone_operator import naming
 from tests.apiserver.rendering import ROOT
 from tests.gitops.judges import argo_cd, kstatus
 
@@ -131,7 +132,9 @@ def test_unseen_ready_rolling_and_refused(git: Repository, request: pytest.Fixtu
     assert git.is_in_force(60)
 
 
-def test_the_operator_writes_only_the_status(git: Repository, request: pytest.FixtureRequest):
+def test_the_operator_writes_only_the_status_and_one_memo(
+    git: Repository, request: pytest.FixtureRequest
+):
     mark = git.lab.api.mark()
     git.apply()
     applied = git.zone()
@@ -149,10 +152,18 @@ def test_the_operator_writes_only_the_status(git: Repository, request: pytest.Fi
     assert git.is_in_force(120)
     assert git.pods() == set()
 
-    written = {
+    written = [
         event["objectRef"].get("subresource")
         for event in git.lab.api.requests("operator", since=mark)
         if event["verb"] not in {"get", "list", "watch"}
         and event.get("objectRef", {}).get("resource") == "onezones"
-    }
-    assert written == {"status"}
+    ]
+    assert set(written) == {"status", None}
+    zone = json.loads(git.kubectl("get", "onezone/zone", "-ojson", "--show-managed-fields").stdout)
+    (owned,) = (
+        entry["fieldsV1"]
+        for entry in zone["metadata"]["managedFields"]
+        if entry["manager"] == naming.FIELD_MANAGER and "subresource" not in entry
+    )
+    assert owned.keys() == {"f:metadata"}
+    assert owned["f:metadata"]["f:annotations"].keys() - {"."} == {f"f:{naming.MEMO_ANNOTATION}"}
