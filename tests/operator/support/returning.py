@@ -22,7 +22,11 @@ def save(world: World, kinds: Collection[str] | None = None) -> Saved:
     saved = {}
     for (kind, name), live in world.objects.items():
         metadata = live["metadata"]
-        is_wanted = kind not in {"Pod", "Job", "Node", "PersistentVolume"} if kinds is None else kind in kinds
+        is_wanted = (
+            kind not in {"Pod", "Job", "Node", "PersistentVolume"}
+            if kinds is None
+            else kind in kinds
+        )
         if not is_wanted or "deletionTimestamp" in metadata:
             continue
         kept = metadata.keys() & {"labels", "annotations", "finalizers"}
