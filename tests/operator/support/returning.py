@@ -38,7 +38,7 @@ def save(world: World, kinds: Collection[str] | None = None) -> Saved:
 
 
 def bring_back(world: World, saved: Saved) -> None:
-    """Create the saved objects anew, in place of those with their names."""
+    """Create the saved objects again, in place of those with their names."""
     for (kind, name), manifest in copy.deepcopy(saved).items():
         manifest["metadata"]["creationTimestamp"] = timestamp(world.now)
         world.put(kind, name, manifest)

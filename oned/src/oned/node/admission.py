@@ -79,7 +79,7 @@ class Admission:
         """Whether the peer is a removed server whose name a newer member has taken.
 
         The leader would mistake it for that member with another disk, and demote the member. IDs
-        only grow within a history. Whoever answers at the member's address is the member, so a
+        only grow within a history. The process at the member's address is the member, so a
         server that is added again with its old disk is still adopted.
         """
         hello, member = link.hello, self._replica.core.configuration.named(link.name)

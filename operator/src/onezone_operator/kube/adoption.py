@@ -1,6 +1,6 @@
 """Takes the fields of a restored object away from the tool that restored it.
 
-Whoever creates an object manages all its fields, and an apply removes only those that nobody else
+The creator of an object manages all its fields, and an apply removes only those that nobody else
 manages. So a port, a volume or an annotation that leaves the spec would stay for good.
 """
 

@@ -15,7 +15,7 @@ from onezone_operator.resources.rewrites import read_rewrites, with_rewrites
 async def apply_and_record(
     kube: KubeApi, manifest: Manifest, *, live: Manifest | None, condition: dict[str, str]
 ) -> None:
-    """Apply a manifest under a precondition, and once more if admission has rewritten it anew.
+    """Apply a manifest under a precondition, and again if the record of rewrites has changed.
 
     Raises:
         Conflict: the precondition does not hold.

@@ -1,7 +1,7 @@
 """The memo: an annotation with the part of a resource's status that cannot be observed again.
 
 Backup tools bring a resource back with its annotations, but with a new UID and without its status.
-Whoever may edit a resource may also edit its memo, so each reader checks what it takes from one.
+Anyone who may edit a resource may edit its memo, so each reader checks what it takes from one.
 """
 
 from __future__ import annotations
