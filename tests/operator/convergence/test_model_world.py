@@ -170,7 +170,7 @@ async def test_route_is_repaired_when_the_hook_fails():
     assert world.zone().status.condition("RoutingInSync").status == "True"
 
 
-async def test_route_of_a_later_term_is_left_alone():
+async def test_route_of_a_later_term_goes_to_the_confirmed_leader():
     world = await grown(3)
     world.hook_works = False
     live = world.objects[("EndpointSlice", "zone-leader")]
@@ -179,8 +179,9 @@ async def test_route_of_a_later_term_is_left_alone():
     for _ in range(10):
         world.step()
         await world.run_pass()
-    assert live["endpoints"] == [{"addresses": ["10.9.9.9"]}]
-    assert world.zone().status.condition("RoutingInSync").status == "False"
+    annotations = world.objects["EndpointSlice", "zone-leader"]["metadata"]["annotations"]
+    assert annotations[naming.TERM_ANNOTATION] == str(world.term)
+    assert world.zone().status.condition("RoutingInSync").status == "True"
 
 
 async def test_new_image_replaces_followers_first():
