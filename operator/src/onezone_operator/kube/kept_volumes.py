@@ -1,4 +1,4 @@
-"""Keeps the PersistentVolume of a replaced server, whose PVC must make way for a new one."""
+"""Keeps the PersistentVolume of a replaced server when its PVC is deleted."""
 
 from __future__ import annotations
 
