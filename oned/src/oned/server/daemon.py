@@ -228,7 +228,7 @@ async def _stay_fenced(
     """
     store, fence = await database.wait_until_open(config, environment), stop_events.fence
     async with _serve_as_fenced(config, environment, store):
-        _log.warning("fenced: this server takes no part in its zone", file=str(fence.path))
+        _log.warning("fenced: this server does not join its zone", file=str(fence.path))
         await stopping.first(stop_events.stopped.wait(), fence.wait(up=False))
     return 0 if stop_events.stopped.is_set() else None
 

@@ -130,7 +130,7 @@ def _rebuilding_task(zone: OneZone, observed: ObservedZone) -> OneZoneTask | Non
 
 
 def _plan_fences(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Fence restored pods. They stay, because a backup tool may still fill their volumes."""
+    """Return the step that fences a restored pod. A backup tool may still fill its volume."""
     for pod in observed.pods if zone.is_closed_copy else ():
         if not (pod.is_fenced or pod.is_terminating):
             return FenceServer(pod.name, pod.uid, is_fenced=True)
