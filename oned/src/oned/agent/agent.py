@@ -60,7 +60,8 @@ class Agent:
         record = Journal(self._system, self._leader, order)
         await self._leader.keep_mark(order.get("mark", ""))
         await record.receive()
-        deadline, shown = clock() + order["timeout_seconds"] + _GRACE_SECONDS, ""
+        deadline = clock() + order["timeout_seconds"] + _GRACE_SECONDS
+        shown = ""
         while (result := await record.result()) is None:
             if (lock := await record.try_lock()) is not None:
                 try:

@@ -37,7 +37,9 @@ async def check(mounts: Mounts, query: Check) -> Result:
 
 class _Checking:
     def __init__(self, mounts: Mounts, query: Check) -> None:
-        self._mounts, self._query, self._system = mounts, query, mounts.system
+        self._mounts = mounts
+        self._query = query
+        self._system = mounts.system
         self._health = mounts.system.facet(HEALTH)
         self._migration_ports = setup.MIGRATION_PORTS
         now = self._system.now()
@@ -46,11 +48,15 @@ class _Checking:
         )
 
     async def run(self) -> Checked:
-        query, found, health = self._query, self._found, self._health
+        query = self._query
+        found = self._found
+        health = self._health
         account = await health.account()
         found["has_new_groups"] = bool(account.next_groups - account.groups)
-        datastores, logins = query.get("datastores", ()), query.get("logins", {})
-        agents, networks = query.get("fence_agents", ()), query.get("networks", ())
+        datastores = query.get("datastores", ())
+        logins = query.get("logins", {})
+        agents = query.get("fence_agents", ())
+        networks = query.get("networks", ())
         parts = [
             _findings(self._setup(), name="its setup"),
             *(_findings(self._datastore(it), f"Datastore {it['id']}: ") for it in datastores),
@@ -67,7 +73,8 @@ class _Checking:
         *lists, _ = await asyncio.gather(*parts, self._stamp_all(query.get("stamps", ())))
         found["findings"] = [line for each in lists for line in each or ()][:FINDINGS_MAX]
         if "listen" in query:
-            first, last = self._migration_ports, self._migration_ports[::-1]
+            first = self._migration_ports
+            last = self._migration_ports[::-1]
             found["ports"] = health.listen([first, last] if query["listen"] == "all" else [last])
         elif query.get("close"):
             health.listen([])
@@ -75,7 +82,8 @@ class _Checking:
         return found
 
     async def _setup(self) -> list[str]:
-        role, findings = self._query.get("role"), list[str]()
+        role = self._query.get("role")
+        findings = list[str]()
         if role:
             versions = {it: await self._health.version(it) for it in setup.PROGRAMS}
             findings += setup.programs(versions)
@@ -125,7 +133,8 @@ class _Checking:
         await asyncio.gather(*(_findings(stamp(cast("Measure", it))) for it in places))
 
     async def _visit(self, visit: Visit) -> None:
-        host, ports = visit["host"], visit["ports"]
+        host = visit["host"]
+        ports = visit["ports"]
         reached = await asyncio.gather(*(self._health.can_connect(host, it) for it in ports))
         self._found["ports"] = [port for port, is_open in zip(ports, reached) if not is_open]
 
@@ -137,7 +146,8 @@ async def _findings(
     part: Awaitable[Iterable[str] | None], prefix: str = "", *, name: str = "it"
 ) -> list[str]:
     """Run one part. An error is a finding too."""
-    task, seconds = asyncio.ensure_future(part), round(PART_SECONDS * patience.longest())
+    task = asyncio.ensure_future(part)
+    seconds = round(PART_SECONDS * patience.longest())
     try:
         await asyncio.wait([task], timeout=seconds)
         if not task.done():

@@ -18,12 +18,14 @@ _POLL = Backoff(first=0.002, most=0.1)
 @asynccontextmanager
 async def locked(system: System, path: str) -> AsyncIterator[Lock]:
     """Hold a lock that everybody holds only briefly."""
-    waited, delay = 0.0, _POLL.first
+    waited = 0.0
+    delay = _POLL.first
     while (lock := await system.try_lock(path)) is None:
         if waited > _LOCK_SECONDS:
             raise Unavailable(f"{path} stays locked. To see by whom, run on the host: lslocks")
         await asyncio.sleep(delay)
-        waited, delay = waited + delay, _POLL.after(delay)
+        waited = waited + delay
+        delay = _POLL.after(delay)
     try:
         yield lock
     finally:

@@ -43,11 +43,13 @@ class Reporter:
     async def stream(
         self, hypervisor: str, interval_seconds: float
     ) -> AsyncGenerator[Report, None]:
-        watch, is_first = DomainWatch(self._system), True
+        watch = DomainWatch(self._system)
+        is_first = True
         while True:
             await self._leader.check()
             due = clock() + interval_seconds
-            host, is_first = await self._describe(hypervisor, is_first=is_first), False
+            host = await self._describe(hypervisor, is_first=is_first)
+            is_first = False
             await watch.may_have_changed()
             last = await self._complete(host)
             host.pop("usage", None)
@@ -70,7 +72,8 @@ class Reporter:
                 self._system.check_storage, self._datastores, SPACE_SECONDS
             )
         except (Failed, Stalled) as error:
-            problems, warnings = [str(error)], []
+            problems = [str(error)]
+            warnings = []
         report["problems"] += problems
         report["warnings"] += warnings
         if report["attributes"].get("SWTPM") == "YES":

@@ -70,7 +70,8 @@ class Server:
         return json.loads(line) if line.endswith(b"\n") else None
 
     def _receive(self, request: dict[str, Any]) -> None:
-        number, name = request.pop("id"), request.pop("call")
+        number = request.pop("id")
+        name = request.pop("call")
         calls = self._orders if name == "run" else self._other_calls
         if name == "ping":
             self._send({"id": number})

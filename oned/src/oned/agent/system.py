@@ -27,7 +27,8 @@ class Facet(Generic[T]):
     """
 
     def __init__(self, name: str, *, linux: str = "") -> None:
-        self.name, self.linux = name, linux or f"oned.agent.linux.{name}"
+        self.name = name
+        self.linux = linux or f"oned.agent.linux.{name}"
 
 
 class Lock(Protocol):

@@ -75,7 +75,8 @@ class Attempt:
                 timer = loop.call_later(LOOK_SECONDS, look)
 
         async with asyncio.timeout(None) as limit:
-            token, timer = _current.set(self), loop.call_later(LOOK_SECONDS, look)
+            token = _current.set(self)
+            timer = loop.call_later(LOOK_SECONDS, look)
             try:
                 yield
             finally:
@@ -116,5 +117,6 @@ class Connector(aiohttp.TCPConnector):
         if attempt.is_abandoned:  # in this very turn of the loop, so it is not cancelled yet
             connection.close()
             raise TimeoutError
-        attempt.is_unsent, attempt.transport = False, connection.transport
+        attempt.is_unsent = False
+        attempt.transport = connection.transport
         return connection

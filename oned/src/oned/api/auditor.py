@@ -74,12 +74,15 @@ class Auditor:
     """One for each server."""
 
     def __init__(self, dispatcher: Dispatcher) -> None:
-        self._changes, self._leader = dispatcher.changes, dispatcher.leader
+        self._changes = dispatcher.changes
+        self._leader = dispatcher.leader
         self._services = services = dispatcher.changes.services
-        self._database, self._audit = services.database, services.audit
+        self._database = services.database
+        self._audit = services.audit
         self._tasks: list[asyncio.Task[None]] = []
         self._batch: _Batch | None = None
-        self._term, self._logged = -1, 0
+        self._term = -1
+        self._logged = 0
         self._seen: int | None = None
         self._trimmer: tuple[int, Trimmer] | None = None
 
@@ -105,7 +108,8 @@ class Auditor:
         """On the leader, write the records of the changes since the last time to the log."""
         database = self._database
         if not database.leads() or self._is_standby():
-            self._term, self._seen = -1, records.last_id(database.reader)
+            self._term = -1
+            self._seen = records.last_id(database.reader)
             return
         if self._term != database.term:
             last = self._seen if self._seen is not None else records.last_id(database.reader)
@@ -120,7 +124,8 @@ class Auditor:
     async def store_notes(self) -> None:
         """Have the leader store the notes that wait. A batch is repeated until it has."""
         self._audit.count_omitted()
-        services, waiting = self._services, self._audit.waiting
+        services = self._services
+        waiting = self._audit.waiting
         while (waiting or self._batch) and not (services.zone_disabled or services.is_read_only):
             if services.level < RECORDS.level:
                 waiting.clear()
@@ -135,7 +140,9 @@ class Auditor:
             self._batch = None
 
     def _next_batch(self) -> _Batch:
-        waiting, notes, size = self._audit.waiting, list[Record](), 0
+        waiting = self._audit.waiting
+        notes = list[Record]()
+        size = 0
         while waiting and len(notes) < BATCH_RECORDS and size < BATCH_CHARACTERS:
             notes.append(waiting.popleft())
             size += len(notes[-1].objects) + len(notes[-1].details)
@@ -156,9 +163,11 @@ class Auditor:
 
     async def trim(self) -> None:
         """On the leader, delete the records that are too old or too many."""
-        services, term = self._services, self._database.term
+        services = self._services
+        term = self._database.term
         may_write = self._database.leads() and not (services.zone_disabled or services.is_read_only)
-        known, self._trimmer = self._trimmer, None
+        known = self._trimmer
+        self._trimmer = None
         if may_write and self._term == term and self._logged:
             trimmer = known[1] if known and known[0] == term else Trimmer(self._changes)
             await trimmer.trim(self._logged)

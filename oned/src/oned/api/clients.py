@@ -31,7 +31,8 @@ class Clients:
     """Tells where requests come from. One for each server."""
 
     def __init__(self, proxies: Sequence[IPv4Network | IPv6Network], vault: Vault) -> None:
-        self._proxies, self._vault = proxies, vault
+        self._proxies = proxies
+        self._vault = vault
 
     def address(self, request: web.BaseRequest) -> str:
         """Return the client's address. Use this instead of ``request.remote``."""

@@ -32,7 +32,8 @@ class Dispatcher:
     def __init__(self, services: Services, registry: Registry, forwarder: Forwarder) -> None:
         self.changes = Changes(services)
         self.leader = Leader(services, forwarder)
-        self._registry, self._now = registry, services.sources.now
+        self._registry = registry
+        self._now = services.sources.now
         self._system = SystemMethods(registry, services.turns, self.answer)
         self._authentication = Authentication(services)
         self._in_progress = CallsInProgress()
@@ -42,7 +43,9 @@ class Dispatcher:
 
     async def answer(self, envelope: Envelope) -> Response:
         """Parse, authenticate, route, execute and answer one call. Errors become responses."""
-        started, request, caller = self._now(), None, None
+        started = self._now()
+        request = None
+        caller = None
         try:
             request = await parse.whole(envelope, self._registry)
             if isinstance(request, SystemRequest):  # It has no session, and runs on any server.

@@ -76,7 +76,8 @@ class HttpCalls:
         limits = services.config.xmlrpc
         self.body_max = min(limits.message_size, BODY_MAX)
         self.is_stopping = False
-        self._database, self._turns = services.database, services.turns
+        self._database = services.database
+        self._turns = services.turns
         self._clients = services.clients
         self._rejected = services.metrics.reject
         self._dispatcher = dispatcher
@@ -107,7 +108,8 @@ class HttpCalls:
 
     async def handle_simple(self, connection: SimpleConnection, body: bytes) -> None:
         """Like ``handle``, for a request that needs none of its checks."""
-        task, turns = asyncio.current_task(), self._turns
+        task = asyncio.current_task()
+        turns = self._turns
         assert task is not None
         self._in_progress.add(task)
         self.set_busy(connection.handler, is_busy=True)

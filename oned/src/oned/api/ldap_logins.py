@@ -54,7 +54,9 @@ class DirectoryLogins:
     """Verifies the sessions of LDAP users. One for each server."""
 
     def __init__(self, services: Services, changes: Changes, leader: Leader) -> None:
-        self._services, self._changes, self._leader = services, changes, leader
+        self._services = services
+        self._changes = changes
+        self._leader = leader
         self._lookups: dict[str, asyncio.Future[Entry | Failure | None]] = {}
         self._waiting: Counter[str] = Counter()
 
@@ -64,7 +66,8 @@ class DirectoryLogins:
         Raises:
             Failure: the directory or the leader cannot be asked.
         """
-        services, authenticator = self._services, self._services.authenticator
+        services = self._services
+        authenticator = self._services.authenticator
         name = authenticator.directory_name(
             session, services.database.reader, address, again=for_follower
         )
@@ -77,7 +80,8 @@ class DirectoryLogins:
             try:
                 await self._synchronize(session, address, account, may_forward=not for_follower)
             except Failure:  # Without the master, a slave lets users in with the rights they had.
-                may_write, reader = services.membership.writes_shared, services.database.reader
+                may_write = services.membership.writes_shared
+                reader = services.database.reader
                 if may_write or not directory_users.has_only_gained(reader, account):
                     raise
         user = users.by_name(services.database.reader, name) if account else None
@@ -107,7 +111,8 @@ class DirectoryLogins:
     ) -> None:
         database = self._services.database
         if database.leads():
-            method, arguments = directory_users.SYNCHRONIZE, [msgspec.json.encode(account).decode()]
+            method = directory_users.SYNCHRONIZE
+            arguments = [msgspec.json.encode(account).decode()]
             try:
                 await self._changes.carry_out(method, arguments, SERVER, lambda: SERVER)
             except ProposalError:
@@ -117,7 +122,8 @@ class DirectoryLogins:
             if reason := await self._leader.post(
                 PATH, session.encode(), _NO_USER, address=address, is_slow=True
             ):
-                code, text = Code.INTERNAL, reason.decode()
+                code = Code.INTERNAL
+                text = reason.decode()
                 raise Failure(
                     code,
                     text,
@@ -131,12 +137,14 @@ class DirectoryLogins:
 
     async def _look_up(self, session: str, address: str) -> Entry | None:
         """Ask the directory. Concurrent calls of one session share the lookup."""
-        lookup, waiting = self._lookups.get(session), self._waiting
+        lookup = self._lookups.get(session)
+        waiting = self._waiting
         is_full = lookup is None and len(self._lookups) >= LOOKUPS_MAX
         if is_full or waiting.total() >= WAITING_MAX or waiting[address] >= WAITING_EACH:
             raise transient("Cannot process request, too many logins wait for LDAP, try again")
         if lookup is None:
-            path, result = self._services.config.ldap_file, Future[Entry | Failure | None]()
+            path = self._services.config.ldap_file
+            result = Future[Entry | Failure | None]()
             # A daemon, so that a hanging directory cannot delay this server's exit.
             threading.Thread(
                 target=lambda: result.set_result(_verify(path, session)), daemon=True

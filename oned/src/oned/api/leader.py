@@ -18,8 +18,10 @@ _SLOW_DISKS_SECONDS = 1.5
 
 class Leader:
     def __init__(self, services: Services, forwarder: Forwarder) -> None:
-        self._database, self._now = services.database, services.sources.now
-        self._forwarder, self._clients = forwarder, services.clients
+        self._database = services.database
+        self._now = services.sources.now
+        self._forwarder = forwarder
+        self._clients = services.clients
 
     async def endpoint(self, wait: float) -> str | None:
         """Wait up to ``wait`` seconds for another server to lead, and return its endpoint.

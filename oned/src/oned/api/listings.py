@@ -100,7 +100,8 @@ def _shown(listing: Listing, found: list[Row]) -> Iterator[str]:
 
 def chunk(rows: Iterator[Row], characters: int = CHUNK) -> tuple[list[Row], bool]:
     """Read rows until they fill a chunk. Also return whether they ran out first."""
-    found, size = [], 0
+    found = []
+    size = 0
     for row in rows:
         found.append(row)
         size += len(str(row[1]))

@@ -58,7 +58,9 @@ class ProviderLogins:
     """One for each server, also without a provider: it may lead those that have one."""
 
     def __init__(self, services: Services, changes: Changes, leader: Leader) -> None:
-        self._services, self._changes, self._leader = services, changes, leader
+        self._services = services
+        self._changes = changes
+        self._leader = leader
 
     def sign(self, *facts: str) -> str:
         """Return a value that only the zone's servers can compute. Raises ``Failure``."""
@@ -88,7 +90,8 @@ class ProviderLogins:
 
     async def _try(self, sign_on: _SignOn) -> User | None:
         """Return None if the leader has changed, or this server is behind."""
-        services, person = self._services, sign_on.person
+        services = self._services
+        person = sign_on.person
         if services.zone.value.is_read_only or services.database.leads():
             try:
                 return await self._carry_out(sign_on)
@@ -137,7 +140,9 @@ class ProviderLogins:
         return sign_on
 
     async def _carry_out(self, sign_on: _SignOn) -> User:
-        services, changes, person = self._services, self._changes, sign_on.person
+        services = self._services
+        changes = self._changes
+        person = sign_on.person
         spent = (sign_on.attempt, sign_on.request)
         user = provider_users.check(services.database.reader, person)
         if user and changes.read(provider_users.is_spent, user.oid, *spent):

@@ -143,7 +143,8 @@ class ApiServer:
         Raises:
             OSError: the address cannot be bound.
         """
-        limits, tls = self._config.xmlrpc, self._config.api_tls
+        limits = self._config.xmlrpc
+        tls = self._config.api_tls
         server = web.Server(
             continuing(self._handle),
             request_factory=_request,

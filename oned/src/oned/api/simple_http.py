@@ -50,10 +50,8 @@ def read_head(text: bytes) -> tuple[int, bool, str] | None:
     headers = dict(line.lower().split(b": ", 1) for line in lines)
     if len(headers) < len(lines) or not headers.keys() >= {b"host", b"content-length"}:
         return None
-    stays_open, forwarded_for = (
-        headers.get(b"connection") != b"close",
-        headers.get(b"x-forwarded-for", b""),
-    )
+    stays_open = headers.get(b"connection") != b"close"
+    forwarded_for = headers.get(b"x-forwarded-for", b"")
     return int(headers[b"content-length"]), stays_open, forwarded_for.decode()
 
 
@@ -86,12 +84,15 @@ class SimpleConnection(asyncio.Protocol):
         self.handler = handler
         self.address = self.forwarded_for = ""
         self.stays_open = True
-        self._answer, self._connections = answer, connections
-        self._body_max, self._idle_seconds = body_max, idle_seconds
+        self._answer = answer
+        self._connections = connections
+        self._body_max = body_max
+        self._idle_seconds = idle_seconds
         self._loop = asyncio.get_running_loop()
         self._unread = b""
         self._call: asyncio.Task[None] | None = None
-        self._is_reading, self._is_streaming = True, False
+        self._is_reading = True
+        self._is_streaming = False
         self._has_ended = False
         self._writable: asyncio.Event | None = None
         self._body_timer: asyncio.TimerHandle | None = None

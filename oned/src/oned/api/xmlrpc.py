@@ -203,7 +203,8 @@ def _calls(parameters: etree._Element, limits: Limits) -> tuple[bytes | Fault, .
 
 def _single_call(item: etree._Element) -> bytes | Fault:
     members = {it.findtext("name"): it.find("value") for it in item.iterfind("struct/member")}
-    method, parameters = members.get("methodName"), members.get("params")
+    method = members.get("methodName")
+    parameters = members.get("params")
     data = None if parameters is None else parameters.find("array/data")
     if method is None or data is None:
         return Fault(FaultCode.TYPE, "A call is a struct with methodName and the array params")

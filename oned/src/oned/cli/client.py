@@ -216,7 +216,8 @@ class Client:
             ClientError: the server refused, or the download is incomplete.
         """
         token = base64.b64encode(self.session.encode()).decode()
-        digest, size = hashlib.sha256(), 0
+        digest = hashlib.sha256()
+        size = 0
         patient = self.at(self.endpoint, timeout_seconds=max(BACKUP_SECONDS, self.timeout_seconds))
         asked = {"Authorization": f"Basic {token}", "X-One-Backup": form, "X-One-Deposit": deposit}
         with patient.answer("GET", "/backup", None, asked) as response:
@@ -243,12 +244,14 @@ class Client:
             )
         is_current = headers.get("X-One-Current") != "no"
         _print_warnings(headers.get_all("Warning", []))
-        index, sealed = headers.get("X-One-Index", ""), headers.get("X-One-Sealed", "")
+        index = headers.get("X-One-Index", "")
+        sealed = headers.get("X-One-Sealed", "")
         return FetchedBackup(index, digest.hexdigest(), size, is_current, sealed)
 
     def _post(self, request: bytes) -> tuple[bytes, http.client.HTTPMessage]:
         with self.answer("POST", None, request, {"Content-Type": "text/xml"}) as response:
-            status, reason = response.status, response.reason
+            status = response.status
+            reason = response.reason
             body = response.read(MAXIMUM_ANSWER + 1)
             if notes := response.headers.get_all("Warning"):
                 _print_warnings(notes)
@@ -325,7 +328,8 @@ class Client:
     def _connection(self) -> tuple[http.client.HTTPConnection, str]:
         try:
             url = urlsplit(self.endpoint.strip())
-            host, port = (url.hostname or "").encode("idna").decode(), url.port
+            host = (url.hostname or "").encode("idna").decode()
+            port = url.port
         except ValueError:
             host = ""
         if not host or url.scheme not in {"http", "https"} or re.search("[^!-~]", host + url.path):

@@ -35,7 +35,8 @@ def hardware_address(interface: str, links: Links | None = None) -> str | bytes 
 def plan_addresses(request: Request, links: Links) -> list[tuple[str, ...]]:
     commands: list[tuple[str, ...]] = []
     for floating in request.addresses:
-        link, device = _link(floating.interface, links), ("dev", floating.interface)
+        link = _link(floating.interface, links)
+        device = ("dev", floating.interface)
         found = [it for it in (link or {}).get("addr_info", ()) if "local" in it]
         present = [ip_interface(f"{it['local']}/{it['prefixlen']}") for it in found]
         if request.side is Side.FOLLOWER:

@@ -44,7 +44,8 @@ def skip_ids(call: Call, report: Report) -> None:
         return
     ids = [*_ids(_DOMAIN, report["domains"] or ()), *_ids(_DIRECTORY, report["directories"])]
     limit = min(restored + IDS_AHEAD_MAX, counters.OID_MAX - 1)
-    highest, table = max((oid for oid in ids if oid <= limit), default=-1), Vm.KIND.table
+    highest = max((oid for oid in ids if oid <= limit), default=-1)
+    table = Vm.KIND.table
     if highest > max(counters.last_oid(call.reader, table), call.reader.last_id(table) or -1):
         draft = Draft(call)
         call.ids[table] = highest

@@ -50,14 +50,16 @@ LATER: tuple[str, ...] = ()
 """What 0.2 refused by such lists is supported, or declared with its attribute."""
 LATER_METHODS: dict[str, str] = {}
 
-BRIDGE_NETWORKS_MAX, BRIDGE_TEXT_MAX = 1024, 2 << 20
+BRIDGE_NETWORKS_MAX = 1024
+BRIDGE_TEXT_MAX = 2 << 20
 Extents: TypeAlias = Mapping[tuple[int, str], int]
 
 DISK_OPTIONS = ("SIZE", "DEV_PREFIX", "TARGET", "READONLY", "CACHE", "IO", "DISCARD")
 OF_NETWORKS = r"(?i)network|lease|address"
 CHECKPOINT_SECONDS = 5.0
 MOUNTED = ("shared", "qcow2")
-ORDERS_LEVEL, VLANS_LEVEL = levels.Level.VMS, levels.Level.HOSTS
+ORDERS_LEVEL = levels.Level.VMS
+VLANS_LEVEL = levels.Level.HOSTS
 
 document_pool = schema.metadata.tables["document_pool"]
 group_pool = schema.metadata.tables["group_pool"]
@@ -192,7 +194,8 @@ def vm_rules_xml(reader: Reader, vm: int) -> str:
 def publish(draft: Draft, app: App, market: Marketplace) -> None:
     image = files.origin(draft.call, app, market)
     app.source = files.new_source(draft.call, app, market)
-    app.size, app.format = image.size, image.format
+    app.size = image.size
+    app.format = image.format
     files.order_copy(draft, app, market, image)
 
 

@@ -40,7 +40,8 @@ class Zombies:
             self._tasks.start(("zombies", host_id), partial(self._protect, host_id, target, found))
 
     async def _protect(self, host_id: int, target: Target, domains: dict[int, str]) -> None:
-        uuids, answers = list(domains.values()), dict[str, Footprint]()
+        uuids = list(domains.values())
+        answers = dict[str, Footprint]()
         for first in range(0, len(uuids), DOMAINS_AT_ONCE):
             query = Footprints(query="footprints", uuids=uuids[first : first + DOMAINS_AT_ONCE])
             result = await self._links.ask(target, query, SERVER.uid)

@@ -25,7 +25,8 @@ def parse(text: str) -> tuple[dict[str, str], list[int]]:
     Nothing is expanded. Quotes count only at the start of a value, and "#" only at that of a line.
     """
     text = re.sub(r"\r\n?", "\n", text)
-    variables, invalid = {}, []
+    variables = {}
+    invalid = []
     for line in _LINE.finditer(text):
         name = (line["name"] or "").rstrip()
         if line["bare"] is not None and _VARIABLE.fullmatch(name) and "\0" not in line[0]:

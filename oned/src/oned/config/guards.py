@@ -61,7 +61,8 @@ def read_lists(
     }
     lists = dict(defaults)
     for resource in RESOURCES:
-        name, default = resource + suffix, defaults.get(resource, ())
+        name = resource + suffix
+        default = defaults.get(resource, ())
         if name not in attributes:
             continue
         lines = _read_paths(attributes, name, findings)
@@ -119,7 +120,8 @@ def read_operations(
     lists: dict[str, str] = {}
     decided_by: dict[str, str] = {}
     for right in ("admin", "manage", "use"):  # The strictest list wins.
-        name, text = f"VM_{right.upper()}_OPERATIONS", getattr(given, right)
+        name = f"VM_{right.upper()}_OPERATIONS"
+        text = getattr(given, right)
         line = attributes.line(name)
         words = _WORD.findall(text.lower())
         known = [word for word in words if word in OPERATIONS]

@@ -35,7 +35,8 @@ _SERVER_ID = re.compile(
     re.MULTILINE | re.IGNORECASE,
 )
 
-_FREE_TEXT, _NAME = kinds.Text(), kinds.Text(required=True)
+_FREE_TEXT = kinds.Text()
+_NAME = kinds.Text(required=True)
 
 _PACKAGED = Path(__file__).with_name("oned.conf")
 _DRIVERS = Path(__file__).with_name("drivers.conf")
@@ -187,7 +188,8 @@ class _Reader:
         values[name] = section.settings(**inner)
 
     def _value(self, item: Field[Any], label: str, text: str, line: int) -> Any:
-        kind, meant = item.metadata[METADATA].kind, self._as_meant(item, label, text, line)
+        kind = item.metadata[METADATA].kind
+        meant = self._as_meant(item, label, text, line)
         try:
             value = kind.parse(meant)
         except ValueError as error:
@@ -208,7 +210,8 @@ class _Reader:
 
     def _as_meant(self, item: Field[Any], label: str, text: str, line: int) -> str:
         """Strip stray quotes and spaces, except where a working setup may depend on them."""
-        kind, stripped = item.metadata[METADATA].kind, bare(text)
+        kind = item.metadata[METADATA].kind
+        stripped = bare(text)
         if stripped == text:
             return text
         if '"{}"'.format(text.replace('"', '\\"')) not in self.source:

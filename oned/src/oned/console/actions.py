@@ -16,7 +16,8 @@ from oned.model.calls.failures import Code, Failure, FailureKind, wrong_paramete
 from oned.resources.vms.methods import actions as vm_actions
 from oned.template import Template
 
-ENABLE, DISABLE = 0, 1
+ENABLE = 0
+DISABLE = 1
 _RETRY = 2
 _REFUSALS_SHOWN = 5
 
@@ -52,7 +53,8 @@ async def carry_out(viewer: Viewer, asked: Action) -> Json:
 
 
 def _call(viewer: Viewer, asked: Action) -> tuple[str, *tuple[str | int, ...]]:
-    oid, target = asked.id, asked.target
+    oid = asked.id
+    target = asked.target
     match asked.action:
         case "create":
             extra = _answers(viewer, viewer.document("one.template.info", oid), asked.inputs)
@@ -81,7 +83,8 @@ def _call(viewer: Viewer, asked: Action) -> tuple[str, *tuple[str | int, ...]]:
 
 def _answers(viewer: Viewer, template: etree._Element, given: dict[str, str]) -> str:
     """Check the answers to a template's user inputs, and render them as attributes."""
-    questions, extra = user_inputs(template), Template()
+    questions = user_inputs(template)
+    extra = Template()
     if unknown := given.keys() - questions.keys():
         raise wrong_parameter(f"The template has no user input {min(unknown)[:40]}")
     for name, question in questions.items():

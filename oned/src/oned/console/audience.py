@@ -76,7 +76,8 @@ def describe(call: Call, found: PoolObject, access: Access | None = None) -> lis
 
 
 def _for_tenant(call: Call, found: PoolObject, audience: Audience) -> Iterator[str]:
-    caller, cause = call.caller, ", by an administrator's rule"
+    caller = call.caller
+    cause = ", by an administrator's rule"
     own = {ALL, INDIVIDUAL | caller.uid, *(GROUP | gid for gid in caller.groups)}
     known = sorted(it for it, rule in audience.items() if it in own or rule is None)[:NAMED_MAX]
     for selector in known:

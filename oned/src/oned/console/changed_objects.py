@@ -63,7 +63,8 @@ class Journal:
 
     def _applied(self, changes: Sequence[RowChange]) -> None:
         for change in changes:
-            table, oid = change.table, int(change.key or 0)
+            table = change.table
+            oid = int(change.key or 0)
             if table in _PARTS_OF_VMS:
                 table, oid = Vm.KIND.table, oid // _PARTS_OF_VMS[table]
             changed = self._changed[table]

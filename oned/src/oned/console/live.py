@@ -90,7 +90,8 @@ _log = structlog.get_logger()
 
 class Pages:
     def __init__(self, services: Services, shared: Shared) -> None:
-        self._services, self._shared = services, shared
+        self._services = services
+        self._shared = shared
         most = max(services.config.xmlrpc.max_conn // CONNECTIONS_PER_PAGE, 1)
         self._shares = Shares(most, PER_USER)
         self._open: set[_Page] = set()
@@ -134,7 +135,9 @@ class Pages:
 
 class _Page:
     def __init__(self, socket: web.WebSocketResponse, viewer: Viewer, shared: Shared) -> None:
-        self._socket, self._viewer, self._shared = socket, viewer, shared
+        self._socket = socket
+        self._viewer = viewer
+        self._shared = shared
         self._ended: asyncio.Future[tuple[int, str]] = asyncio.Future()
         self._views: dict[tuple[str, Query], asyncio.Task[None]] = {}
 
@@ -213,7 +216,8 @@ class _Page:
         sent = b""
         while True:
             if (stamp := (viewer.rights(), viewer.every(REREAD_SECONDS), view.stamp())) != seen:
-                seen, work = stamp, viewer.work()
+                seen = stamp
+                work = viewer.work()
                 result, failure = await viewer.charged(_read(view), work)
                 if (message := msgspec.json.encode({"key": key} | result)) != sent:
                     if failure:

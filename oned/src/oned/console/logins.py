@@ -42,7 +42,8 @@ class _Credentials(Struct, forbid_unknown_fields=True):
 
 class Logins:
     def __init__(self, api: Internals) -> None:
-        self._api, self._services = api, api.services
+        self._api = api
+        self._services = api.services
         self._factors = SecondFactors(api)
         self._unrecorded: set[asyncio.Task[None]] = set()
 
@@ -69,7 +70,8 @@ class Logins:
     async def log_in(self, request: web.BaseRequest) -> web.Response:
         """Check a password or login token as the API does, with its limit on guesses."""
         given = await guards.read_json(request, _Credentials)
-        address, turns = self._services.clients.address(request), self._services.turns
+        address = self._services.clients.address(request)
+        turns = self._services.turns
         holder = await turns.run(Work(turns.account(address)), self._check(given, address))
         return self.admit(request, holder)
 
@@ -81,7 +83,8 @@ class Logins:
 
     async def offer_factor(self, request: web.BaseRequest) -> web.Response:
         """Begin the enrolment of a user who is logged in. It ends like a login, with a code."""
-        services, viewer = self._services, await self.viewer(request)
+        services = self._services
+        viewer = await self.viewer(request)
         if (holder := services.tickets.check(str(viewer.ticket), services.database.reader)) is None:
             raise LoggedOut
         if second_factors.has_one(holder.user):
@@ -95,7 +98,8 @@ class Logins:
 
         If a code is still needed, the answer is a 401 with a ``challenge``.
         """
-        address, has_code = self._services.clients.address(request), holder.proof is Proof.CODE
+        address = self._services.clients.address(request)
+        has_code = holder.proof is Proof.CODE
         if not has_code and second_factors.is_asked(self._services.database.reader, holder.user):
             asked = self._factors.ask(holder, address)
             return guards.json_response(asked | {"error": "Enter your second factor's code"}, 401)
@@ -134,7 +138,8 @@ class Logins:
 
     async def log_out(self, request: web.BaseRequest) -> web.Response:
         """End the login on this server at once, and in the zone as soon as it has a leader."""
-        services, session = self._services, request.cookies.get(COOKIE, "")
+        services = self._services
+        session = request.cookies.get(COOKIE, "")
         ticket = Ticket.parse(session)
         if ticket and (holder := services.tickets.check(session, services.database.reader)):
             services.tickets.end(ticket)

@@ -58,7 +58,8 @@ class Names:
 
     async def visible(self, noun: str, ids: list[int]) -> set[int]:
         """Return those of these objects that the user may see."""
-        table, allowed = kinds()[noun].table, self._condition(noun)
+        table = kinds()[noun].table
+        allowed = self._condition(noun)
         sql = (
             f"SELECT oid FROM {table} INDEXED BY {table}_access"  # noqa: S608 (constants)
             f" WHERE oid IN (SELECT value FROM json_each(?)) AND ({allowed.sql or 1})"
@@ -79,7 +80,8 @@ class Names:
         return known
 
     def _select(self, noun: str, column: str, condition: str, value: str | int | None) -> list[Any]:
-        call, kind = self._call, kinds()[noun]
+        call = self._call
+        kind = kinds()[noun]
         if not call.has(kind.level):
             return []
         visible = self._condition(noun)

@@ -74,7 +74,8 @@ async def of_objects(
     viewer: Viewer, affected: Mapping[str, list[Affected]]
 ) -> list[dict[str, Any]]:
     """Name the affected objects that the user may see, and count those beyond ``NAMED``."""
-    names, items = Names(viewer), []
+    names = Names(viewer)
+    items = []
     for objects in affected.values():
         first = objects[0]
         page = _PAGES.get(first.noun, "")

@@ -49,7 +49,8 @@ class Console:
     ) -> None:
         self._api = api = server.internals
         settings = api.services.config.console
-        journal, assets = Journal(feed), Assets(settings.novnc)
+        journal = Journal(feed)
+        assets = Assets(settings.novnc)
         problems = problems or ProblemIndex(server.changes, feed)
         self._shared = Shared(journal, Cache(journal), peers.Survey(), assets, report, problems)
         self._logins = Logins(api)
@@ -91,7 +92,8 @@ class Console:
                 raise Refusal(503, "This server stops")  # noqa: TRY301
             return await self._route(request)
         except Failure as failure:
-            refusal, is_unknown = Refusal.of(failure), failure.kind is FailureKind.UNKNOWN
+            refusal = Refusal.of(failure)
+            is_unknown = failure.kind is FailureKind.UNKNOWN
         except StorageError:
             refusal = Refusal(503, failures.NO_DATABASE)
         except Refusal as error:

@@ -41,11 +41,13 @@ class Answer(Struct, forbid_unknown_fields=True):
 
 class SecondFactors:
     def __init__(self, api: Internals) -> None:
-        self._api, self._services = api, api.services
+        self._api = api
+        self._services = api.services
 
     def ask(self, holder: Holder, address: str) -> Json:
         """Return a challenge, with a new factor if the user has none. Raises ``Refusal``."""
-        services, user = self._services, holder.user
+        services = self._services
+        user = holder.user
         secret = factors.secret_of(user, services.vault.cipher())
         if factors.has_one(user) and not factors.generator(secret):
             self._record(holder, address, "UNSUPPORTED_FACTOR")

@@ -101,7 +101,10 @@ class Selection:
         filters: Sequence[tuple[Column, Classifier]] = (),
         sort: str = "",
     ) -> None:
-        self._viewer, self._cache, self._pool, self._filters = viewer, cache, pool, filters
+        self._viewer = viewer
+        self._cache = cache
+        self._pool = pool
+        self._filters = filters
         self._sort = sort.removeprefix("-") or "id"
         self._is_reversed = sort.startswith("-") if sort else pool.newest_first
         self._ids, self._keys = array("i"), list[Any]()  # by ID
@@ -117,11 +120,15 @@ class Selection:
 
     async def refresh(self) -> None:
         """Raises ``Failure`` if the API refuses the list, or if it has no such order."""
-        viewer, pool, journal = self._viewer, self._pool, self._cache.journal
+        viewer = self._viewer
+        pool = self._pool
+        journal = self._cache.journal
         if self._sort not in {"id", *pool.sorts, *pool.row_sorts}:
             raise wrong_parameter(f'This list cannot be sorted by "{self._sort}"')
         self._listing: Listing = viewer.read(*pool.method)
-        chosen, joined, table = self._listing.chosen, viewer.versions(*pool.joined), pool.kind.table
+        chosen = self._listing.chosen
+        joined = viewer.versions(*pool.joined)
+        table = pool.kind.table
         keys = self._sort in pool.row_sorts and joined
         basis = viewer.rights(), chosen.condition, chosen.parameters, keys
         changed = journal.since(table, self._seen) if basis == self._basis else None
@@ -132,7 +139,8 @@ class Selection:
             await self._read_again(sorted(changed))
         self._basis = basis
         if joined != self._joined:
-            self._joined, self._rows = joined, {}
+            self._joined = joined
+            self._rows = {}
 
     def counts(self) -> dict[str, int]:
         return {name: self._groups.count(code) for code, name in enumerate(self._pool.groups)}
@@ -168,7 +176,8 @@ class Selection:
 
     async def _bodies(self, ids: list[int], characters: int) -> AsyncIterator[list[Row]]:
         """Yield the stored XML of those of these objects that still exist, a turn at a time."""
-        ids, at = sorted(ids), 0
+        ids = sorted(ids)
+        at = 0
         while batch := ids[at : at + BATCH]:
             listing = self._part(f"oid IN ({numbers(frozenset(batch))})", BATCH)
             found, _ = listings.first_rows(self._reader(), listing, characters)
@@ -178,7 +187,8 @@ class Selection:
             await pause()
 
     async def _read_rows(self, ids: list[int]) -> dict[int, dict[str, Any]]:
-        pool, rows = self._pool, {}
+        pool = self._pool
+        rows = {}
         show = Listing(self._listing.chosen).show if pool.is_stored else self._listing.show
         async for found in self._bodies(ids, listings.CHUNK):
             for element in parse(f"<POOL>{show(found)}</POOL>").iterfind(pool.kind.root):
@@ -187,7 +197,8 @@ class Selection:
 
     async def _values(self, column: Column, ids: list[int]) -> dict[int, Any]:
         """Return a column's values of the objects that still exist."""
-        listing, known = self._listing, dict[int, Any]()
+        listing = self._listing
+        known = dict[int, Any]()
         # Without stored short forms, a VM is rendered for this user alone.
         is_shared = listing.chosen.source or callable(self._pool.group_of)
         if is_shared:
@@ -196,13 +207,15 @@ class Selection:
         values = {oid: known[oid] for oid in ids if oid in known}
         async for found in self._bodies([oid for oid in ids if oid not in values], SEARCHED):
             for row in found:
-                oid, text = int(row[0] or 0), str(row[1]) if is_shared else listing.show([row])
+                oid = int(row[0] or 0)
+                text = str(row[1]) if is_shared else listing.show([row])
                 values[oid] = known[oid] = column(text)
         return values
 
     async def _matching(self, condition: str) -> AsyncIterator[_Found]:
         """Yield the objects that pass the filters, in ascending order."""
-        pool, last = self._pool, -1
+        pool = self._pool
+        last = -1
         while groups := await self._next_groups(f"oid > {last} AND {condition}"):
             last = next(reversed(groups))
             ids = [oid for oid, group in groups.items() if group]
@@ -231,14 +244,18 @@ class Selection:
         return {row[0]: group_of.get(row[1:], "busy") for row in rows}
 
     async def _read_all(self) -> None:
-        ids, keys, groups = array("i"), list[Any](), bytearray()
+        ids = array("i")
+        keys = list[Any]()
+        groups = bytearray()
         codes = {name: code for code, name in enumerate(self._pool.groups)}
         async for found in self._matching("1"):
             ids.extend(found.ids)
             keys += found.keys
             groups.extend(map(codes.__getitem__, found.groups))
         ranks = sorted(range(len(ids)), key=keys.__getitem__)
-        self._ids, self._keys, self._rows = ids, keys, {}
+        self._ids = ids
+        self._keys = keys
+        self._rows = {}
         self._order = array("i", map(ids.__getitem__, ranks))
         self._groups = bytearray(map(groups.__getitem__, ranks))
 
@@ -262,7 +279,8 @@ class Selection:
             del self._order[rank], self._groups[rank], self._ids[at], self._keys[at]
 
     def _insert(self, oid: int, group: str, key: Any) -> None:
-        rank, at = bisect_left(self._order, (key, oid), key=self._rank), bisect_left(self._ids, oid)
+        rank = bisect_left(self._order, (key, oid), key=self._rank)
+        at = bisect_left(self._ids, oid)
         self._order.insert(rank, oid)
         self._groups.insert(rank, self._pool.groups.index(group))
         self._ids.insert(at, oid)

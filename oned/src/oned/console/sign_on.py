@@ -64,8 +64,11 @@ class SignOn:
     def __init__(
         self, api: Internals, settings: OidcSettings, logins: Logins, zone: ProviderLogins
     ) -> None:
-        self._api, self._services, self._settings = api, api.services, settings
-        self._logins, self._zone = logins, zone
+        self._api = api
+        self._services = api.services
+        self._settings = settings
+        self._logins = logins
+        self._zone = zone
         self._provider = Provider(settings, api.services.sources)
         self._waiting: Counter[str] = Counter()
         self._answered: OrderedDict[str, None] = OrderedDict()
@@ -76,7 +79,8 @@ class SignOn:
 
     async def begin(self, request: web.BaseRequest) -> web.Response:
         """Answer with the provider's URL for a new attempt."""
-        services, sources = self._services, self._services.sources
+        services = self._services
+        sources = self._services.sources
         self._api.dispatcher.changes.read(provider_users.check_level)
         # The attempts of a browser's tabs share the cookie.
         browser = request.cookies.get(COOKIE, "")
@@ -98,7 +102,9 @@ class SignOn:
     async def finish(self, request: web.BaseRequest) -> web.Response:
         """Check the provider's answer, and log its user in."""
         answer = await guards.read_json(request, _Answer)
-        services, settings, name = self._services, self._settings, ""
+        services = self._services
+        settings = self._settings
+        name = ""
         address = services.clients.address(request)
         try:
             with self._place(address):
@@ -135,7 +141,8 @@ class SignOn:
 
     def _attempt(self, request: web.BaseRequest, answer: _Answer) -> tuple[str, Challenge]:
         """Return the attempt that an answer with a code belongs to, or raise ``Rejected``."""
-        found, browser = _STATE.fullmatch(answer.state), request.cookies.get(COOKIE, "")
+        found = _STATE.fullmatch(answer.state)
+        browser = request.cookies.get(COOKIE, "")
         if found and not self._zone.is_open(found[1]):
             raise Rejected("the login took too long")
         is_formed = found and _BROWSER.fullmatch(browser)

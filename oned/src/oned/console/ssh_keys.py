@@ -70,7 +70,8 @@ def _decoded(text: str) -> bytes:
 
 def _fields(data: bytes) -> list[bytes]:
     """Split a key into its strings, each of which follows its length. A cut key has none."""
-    fields, at = [], 0
+    fields = []
+    at = 0
     while at < len(data):
         end = at + _LENGTH + int.from_bytes(data[at : at + _LENGTH])
         fields.append(data[at + _LENGTH : end])

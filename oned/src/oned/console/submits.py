@@ -103,7 +103,8 @@ async def carry_out(viewer: Viewer, submit: Submit) -> Json:
     With an error, ``is_unknown`` says that the form may have been carried out nevertheless, and
     ``can_retry`` that the page should send it again.
     """
-    form, answer = _open(viewer, submit), None
+    form = _open(viewer, submit)
+    answer = None
 
     async def send(call: ApiCall) -> int:
         return await viewer.write(call.method, *call.parameters)
@@ -130,7 +131,8 @@ async def _send_once(form: Form, submit: Submit) -> int:
     if submit.attempt != "first":
         if not is_current:
             raise failures.transient(failures.NO_LEADER)
-        reader, now = viewer.services.database.reader, viewer.services.now()
+        reader = viewer.services.database.reader
+        now = viewer.services.now()
         if (answer := receipts.answer_to(reader, viewer.uid, submit.key, now)) is not None:
             return answer
     try:

@@ -72,13 +72,17 @@ class Viewer:
     def __init__(self, api: Internals, session: str, address: str) -> None:
         if (ticket := Ticket.parse(session)) is None:
             raise LoggedOut
-        self.api, self.services, self.ticket, self._address = api, api.services, ticket, address
+        self.api = api
+        self.services = api.services
+        self.ticket = ticket
+        self._address = address
         self._checked: tuple[Hashable, Caller] | None = None
         self.uid, self.payer = self.caller.uid, Payer.of(self.caller)
 
     @property
     def caller(self) -> Caller:
-        services, database = self.services, self.services.database
+        services = self.services
+        database = self.services.database
         if database.is_removed:
             raise Refusal(503, REMOVED)
         if not services.tickets.is_current(self.ticket):
@@ -179,7 +183,8 @@ class Viewer:
         """
         self.call(name).require(LOGOUTS.level, "Acting from the console")  # it needs tickets
         session = f"{self.ticket}/{key}" if key else str(self.ticket)
-        body, work = xmlrpc.client.dumps((session, *parameters), name), self.work()
+        body = xmlrpc.client.dumps((session, *parameters), name)
+        work = self.work()
         answer = await self.charged(self.api.dispatcher.answer(Envelope(body.encode(), work)), work)
         assert isinstance(answer, bytes)
         try:

@@ -93,7 +93,9 @@ class AskingFirst:
     """
 
     def __init__(self, driver: Driver, shell: Shell, changes: Changes) -> None:
-        self._driver, self._shell, self._changes = driver, shell, changes
+        self._driver = driver
+        self._shell = shell
+        self._changes = changes
 
     async def prepare(self) -> None:
         await self._driver.prepare()

@@ -43,7 +43,9 @@ class BackupSurveys:
     def __init__(
         self, changes: Changes, links: Links, tasks: Tasks, attempted: Callable[[], None]
     ) -> None:
-        self._changes, self._links, self._tasks = changes, links, tasks
+        self._changes = changes
+        self._links = links
+        self._tasks = tasks
         self._attempted = attempted
 
     def follow_datastore(self, oid: int) -> None:
@@ -75,7 +77,10 @@ class Survey:
     """One attempt to compare a datastore. Each ``turn`` asks another host, if there are several."""
 
     def __init__(self, changes: Changes, ask: Ask, datastore: int, turn: int = 0) -> None:
-        self._changes, self._send, self._oid, self._turn = changes, ask, datastore, turn
+        self._changes = changes
+        self._send = ask
+        self._oid = datastore
+        self._turn = turn
         self._errors: dict[Directory, str] = {}
         self._waiting: list[Directory] = []
         self._is_silent = False
@@ -120,7 +125,8 @@ class Survey:
 
     async def _compare(self, directory: Directory) -> None:
         known = self._changes.read(comparison.known_sources, directory)
-        labels, later = await self._list("labels", directory.name), []
+        labels = await self._list("labels", directory.name)
+        later = []
         for source, label in labels.items():
             if source not in known and stored.LABEL.fullmatch(label):
                 details = await self._ask("backup", directory.name, source, BackupDetails)

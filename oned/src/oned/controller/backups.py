@@ -16,10 +16,12 @@ PAUSE_SECONDS = 0.25
 
 class BackupQueue:
     def __init__(self, changes: Changes) -> None:
-        self._changes, self._services = changes, changes.services
+        self._changes = changes
+        self._services = changes.services
         self._turns = Turns()
         self._is_empty = False
-        self._has_changed, self._has_moves = asyncio.Event(), asyncio.Event()
+        self._has_changed = asyncio.Event()
+        self._has_moves = asyncio.Event()
 
     def rows_changed(self) -> None:
         self._has_changed.set()

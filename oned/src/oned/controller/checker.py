@@ -36,7 +36,8 @@ from oned.resources.networks.model import Network
 from oned.resources.reactions.fencing import jobs
 from oned.transactions.changes import Changes
 
-_NETWORKS, _DATASTORES = Network.KIND.table, Datastore.KIND.table
+_NETWORKS = Network.KIND.table
+_DATASTORES = Datastore.KIND.table
 TABLES = (_NETWORKS, _DATASTORES, Cluster.KIND.table)
 
 CHECK_SECONDS = 85
@@ -59,14 +60,19 @@ class Checker:
     def __init__(
         self, changes: Changes, links: Links, tasks: Tasks, monitor: Monitor, *, is_automatic: bool
     ) -> None:
-        self._changes, self._links, self._tasks, self._monitor = changes, links, tasks, monitor
+        self._changes = changes
+        self._links = links
+        self._tasks = tasks
+        self._monitor = monitor
         self._is_automatic = is_automatic
         self._reports = changes.services.observed.hosts
         timeouts = changes.services.config.timeouts
         factor = max(timeouts.factor("libvirt"), timeouts.factor("mount"))
-        self._ask, self._seconds = partial(ask, links, factor), round(CHECK_SECONDS * factor)
+        self._ask = partial(ask, links, factor)
+        self._seconds = round(CHECK_SECONDS * factor)
         self._planner = Planner()
-        self._is_loaded, self._has_changes = asyncio.Event(), asyncio.Event()
+        self._is_loaded = asyncio.Event()
+        self._has_changes = asyncio.Event()
         self._unread: set[tuple[str, int]] = set()
         """The changed rows that the planner has not seen. They are read only for real hosts."""
         self._states: dict[int, int] = {}
@@ -185,7 +191,8 @@ class Checker:
             self._has_changes.clear()
             if self._planner.hosts and self._changes.services.level >= FINDINGS.level:
                 await self._read_rows()
-                has_changed, self._planner.has_changed = self._planner.has_changed, False
+                has_changed = self._planner.has_changed
+                self._planner.has_changed = False
                 for oid in sorted(self._planner.hosts if has_changed else self._returned):
                     self._begin_if_due(oid)
                     await asyncio.sleep(0)
@@ -245,7 +252,8 @@ class Checker:
     def _record(self, call: Call, oid: int, done: Examination, is_requested: bool) -> None:
         if oid not in self._reports or done.plan.host is None:
             raise Unreachable(f"Host [{oid}] has stopped reporting during the check")
-        before, device = findings.load(call, oid), done.plan.host.device
+        before = findings.load(call, oid)
+        device = done.plan.host.device
         kept = before.on_request if before.device == device and not is_requested else ()
         found = Findings(done.plan.basis, tuple(done.findings), device, (*kept, *done.on_request))
         findings.record(call, oid, found, self._reports[oid][1]["warnings"])

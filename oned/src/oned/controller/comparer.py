@@ -86,7 +86,9 @@ class Comparer:
         self, changes: Changes, links: Links, tasks: Tasks, progressed: Callable[[], None]
     ) -> None:
         self._progressed = progressed
-        self._changes, self._links, self._tasks = changes, links, tasks
+        self._changes = changes
+        self._links = links
+        self._tasks = tasks
         self._is_restored = comparison.was_restored(self._reader)
         self._sites: sources.Sites | None = None
         self._has_other_zone = True
@@ -244,7 +246,8 @@ class Comparer:
         config = self._changes.services.config
         query = self._sites.query(source, str(config.datastore_location))
         factor = max(config.timeouts.factor(name) for name in ("ssh", "libvirt", "mount"))
-        by_vm, errors = dict[int, Sighting](), list[str]()
+        by_vm = dict[int, Sighting]()
+        errors = list[str]()
         for _ in range(PAGES_MAX):
             result = await self._links.ask(Target(SSH, host), query, SERVER.uid, factor)
             if result["outcome"] != "done":

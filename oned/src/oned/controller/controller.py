@@ -69,7 +69,9 @@ from oned.resources.vms.schedules.model import JOB_SCHEDULES, SCHEDULES
 from oned.resources.vms.steps.migration.tables import MARKS
 from oned.transactions.changes import Changes
 
-_HOSTS, _DATASTORES, _VMS = Host.KIND.table, Datastore.KIND.table, Vm.KIND.table
+_HOSTS = Host.KIND.table
+_DATASTORES = Datastore.KIND.table
+_VMS = Vm.KIND.table
 _IMAGES = Image.KIND.table
 
 FOLLOWED = frozenset(
@@ -253,13 +255,15 @@ class _Leadership:
         if table == orders.TABLE:
             self.sender.follow(str(key), OpenOrder.parse(body) if body else None)
         elif table == _HOSTS:
-            oid, host = int(key or 0), Host.parse(body) if body else None
+            oid = int(key or 0)
+            host = Host.parse(body) if body else None
             self._monitor.follow_host(oid, host)
             self.host_fencer.follow_host(oid, host)
             self.checker.follow_host(oid, host)
             self._offers.put_host(oid, host)
         else:
-            oid, datastore = int(key or 0), Datastore.parse(body) if body else None
+            oid = int(key or 0)
+            datastore = Datastore.parse(body) if body else None
             self._monitor.follow_datastore(oid, datastore)
             self._backup_surveys.follow_datastore(oid)
             self._offers.put_datastore(oid, datastore)
@@ -285,10 +289,13 @@ class Controller:
         checks_hosts: bool = False,
         host_probe: HostProbe | None = None,
     ) -> None:
-        self._checks_hosts, self._host_probe = checks_hosts, host_probe
+        self._checks_hosts = checks_hosts
+        self._host_probe = host_probe
         if host_probe:
             drivers = {SSH: host_probe, **drivers}
-        self._shell, self._probe, self._endpoint = shell, probe, endpoint
+        self._shell = shell
+        self._probe = probe
+        self._endpoint = endpoint
         self._changes = changes
         self._services = changes.services
         self._drivers = {

@@ -19,7 +19,8 @@ _log = structlog.get_logger()
 
 class Evacuator:
     def __init__(self, changes: Changes, offers: Offers) -> None:
-        self._changes, self._offers = changes, offers
+        self._changes = changes
+        self._offers = offers
 
     async def run(self, host_id: int) -> int:
         """Make one pass over a host's VMs. Return how many should restart elsewhere but cannot."""

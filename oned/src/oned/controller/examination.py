@@ -42,7 +42,8 @@ class Examination:
 
     async def run(self) -> None:
         """Raise ``Unreachable`` if the host does not answer."""
-        plan, subjects = self.plan, self.plan.subjects.copy()
+        plan = self.plan
+        subjects = self.plan.subjects.copy()
         down = [it.name for it in plan.peers if it.name not in self.peers]
         logins = subjects.get("logins", {})
         subjects["logins"] = {host: it for host, it in logins.items() if host not in down}

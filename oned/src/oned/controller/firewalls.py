@@ -42,7 +42,8 @@ ANSWER_SECONDS = 130.0
 PORTS_PER_ENTRY = 64
 GROUPS_PER_ENTRY = 256
 
-_GROUPS, _NETWORKS = SecurityGroup.KIND.table, Network.KIND.table
+_GROUPS = SecurityGroup.KIND.table
+_NETWORKS = Network.KIND.table
 TABLES = frozenset({PORTS.name, GENERATIONS.name, _GROUPS, _NETWORKS})
 
 
@@ -75,7 +76,9 @@ class Firewalls:
     """Keeps hosts' rule sets current during one term. A new leader sends every rule set again."""
 
     def __init__(self, changes: Changes, links: Links, tasks: Tasks) -> None:
-        self._changes, self._links, self._tasks = changes, links, tasks
+        self._changes = changes
+        self._links = links
+        self._tasks = tasks
         hosts = enforcement.hosts(changes.services.database.reader)
         self._hosts = {host_id: _Firewall() for host_id in hosts}
         self._unstarted = set(hosts)
@@ -95,7 +98,8 @@ class Firewalls:
 
     def follow(self, change: RowChange) -> None:
         """Handle a change to a row of ``TABLES``."""
-        before, after = change.before or {}, change.after or {}
+        before = change.before or {}
+        after = change.after or {}
         if after and before.get("body") == after.get("body"):
             return  # a confirmation
         if change.table not in (_GROUPS, _NETWORKS):
@@ -129,10 +133,12 @@ class Firewalls:
     async def _send(self, host_id: int, firewall: _Firewall, connection: Connection) -> Wanted:
         async with firewall.lock:
             if firewall.is_outdated or (wanted := firewall.wanted) is None:
-                firewall.wanted, firewall.is_outdated = None, False
+                firewall.wanted = None
+                firewall.is_outdated = False
                 wanted = firewall.wanted = await self._build(host_id, firewall)
                 firewall.is_outdated |= bool(firewall.left_out)
-                firewall.serial, firewall.sent_over = next(self._serials), None
+                firewall.serial = next(self._serials)
+                firewall.sent_over = None
             if firewall.sent_over is not connection:
                 query = Enforce(query="enforce", serial=firewall.serial, ruleset=wanted.ruleset)
                 if activation.read(self._changes.services.database.reader):
@@ -146,7 +152,8 @@ class Firewalls:
 
     async def _build(self, host_id: int, firewall: _Firewall) -> Wanted:
         """Compile only what has changed. A change during the pauses causes another build."""
-        call, former = self._changes.read(lambda it: it), firewall.compiler
+        call = self._changes.read(lambda it: it)
+        former = firewall.compiler
         firewall.compiler = Compiler(call, self._compiled)
         firewall.left_out = set()
         paced = Paced(enforcement.build(call, host_id, firewall.compiler, firewall.left_out))

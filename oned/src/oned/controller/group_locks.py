@@ -37,7 +37,9 @@ class GroupLocks:
     """Has a task for each group whose lock is held or wanted. A new leader continues it."""
 
     def __init__(self, changes: Changes, links: Links, tasks: Tasks) -> None:
-        self._changes, self._links, self._tasks = changes, links, tasks
+        self._changes = changes
+        self._links = links
+        self._tasks = tasks
         self._waiters: dict[str, _Waiter] = {}
         self._reasons: dict[str, str] = {}
         """The groups that have a task, each with the text that says whom it waits for."""

@@ -20,7 +20,9 @@ class GuestCommands:
     """Has a task for each running command. Hosts keep results, so the next leader asks again."""
 
     def __init__(self, changes: Changes, links: Links, tasks: Tasks) -> None:
-        self._changes, self._links, self._tasks = changes, links, tasks
+        self._changes = changes
+        self._links = links
+        self._tasks = tasks
         self._database = changes.services.database
 
     def load(self) -> None:

@@ -37,7 +37,9 @@ class HookRunner:
     """Runs the hooks' queues during one term."""
 
     def __init__(self, changes: Changes, tasks: Tasks, execute: Execute) -> None:
-        self._changes, self._tasks, self._execute = changes, tasks, execute
+        self._changes = changes
+        self._tasks = tasks
+        self._execute = execute
         self._database = changes.services.database
         self._backlog = changes.outbox.backlog
         self._busy: set[int] = set()
@@ -50,7 +52,8 @@ class HookRunner:
 
     def row_changed(self, change: RowChange) -> None:
         if row := change.after or change.before:
-            hook, size = int(row["hook"] or 0), int(row["size"] or 0)
+            hook = int(row["hook"] or 0)
+            size = int(row["size"] or 0)
             if change.after:
                 self._wake(hook)
             if hook in self._busy:
@@ -81,7 +84,8 @@ class HookRunner:
             _log.warning("a hook's command failed: see 'onehook log'", hook=hook.oid, code=code)
 
     async def _run(self, hook: Hook, queued: Queued) -> Outcome:
-        job, refuse = Job.parse(queued.body), partial(not_run, hook.template.get("COMMAND"))
+        job = Job.parse(queued.body)
+        refuse = partial(not_run, hook.template.get("COMMAND"))
         if job.is_oversized:
             return refuse("The event is too large to pass to a hook")
         if hook.is_remote and not job.host:

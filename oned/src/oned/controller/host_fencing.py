@@ -63,7 +63,9 @@ class HostFencer:
     def __init__(
         self, changes: Changes, offers: Offers, tasks: Tasks, probe: HostProbe | None = None
     ) -> None:
-        self._changes, self._tasks, self._probe = changes, tasks, probe
+        self._changes = changes
+        self._tasks = tasks
+        self._probe = probe
         self.is_loaded = False
         self._now = changes.services.sources.now
         self._reports = changes.services.observed.hosts
@@ -103,7 +105,8 @@ class HostFencer:
             self._orders.pop(oid, None)
             _log.info("a host is no longer fenced", host=oid)
             return
-        jobs, former = fence.isolating_jobs, self._orders.get(oid, _Orders())
+        jobs = fence.isolating_jobs
+        former = self._orders.get(oid, _Orders())
         failures = sum(it.failures for it in jobs)
         failed_at = self._now() if failures > former.failures else former.failed_at
         is_open = any(it.executor is not None for it in jobs)
@@ -209,7 +212,8 @@ class HostFencer:
     def _may_fence(self, oid: int) -> bool:
         if oid not in self._members:
             return False
-        cluster, now = self._members[oid].cluster, self._now()
+        cluster = self._members[oid].cluster
+        now = self._now()
         if now >= self._next_review.get(cluster, now):
             self._next_review[cluster] = now + PAUSE_SECONDS[0]
             isolated = (Phase.FENCED, Phase.BLOCKLISTED)

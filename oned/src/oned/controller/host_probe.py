@@ -73,7 +73,9 @@ class HostProbe(Probe[HostFacts]):
         server: str,
         peers: Callable[[], Collection[str]],
     ) -> None:
-        self._services, self._driver, self._peers = services, driver, peers
+        self._services = services
+        self._driver = driver
+        self._peers = peers
         self._now = services.sources.now
         self._factor = max(services.config.timeouts.factor("ssh"), 1.0)
         self._reach = Reach(server, self._factor)
@@ -86,7 +88,8 @@ class HostProbe(Probe[HostFacts]):
         self._errors: dict[str, str] = {}
         self._lost: Collection[str] = ()
         self._shared = HostFacts()
-        self._has_work, self._has_news = asyncio.Event(), asyncio.Event()
+        self._has_work = asyncio.Event()
+        self._has_news = asyncio.Event()
 
     # --- as a probe --------------------------------------------------------------------
 
@@ -101,7 +104,8 @@ class HostProbe(Probe[HostFacts]):
 
     def judge(self, peers: Mapping[str, HostFacts]) -> Iterable[Finding]:
         self._reach.keep(peers)
-        before, self._lost = self._lost, self._reach.lost(self._now())
+        before = self._lost
+        self._lost = self._reach.lost(self._now())
         for host in self._lost:
             if host not in before:
                 error = self._errors.get(host) or f"The login to {host} hangs."
@@ -158,17 +162,21 @@ class HostProbe(Probe[HostFacts]):
 
     async def _follow_tables(self) -> None:
         """Read the hosts to try. Followers cannot rely on row changes, which snapshots skip."""
-        database, seen = self._services.database, None
+        database = self._services.database
+        seen = None
         while True:
-            count, versions = 0, [database.table_version(it) for it in _TABLES]
+            count = 0
+            versions = [database.table_version(it) for it in _TABLES]
             if versions != seen and self._services.level >= levels.Level.VMS:
-                count, seen = await self._read_hosts(), versions
+                count = await self._read_hosts()
+                seen = versions
                 if self._hosts:  # also in a standby, so that taking over does not wait for it
                     await self._driver.prepare()
             await asyncio.sleep(max(LOOK_SECONDS, count / ROWS_PER_SECOND))
 
     async def _read_hosts(self) -> int:
-        database, count = self._services.database, 0
+        database = self._services.database
+        count = 0
         names: set[str] = set()
         offline: set[str] = set()
         for table in _TABLES:
@@ -184,7 +192,8 @@ class HostProbe(Probe[HostFacts]):
                         names.add(host.name)
                 if (count := count + 1) % _ROWS_AT_ONCE == 0:
                     await asyncio.sleep(0)
-        self._hosts, self._offline = sorted(names - offline), offline
+        self._hosts = sorted(names - offline)
+        self._offline = offline
         return count
 
     async def _follow_settings(self) -> None:
@@ -229,7 +238,8 @@ class HostProbe(Probe[HostFacts]):
                 await asyncio.sleep(SHARE_SECONDS)
 
     async def _try(self, host: str) -> None:
-        began, trail = self._now(), self._logins.trails.get(host)
+        began = self._now()
+        trail = self._logins.trails.get(host)
         if trail is None:
             return
         seconds = min(trail.hangs_after * self._factor, SWEEP_SECONDS)

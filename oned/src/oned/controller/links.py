@@ -174,7 +174,8 @@ class Links:
         if link.is_queued:
             await self._queues[target.driver].wait()
             link.is_queued = False
-        backoff, pause = Backoff(*RECONNECT_SECONDS), self._pauses.get(target, 0.0)
+        backoff = Backoff(*RECONNECT_SECONDS)
+        pause = self._pauses.get(target, 0.0)
         self._pauses[target] = backoff.after(pause)
         await asyncio.sleep(pause)
         try:

@@ -92,7 +92,9 @@ class Markets:
         missing: Counter[int] = Counter()
         while (market := self._load(oid)) and market.is_enabled:
             pause: float = self._changes.services.config.monitoring_interval_market_seconds
-            space, problem, skipped = None, "", []
+            space = None
+            problem = ""
+            skipped = []
             try:
                 if market.market_mad == ONE:
                     skipped = await self._mirror(market, await _list(market), missing)
@@ -101,7 +103,8 @@ class Markets:
                 else:
                     space = await self._measure_bucket(market)
             except (FetchError, listing.BadListing) as error:
-                problem, pause = f"Cannot read the marketplace: {error}", min(pause, RETRY_SECONDS)
+                problem = f"Cannot read the marketplace: {error}"
+                pause = min(pause, RETRY_SECONDS)
             if self._changes.services.membership.writes_shared:
                 await self._changes.decide(monitoring.record, market, space, problem, skipped)
             elif not await self._tell_master(oid, space, problem):
@@ -152,7 +155,8 @@ class Markets:
             bucket = self._changes.read(keys.opened, attributes.bucket(market.template))
         except Failure as failure:
             raise FetchError(failure.text) from None
-        used, query = 0, {"list-type": "2"}
+        used = 0
+        query = {"list-type": "2"}
         for _ in range(_PAGES_MAX):
             now = self._changes.services.sources.shown_time()
             url = signed_url(bucket, "GET", query=query, now=now)

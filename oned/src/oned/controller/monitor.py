@@ -139,7 +139,8 @@ class Monitor:
             self._tasks.start(key, partial(self._compare_later, oid))
 
     async def _watch(self, host: Host) -> None:
-        oid, target = host.oid, host.target
+        oid = host.oid
+        target = host.target
         if target is None:
             reason = f"{not_supported(f'VM_MAD {host.vm_mad}').text}: use kvm, qemu or dummy"
             await self._lose(oid, reason, 0)
@@ -158,7 +159,8 @@ class Monitor:
                     self._tasks.start(("lost", oid), partial(self._lose, oid, str(error), wait))
 
     async def _listen(self, host: Host, target: Target) -> None:
-        interval, timeouts = self._config.monitoring_interval_host_seconds, self._config.timeouts
+        interval = self._config.monitoring_interval_host_seconds
+        timeouts = self._config.timeouts
         late = LATE_SECONDS * max(timeouts.factor(it) for it in ("ssh", "libvirt", "mount"))
         async with self._links.to(target, can_wait=True) as connection:
             self._host_fencer.note_answer(host.oid)
@@ -173,7 +175,8 @@ class Monitor:
                     report = await anext(stream)
                 # Only reports change these rows, and their tables come with a zone level.
                 facts = self._changes.services.level, *map(report.get, ("inventory", "addresses"))
-                is_new, stored = facts != stored, facts
+                is_new = facts != stored
+                stored = facts
                 self._tasks.cancel(("lost", host.oid))
                 await self._notice_reboot(host.oid, report)
                 self._reports[host.oid] = self._changes.services.now(), report
@@ -201,7 +204,8 @@ class Monitor:
         if "boot_id" not in report or report["domains"] is None:
             return
         if (vms := self._changes.read(autostart.candidates, oid, report["boot_id"])) is not None:
-            name, database = self._watched[oid].host.name, self._changes.services.database
+            name = self._watched[oid].host.name
+            database = self._changes.services.database
             if vms:  # After a restore, they may have left this host.
                 await comparer.wait_until(
                     lambda: not comparison.holds_orders(database.reader, name)

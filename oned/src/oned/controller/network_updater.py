@@ -24,12 +24,14 @@ _log = structlog.get_logger()
 
 class NetworkUpdater:
     def __init__(self, changes: Changes) -> None:
-        self._changes, self._services = changes, changes.services
+        self._changes = changes
+        self._services = changes.services
         self._marked: dict[int, set[int]] = {}
         """The networks of each marked VM."""
         self._open: set[tuple[int, int]] = set()
         self._due: dict[tuple[int, int], None] = {}
-        self._has_work, self._has_room = asyncio.Event(), asyncio.Event()
+        self._has_work = asyncio.Event()
+        self._has_room = asyncio.Event()
 
     def row_changed(self, change: RowChange) -> None:
         self._has_work.set()

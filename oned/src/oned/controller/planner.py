@@ -24,8 +24,10 @@ class Planner:
     """Runs one task for each plan that is requested or being applied."""
 
     def __init__(self, changes: Changes, offers: Offers, tasks: Tasks) -> None:
-        self._changes, self._services = changes, changes.services
-        self._offers, self._tasks = offers, tasks
+        self._changes = changes
+        self._services = changes.services
+        self._offers = offers
+        self._tasks = tasks
         self._is_loaded = False
 
     def load(self) -> None:
@@ -48,7 +50,8 @@ class Planner:
                     await self._changes.decide(plans.request, oid)
 
     async def _run(self, oid: int) -> None:
-        changes, database = self._changes, self._services.database
+        changes = self._changes
+        database = self._services.database
         while (plan := PLANS.get(database.reader, oid)) and plan.state in (REQUESTED, APPLYING):
             if self._services.zone_disabled:
                 await asyncio.sleep(POLL_SECONDS)

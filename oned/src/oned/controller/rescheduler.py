@@ -23,7 +23,9 @@ _log = structlog.get_logger()
 
 class Rescheduler:
     def __init__(self, changes: Changes, offers: Offers) -> None:
-        self._changes, self._services, self._offers = changes, changes.services, offers
+        self._changes = changes
+        self._services = changes.services
+        self._offers = offers
         self._window = Window(self._services.config.scheduler)
         self._has_marks = asyncio.Event()
 
@@ -39,7 +41,8 @@ class Rescheduler:
             if not marks:
                 await self._has_marks.wait()
                 continue
-            started, busy = now(), self._changes.read(rescheduling.busy_hosts)
+            started = now()
+            busy = self._changes.read(rescheduling.busy_hosts)
             for mark in (each for each in marks if each.vm in passed):
                 if mark.host_id not in busy and not self._services.zone_disabled:
                     await self._attempt(mark.vm)

@@ -59,7 +59,9 @@ async def run(changes: Changes) -> None:
 
 async def _purge(changes: Changes, kind: str, period: Period, first: int) -> int:
     """Purge from the key ``first`` on, and return the key at which the next run begins."""
-    batch, deleted, idle = Batch(END, 0), 0, 0
+    batch = Batch(END, 0)
+    deleted = 0
+    idle = 0
 
     def purge(call: Call) -> None:
         nonlocal batch
@@ -67,7 +69,8 @@ async def _purge(changes: Changes, kind: str, period: Period, first: int) -> int
 
     while first != END and idle < IDLE_BATCHES_MAX and not changes.services.zone_disabled:
         await changes.decide(purge)
-        first, deleted = batch.following, deleted + batch.deleted
+        first = batch.following
+        deleted = deleted + batch.deleted
         idle += not batch.deleted
         await asyncio.sleep(PAUSE_SECONDS)
     if deleted:

@@ -68,7 +68,8 @@ class SampleRelay:
         self._channel = channel
         self._file = file
         self._samples = services.observed.samples
-        self._samples.saved, self._samples.last_saved = file.series, file.newest
+        self._samples.saved = file.series
+        self._samples.last_saved = file.newest
         self._samples.saved_ids = file.ids
         self._interval = services.config.monitoring_interval_host_seconds
         self._history = Followed(services.database, "db_versioning", zone_history.read)
@@ -107,7 +108,8 @@ class SampleRelay:
                     # Samples are older than their batch.
                     start = position_before(self._last_batch - 2 * self._interval)
                     self._gap = self._last_batch, start
-                self._last_batch, self._last_sender = time, sender
+                self._last_batch = time
+                self._last_sender = sender
                 self._samples.make_current(samples)
                 self._unsaved.extend(samples)
             case _PageRequest(after):
@@ -121,7 +123,8 @@ class SampleRelay:
     async def tick(self) -> None:
         """Send new samples, save those that are due, and request and serve missed ones."""
         if self._opened_history != (history := self._history.value):
-            self._last_batch, self._gap = 0, None
+            self._last_batch = 0
+            self._gap = None
             try:
                 self._last_batch = await asyncio.to_thread(self._file.open, history)
             finally:
@@ -130,7 +133,8 @@ class SampleRelay:
         if self._gap and (peers := self._channel.peers()):
             source = self._last_sender if self._last_sender in peers else peers[0]
             self._send([source], _PageRequest(self._gap[1]))
-        requests, self._requests = self._requests, {}
+        requests = self._requests
+        self._requests = {}
         if requests or self._stopped.is_set() or self._services.sources.now() >= self._save_at:
             await self._save()
         for name, after in requests.items():
@@ -154,7 +158,8 @@ class SampleRelay:
     def _send_batch(self) -> None:
         unsent = self._samples.unsent
         if samples := [unsent.popleft() for _ in range(min(len(unsent), MESSAGE_SAMPLES))]:
-            previous, self._last_batch = self._last_batch, self._services.sources.wall()
+            previous = self._last_batch
+            self._last_batch = self._services.sources.wall()
             self._send(self._channel.peers(), _Batch(self._last_batch, previous, samples))
             self._unsaved.extend(samples)
 
@@ -164,7 +169,8 @@ class SampleRelay:
             self._channel.send(name, data)
 
     async def _save(self) -> None:
-        now, kept = self._services.now(), self._services.config.usage.expiration_seconds
+        now = self._services.now()
+        kept = self._services.config.usage.expiration_seconds
         # Within an interval, since readers see only the saved samples and the current one.
         self._save_at = self._services.sources.now() + min(SAVE_SECONDS, self._interval / 2)
         self._samples.expire(now - 2 * self._interval - CURRENT_SECONDS)

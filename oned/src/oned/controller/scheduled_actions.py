@@ -47,8 +47,10 @@ class Timetable:
         table: Table[ScheduledAction] = SCHEDULES,
         decision: Callable[[Call, int], None] = run_due,
     ) -> None:
-        self._table, self._decision = table, decision
-        self._changes, self._services = changes, changes.services
+        self._table = table
+        self._decision = decision
+        self._changes = changes
+        self._services = changes.services
         self._visits: dict[int, int] = {}
         self._earliest = math.inf
         self._pauses: dict[int, int] = {}
@@ -62,12 +64,16 @@ class Timetable:
             self._plan(oid, 0)
 
     async def run(self) -> None:
-        sources, latest, planned_for = self._services.sources, math.inf, None
+        sources = self._services.sources
+        latest = math.inf
+        planned_for = None
         while True:
-            now, offsets = self._now(), sources.offsets()
+            now = self._now()
+            offsets = sources.offsets()
             clocks = sources.is_sure(), offsets.is_held, offsets.ahead // AHEAD_STEP_SECONDS
             if (is_future(latest, now) or clocks != planned_for) and self._may_run():
-                latest, planned_for = now, clocks
+                latest = now
+                planned_for = clocks
                 await self._begin(now)  # at first, and when the clocks have moved
             latest = max(latest, now)
             if self._earliest <= now and self._may_run():
@@ -86,7 +92,8 @@ class Timetable:
 
     async def _begin(self, now: int) -> None:
         """Repair what a wrong clock has done, and plan the visits from the table."""
-        database, name = self._services.database, self._table.name
+        database = self._services.database
+        name = self._table.name
         for (oid,) in list(database.reader.rows(repair.SUSPECTS.format(name), (now,))):
             await self._decide(self._repair, int(oid or 0))
         for oid, time in database.reader.rows(_FIRST_TIMES.format(name)):

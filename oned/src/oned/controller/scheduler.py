@@ -46,10 +46,12 @@ class Scheduler:
         self._offers = offers
         self._owners: dict[int, int] = {}
         self._waiting: dict[int, set[int]] = {}  # the same VMs, by owner
-        self._new, self._retries = Backlog(), Backlog()
+        self._new = Backlog()
+        self._retries = Backlog()
         self._due: set[int] = set()  # owners whose VMs get another pass after the current one
         self._window = Window(changes.services.config.scheduler)
-        self._has_new, self._has_window = asyncio.Event(), asyncio.Event()
+        self._has_new = asyncio.Event()
+        self._has_window = asyncio.Event()
         self._zone_changed = asyncio.Event()
         self._one_at_a_time = asyncio.Lock()  # each sees the capacity that the last one took
 
@@ -103,7 +105,8 @@ class Scheduler:
                 self._zone_changed.set()
             if self._zone_changed.is_set() or loop.time() >= retry_at:
                 self._zone_changed.clear()
-                self._due, retry_at = set(self._waiting), loop.time() + RETRY_SECONDS
+                self._due = set(self._waiting)
+                retry_at = loop.time() + RETRY_SECONDS
             self._begin_passes()
             wasted = await self._try_next(self._retries) if self._retries else 0
             await asyncio.sleep(min(max(PAUSE_FACTOR * wasted, 0.005), 1.0))
@@ -137,7 +140,8 @@ class Scheduler:
         return self._owners.get(oid) == uid and oid not in self._window
 
     async def _place(self, backlog: Backlog, uid: int, oid: int) -> None:
-        changes, turns = self._changes, self._changes.services.turns
+        changes = self._changes
+        turns = self._changes.services.turns
         screening = changes.read(scheduling.screen, oid, self._offers)
         for _ in screening.slices:
             # One slice was not enough. The rest takes turns like a call by the VM's owner.

@@ -64,7 +64,8 @@ class Sender:
         self._tasks = tasks
         self._firewalls = firewalls
         self._locks = locks
-        self._closed, self._allowed = closed, allowed
+        self._closed = closed
+        self._allowed = allowed
         self._attach = attach
         self._fenced: dict[str, Phase] = {}
         self._recorder = Recorder(changes, tasks)
@@ -146,6 +147,7 @@ class Sender:
                         result = await connection.run(self._attach(row, order), note)
                         return self._locks.explain(result)
             except Unreachable as error:
-                progress.output, progress.is_unreachable = str(error), True
+                progress.output = str(error)
+                progress.is_unreachable = True
             finally:
                 self._locks.forget(order["id"])

@@ -32,7 +32,8 @@ class Slots:
 
     @asynccontextmanager
     async def hold(self, key: Hashable, user: Hashable) -> AsyncIterator[None]:
-        pool, granted = self._pools.setdefault(key, _Pool()), asyncio.Event()
+        pool = self._pools.setdefault(key, _Pool())
+        granted = asyncio.Event()
         pool.waiting.setdefault(user, []).append(granted)
         self._grant(pool)
         try:

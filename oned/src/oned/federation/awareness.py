@@ -18,7 +18,8 @@ class Awareness:
     def note(self, zone_id: int, known: Successions, informed: Iterable[int]) -> None:
         """Note a zone's successions, and the zones of which it says that they know our key."""
         theirs = {it.certificate for it in known}
-        before, self._informed = self._informed, {}
+        before = self._informed
+        self._informed = {}
         for member in membership.members(self._services.database.reader):
             zones = before.get(member.certificate, set()) - {zone_id}
             if member.certificate in theirs:

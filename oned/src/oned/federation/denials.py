@@ -15,7 +15,9 @@ ANSWER_SECONDS = 3.0
 
 class Denials:
     def __init__(self, peers: Peers, slave: Slave) -> None:
-        self._peers, self._services, self._slave = peers, peers.services, slave
+        self._peers = peers
+        self._services = peers.services
+        self._slave = slave
 
     async def run(self) -> None:
         """Work off the queue, for as long as the zone keeps its role."""
@@ -36,7 +38,8 @@ class Denials:
         Raises:
             LinkError, Failure, ProposalError: some are left. Repeating this is safe.
         """
-        database, changes = self._services.database, self._peers.changes
+        database = self._services.database
+        changes = self._peers.changes
         while sent := DENIALS.find(database.reader, uid=uid, limit=denials.SENT_MAX):
             if not denials.is_settled(database.reader):
                 raise transient("not all zones know denials yet, or a snapshot is under way")
@@ -46,7 +49,8 @@ class Denials:
                 raise transient("this zone does not show the master's change yet")
 
     async def _send(self, sent: list[Denial]) -> None:
-        own, database = self._services.membership, self._services.database
+        own = self._services.membership
+        database = self._services.database
         if own.epoch is None or not own.is_slave:
             await self._peers.changes.decide(denials.carry_out, sent)
             return

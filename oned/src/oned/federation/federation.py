@@ -64,9 +64,11 @@ class Federation:
         addresses: Callable[[Call], tuple[str, ...]] = lambda _call: (),
     ) -> None:
         self._addresses = addresses
-        self._changes, self._services = changes, changes.services
+        self._changes = changes
+        self._services = changes.services
         self._peers = peers = Peers(changes, connect)
-        self._master, self._slave = Master(peers), Slave(peers)
+        self._master = Master(peers)
+        self._slave = Slave(peers)
         self._tasks = Tasks(changes.services.sources.now)
         self._is_leading = False
         self._running_for = ALONE
@@ -113,7 +115,9 @@ class Federation:
         return None
 
     def _report(self) -> dict[str, object]:
-        services, slave, now = self._services, self._slave, self._services.sources.now()
+        services = self._services
+        slave = self._slave
+        now = self._services.sources.now()
         stored = status.read(services.database.reader, services.now())
         found: dict[str, object] = msgspec.to_builtins(stored)
         found["members"] = [each.zone_id for each in stored.members]
@@ -181,7 +185,8 @@ class Federation:
 
     async def _probe_all(self, epoch: Epoch) -> None:
         while True:
-            services, addresses = self._services, self._changes.read(self._addresses)
+            services = self._services
+            addresses = self._changes.read(self._addresses)
             stored = MEMBERS.get(services.database.reader, services.zone_id)
             if services.membership.successions:
                 await self._changes.decide(keys.record)
@@ -235,7 +240,8 @@ class Federation:
 
     async def _clean_up(self) -> None:
         """Work off the queue. A zone that was promoted, or has left, does that by itself."""
-        services, changes = self._services, self._changes
+        services = self._services
+        changes = self._changes
 
         def is_due() -> bool:
             return self._can_write() and changes.read(cleanups.first) is not None

@@ -72,8 +72,10 @@ class _MasterDisabled(Failure):
 
 class Forwarding:
     def __init__(self, peers: Peers, master: Master, slave: Slave) -> None:
-        self._peers, self._services = peers, peers.services
-        self._master, self._slave = master, slave
+        self._peers = peers
+        self._services = peers.services
+        self._master = master
+        self._slave = slave
         self._denials = Denials(peers, slave)
         self._places = asyncio.Semaphore(CALLS_MAX)
         self._by_user: WeakValueDictionary[int, asyncio.Semaphore] = WeakValueDictionary()
@@ -150,7 +152,8 @@ class Forwarding:
                     raise _MasterDisabled(epoch)
                 case Failed():
                     failure = received(reply.code, reply.text, reply.kind, reply.attribute)
-                    failure.object_id, failure.reason = reply.object_id, reply.reason or reply.text
+                    failure.object_id = reply.object_id
+                    failure.reason = reply.reason or reply.text
                     raise failure
                 case OtherEpoch(epoch=heard):
                     await self._peers.observe(heard)
@@ -159,7 +162,8 @@ class Forwarding:
         raise transient("Nothing was changed: the master's role is moving, try again")
 
     async def _wait_for_handover(self) -> None:
-        services, now = self._services, self._services.sources.now
+        services = self._services
+        now = self._services.sources.now
         deadline = now() + _HOLD_SECONDS_MAX
         if services.membership.recovery:  # It takes a moment, unless it needs an administrator.
             await self._peers.wait_until(
@@ -188,7 +192,8 @@ class Forwarding:
 
     async def _contact(self, method: Method) -> Epoch | None:
         """Wait until this zone is in step, so that a revoked password or token is refused here."""
-        services, slave = self._services, self._slave
+        services = self._services
+        slave = self._slave
         activation.require_active(services.database.reader)
         if services.zone_disabled and not method.when_disabled:
             raise zone_disabled()

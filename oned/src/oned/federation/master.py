@@ -96,7 +96,9 @@ class Master:
     """
 
     def __init__(self, peers: Peers) -> None:
-        self._peers, self._changes, self._services = peers, peers.changes, peers.services
+        self._peers = peers
+        self._changes = peers.changes
+        self._services = peers.services
         self.slaves: dict[int, Heard] = {}
         self.held_until = 0.0
         self.surveyor = Surveyor(peers)
@@ -153,7 +155,8 @@ class Master:
         if isinstance(request, Survey) and epoch.master.zone_id == zone_id:
             return self._changes.read(serving.surveyed, request)
         if isinstance(request, Probe | Survey) or not self._is_master(request):
-            own, informed = self._services.membership, self._peers.awareness.informed_of(zone_id)
+            own = self._services.membership
+            informed = self._peers.awareness.informed_of(zone_id)
             return OtherEpoch(
                 epoch=epoch,
                 expelled=own.expelled,
@@ -245,7 +248,8 @@ class Master:
         return replies[-1]
 
     async def _run(self, zone_id: int, request: Forward) -> Done:
-        services, method = self._services, self._method(request.method)
+        services = self._services
+        method = self._method(request.method)
         services.check_level(method)
         arguments = method.bind(request.arguments)
         if method.prepare:

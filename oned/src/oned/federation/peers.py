@@ -37,7 +37,9 @@ _log = structlog.get_logger()
 
 class Peers:
     def __init__(self, changes: Changes, connect: Connect) -> None:
-        self.changes, self.services, self._connect = changes, changes.services, connect
+        self.changes = changes
+        self.services = changes.services
+        self._connect = connect
         self._changed = asyncio.Event()
         self._heard: dict[int, Sequence[str]] = {}
         self._told: dict[int, Sequence[str]] = {}
@@ -139,7 +141,8 @@ class Peers:
         """Return a zone with its present certificate and addresses. An epoch may lack them."""
         own = self.services.membership
         stored = MEMBERS.get(self.services.database.reader, zone.zone_id)
-        zone, stored = own.followed(zone), stored and own.followed(stored)
+        zone = own.followed(zone)
+        stored = stored and own.followed(stored)
         known = stored if stored and stored.certificate == zone.certificate else zone
         later = (*self._heard.get(zone.zone_id, ()), *self._told.get(zone.zone_id, ()))
         addresses = dict.fromkeys((*known.addresses.split(), *later))

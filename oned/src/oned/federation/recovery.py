@@ -36,13 +36,16 @@ class Surveyor:
     """
 
     def __init__(self, peers: Peers) -> None:
-        self._peers, self._changes, self._services = peers, peers.changes, peers.services
+        self._peers = peers
+        self._changes = peers.changes
+        self._services = peers.services
         self.findings: Findings | None = None
         self.waiting = ""
         self._services.observed.recovery = lambda: self.findings
 
     def reset(self) -> None:
-        self.findings, self.waiting = None, ""
+        self.findings = None
+        self.waiting = ""
 
     async def run(self) -> None:
         """Survey until the zone has begun an epoch, or has become a slave."""
@@ -79,7 +82,8 @@ class Surveyor:
 
     async def _survey(self) -> Findings:
         """Ask all zones at once, and merge their expulsions before anything else is believed."""
-        zones, own = self._peers.others(), self._services.membership
+        zones = self._peers.others()
+        own = self._services.membership
         asked = await asyncio.gather(*[self._ask(zone, None) for zone in zones])
         replies = {zone.zone_id: reply for zone, reply in zip(zones, asked, strict=True)}
         told = {zone: it for zone, it in replies.items() if isinstance(it, Surveyed | OtherEpoch)}
@@ -152,7 +156,8 @@ class Surveyor:
 
     async def _take(self, found: Findings) -> None:
         _log.info("taking newer shared rows", zone_id=found.source, rows=len(found.rows))
-        changes, version = self._changes, found.newest
+        changes = self._changes
+        version = found.newest
         while changes.read(recovery.surplus_records, version):
             await changes.decide(recovery.take, {}, version, is_last=False)
         *first, last = recovery.in_entries(found.rows)

@@ -37,7 +37,9 @@ class Slave:
     """
 
     def __init__(self, peers: Peers) -> None:
-        self._peers, self._changes, self._services = peers, peers.changes, peers.services
+        self._peers = peers
+        self._changes = peers.changes
+        self._services = peers.services
         self.error = ""
         self.failures = 0
         self.master_head: int | None = None
@@ -46,7 +48,8 @@ class Slave:
 
     def reset(self) -> None:
         """Forget the connection. The role, the master or the leader has changed."""
-        self.error, self._has_caught_up = "", False
+        self.error = ""
+        self._has_caught_up = False
         self.master_head = self.heard_at = None
 
     @property
@@ -64,7 +67,8 @@ class Slave:
     async def run(self) -> None:
         """Pull for as long as this zone is a slave."""
         shortest, longest = RETRY_SECONDS
-        backoff, pause = Backoff(shortest, shortest + longest), 0.0
+        backoff = Backoff(shortest, shortest + longest)
+        pause = 0.0
         while asked := self._changes.read(copying.next_pull):
             self._is_needed = False
             try:
@@ -77,13 +81,15 @@ class Slave:
             else:
                 if self.error:
                     _log.info("this zone follows its master again")
-                self.error, pause = "", 0.0
+                self.error = ""
+                pause = 0.0
                 self._peers.wake()
 
     def _note_failure(self, reason: str) -> None:
         if not self.error:
             _log.warning("this zone cannot follow its master", reason=reason)
-        self.error, self._has_caught_up = reason, False
+        self.error = reason
+        self._has_caught_up = False
         self.failures += 1
         self._peers.wake()
 

@@ -78,7 +78,8 @@ class Choice:
 
 def choose(situation: Situation) -> Choice:
     """Decide on an automatic transfer."""
-    now, despite = situation.now, situation.despite
+    now = situation.now
+    despite = situation.despite
     if not (own := impairing(situation.findings)):
         return Choice()
     if not (own := [it for it in own if it.name not in despite and EVERYTHING not in despite]):
@@ -116,7 +117,8 @@ def is_fitter(these: Iterable[Finding], those: Iterable[Finding]) -> bool:
     It is if the worst impairment becomes less severe, or if one goes away and none is added.
     Trading one impairment for another is not worth a transfer.
     """
-    these, those = impairing(these), impairing(those)
+    these = impairing(these)
+    those = impairing(those)
     if _worst(these) != _worst(those):
         return _worst(these) < _worst(those)
     return {it.name for it in these} < {it.name for it in those}

@@ -89,12 +89,16 @@ class ZoneClock:
         memory: Memory | None = None,
         save: Callable[[Memory], None] = lambda _memory: None,
     ) -> None:
-        self._name, self._save = name, save
-        self._now, self._wall, self._asleep = machine.now, machine.wall, machine.asleep
+        self._name = name
+        self._save = save
+        self._now = machine.now
+        self._wall = machine.wall
+        self._asleep = machine.asleep
         self._voters: Collection[str] = ()
         self._mute: Collection[str] = ()
         self._readings: dict[str, _Reading] = {}
-        now, self._slept = self._now(), self._asleep()
+        now = self._now()
+        self._slept = self._asleep()
         self._own = self._wall() - now
         self._belief = Belief.at_start(memory, now + self._own, now)
         self._offsets = NO_OFFSETS
@@ -107,7 +111,8 @@ class ZoneClock:
 
     def wall(self) -> float:
         """Return the zone's time, in seconds since the epoch."""
-        wall, now = self._wall(), self._now()
+        wall = self._wall()
+        now = self._now()
         if not -_NOISE_SECONDS < wall - now - self._own < _NOISE_SECONDS:
             self._judge()
             return now + self._belief.base
@@ -131,7 +136,8 @@ class ZoneClock:
             voters: their names. A solo server gives its own, and one that has yet to join none.
             mute: those that are connected, but of a release that does not tell its time.
         """
-        self._voters, self._mute = voters, mute
+        self._voters = voters
+        self._mute = mute
         self._judge()
         has_moved = math.dist(self._saved, (self._own, self._belief.base)) > TOLERANCE_SECONDS
         if has_moved or self._now() >= self._save_at:
@@ -241,11 +247,13 @@ class ZoneClock:
 
     def _judge(self) -> None:
         self._wake()
-        now, belief = self._now(), self._belief
+        now = self._now()
+        belief = self._belief
         self._own = self._wall() - now
         self._agreed = self._majority()
         self._is_confirmed |= self._agreed is not None
-        followed, is_backed = self._followed(), self._is_backed()
+        followed = self._followed()
+        is_backed = self._is_backed()
         belief.follow(followed, now, is_backed=is_backed)
         shown = round(self._shown() - belief.base)
         self._offsets = ClockOffsets(
@@ -260,7 +268,8 @@ class ZoneClock:
 
     def _shown(self) -> float:
         """Return the base of this server's clock, unless a majority contradicts it."""
-        own, agreed = self._own, self._agreed
+        own = self._own
+        agreed = self._agreed
         return own if agreed is None or abs(own - agreed) <= TOLERANCE_SECONDS else agreed
 
     def _followed(self) -> float:

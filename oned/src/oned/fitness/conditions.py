@@ -18,8 +18,11 @@ LAG_MAX = 1000
 SILENT_MASTER_SECONDS = 60
 ARCHIVE_LAG_SECONDS = 60
 STANDBY_LAG_SECONDS = 300
-FLAPPING_ELECTIONS, FLAPPING_SECONDS = 3, 900
-CERTIFICATE_DAYS, AUTHORITY_DAYS, CRITICAL_DAYS = 30, 365, 7
+FLAPPING_ELECTIONS = 3
+FLAPPING_SECONDS = 900
+CERTIFICATE_DAYS = 30
+AUTHORITY_DAYS = 365
+CRITICAL_DAYS = 7
 _DAY = 86400
 
 
@@ -49,7 +52,8 @@ def of_certificates(certificates: Mapping[str, Section], now: float) -> Iterator
 def _urgency(validity: Section, now: float, days: int) -> Severity | None:
     """Scale the limits with the lifetime, since short-lived certificates are renewed late."""
     end = _seconds(validity["not_after"])
-    left, lifetime = end - now, end - _seconds(validity["not_before"])
+    left = end - now
+    lifetime = end - _seconds(validity["not_before"])
     if left < min(lifetime / 12, CRITICAL_DAYS * _DAY):
         return Severity.CRITICAL
     return Severity.DEGRADED if left < min(lifetime / 4, days * _DAY) else None
@@ -110,9 +114,11 @@ def of_activation(phase: str, advice: str, zone_id: int, *, is_standby: bool) ->
     if phase == "active":
         return
     if advice:
-        text, remedy = "The zone is not activated", f"{advice}."
+        text = "The zone is not activated"
+        remedy = f"{advice}."
     elif phase == "activating":
-        text, remedy = "This imported zone is being activated", "Wait."
+        text = "This imported zone is being activated"
+        remedy = "Wait."
     else:
         text = "This zone was imported, and is not activated yet: it starts or changes no VM"
         command = f"onezone activate {zone_id}"

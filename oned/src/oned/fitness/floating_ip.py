@@ -238,7 +238,8 @@ class AddressWatch:
         for removed in self._silent_rounds.keys() - {*peers, *roles.voters}:
             del self._silent_rounds[removed]
         segment = Segment({**peers, self._server: self.view()}, roles)
-        earlier, self._since = self._since, {}
+        earlier = self._since
+        self._since = {}
 
         def has_lasted(condition: str, seconds: float) -> bool:
             """Note that a condition holds now, and return whether it has held for this long."""

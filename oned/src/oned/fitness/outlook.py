@@ -11,7 +11,9 @@ from oned.fitness.impairments import DATABASE, listed
 from oned.fitness.overview import Overview, Server, State
 from oned.fitness.problems import Concern
 
-NOTICE, DEGRADED, CRITICAL = "notice", "degraded", "critical"
+NOTICE = "notice"
+DEGRADED = "degraded"
+CRITICAL = "critical"
 
 _VOTERS_FOR_FAILOVER = 3
 
@@ -115,7 +117,8 @@ def of_quorum(zone: Overview) -> Iterator[Concern]:
     """Yield whether the zone has a leader, and would have one after another failure."""
     voters = [it for it in zone.servers if it.voter]
     absent = [it.name for it in voters if not _votes(it)]
-    up, needed = len(voters) - len(absent), len(voters) // 2 + 1
+    up = len(voters) - len(absent)
+    needed = len(voters) // 2 + 1
     counted = f"{up} of {len(voters)} voters can vote, and a quorum needs {needed}"
     remedy = f"Bring back {listed(absent)}."
     if absent and up < needed:

@@ -83,13 +83,15 @@ class CpuProbe(Probe[float]):
             yield CPU.found(f"is starved of CPU: timers are late by {comparison}")
 
     def _periods(self) -> list[list[_Wakeup]]:
-        now, wakeups = self._now(), tuple(self._wakeups)
+        now = self._now()
+        wakeups = tuple(self._wakeups)
         return [[it for it in wakeups if (now - it.at) // PERIOD_SECONDS == age] for age in (0, 1)]
 
 
 def _unexplained(wakeups: Sequence[_Wakeup]) -> float:
     """Return the mean delay, or 0 if the server's own work explains it."""
-    late, used = sum(it.late for it in wakeups), sum(it.used for it in wakeups)
+    late = sum(it.late for it in wakeups)
+    used = sum(it.used for it in wakeups)
     return late / len(wakeups) if late > OWN_WORK * used else 0.0
 
 
@@ -109,18 +111,21 @@ class DiskProbe(Probe[float]):
 
     def end(self) -> float:
         """Record the end of a sync, and return the pause: a slow one is repeated soon."""
-        began, self._began = self._began, None
+        began = self._began
+        self._began = None
         assert began is not None
         self._seconds.append(seconds := self._now() - began)
         return 0.2 if seconds >= SYNC_SECONDS else 1.5
 
     def facts(self) -> float | None:
         # The current sync counts at once, or a peer would take a shared fault for its own.
-        seconds, waited = tuple(self._seconds), self.waited()
+        seconds = tuple(self._seconds)
+        waited = self.waited()
         return max([*seconds, waited]) if seconds or waited >= SYNC_SECONDS else None
 
     def judge(self, peers: Mapping[str, float]) -> Iterator[Finding]:
-        seconds, waited = tuple(self._seconds), self.waited()
+        seconds = tuple(self._seconds)
+        waited = self.waited()
         hanging = waited if waited >= HANG_SECONDS else 0.0
         least = max(min(seconds) if len(seconds) == SYNCS else 0.0, hanging)
         # A sync that has hung still counts during the next, or the zone's problem would flap.

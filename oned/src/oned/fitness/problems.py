@@ -87,7 +87,8 @@ class Problem:
 
 def concern_of(finding: Finding, server: str) -> Concern:
     """Turn a finding of this server's probes into an entry for the list."""
-    problem, severity = ALL[finding.name], Severity(finding.severity).name.lower()
+    problem = ALL[finding.name]
+    severity = Severity(finding.severity).name.lower()
     about = server if problem.subject is Subject.SERVER else ""
     text = f"{about} {finding.detail}".lstrip()
     return Concern(about, problem.name, severity, text, finding.remedy, problem.failover)

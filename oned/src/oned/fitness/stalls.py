@@ -93,13 +93,16 @@ class DiskComparison:
             has_successor: whether ``successors`` finds any.
         """
         if began != self._began:
-            self._began, self._tested_at, self._followers_are_syncing = began, None, False
+            self._began = began
+            self._tested_at = None
+            self._followers_are_syncing = False
         if now - self._slowest_at > MEMORY_SECONDS:
             self._slowest = 0.0
         if self._followers_are_syncing or not has_successor:
             seconds = now - (began if self._tested_at is None else self._tested_at)
             if seconds >= self._slowest:
-                self._slowest, self._slowest_at = seconds, now
+                self._slowest = seconds
+                self._slowest_at = now
         self._followers_are_syncing = not has_successor
         if not has_successor:
             return Verdict.WAIT
@@ -107,7 +110,8 @@ class DiskComparison:
             self._tested_at = None
             return Verdict.WAIT
         if self._tested_at is None:
-            self._tested_at, self._followers_are_syncing = now, True
+            self._tested_at = now
+            self._followers_are_syncing = True
             return Verdict.TEST
         return Verdict.STEP_DOWN
 

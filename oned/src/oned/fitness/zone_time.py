@@ -99,7 +99,8 @@ class Belief:
         """Return the belief of a new process, whose machine's clock shows ``wall``."""
         if memory is None:
             return cls(Memory(wall, wall, wall, wall, age=0.0), now)
-        belief, elapsed = cls(memory, now), wall - memory.own
+        belief = cls(memory, now)
+        elapsed = wall - memory.own
         if 0 <= elapsed <= JUMP_SECONDS:
             belief.skip(elapsed)
         else:  # The last process may have recorded times after it saved its memory.
@@ -144,7 +145,8 @@ class Belief:
         """
         if not self.age:
             self.base = self.earliest = base
-            self._counted_at, self.age = now, float(is_backed)
+            self._counted_at = now
+            self.age = float(is_backed)
             return
         self._count(now, is_backed=is_backed)
         latest = self.base + self.stop + PAUSE_SECONDS - self.advance
@@ -156,7 +158,8 @@ class Belief:
         if is_backed:
             self.stop = 0.0
         if self._unproven_seconds >= PROVEN_SECONDS:
-            self.earliest, self._unproven_seconds = base, 0.0
+            self.earliest = base
+            self._unproven_seconds = 0.0
 
     def accept(self, base: float, now: float) -> None:
         """Move to any base. After a mistaken leap forward, the clocks can still be set back."""
@@ -184,10 +187,12 @@ class Belief:
             self.leap = None
         elif self.since and step > JUMP_SECONDS:
             self.leap = Leap(self.since, int(now + self.base) + _SPREAD_SECONDS, step)
-        self.base, self.since = base, 0
+        self.base = base
+        self.since = 0
 
     def _count(self, now: float, *, is_backed: bool) -> None:
-        seconds, self._counted_at = now - self._counted_at, now
+        seconds = now - self._counted_at
+        self._counted_at = now
         self.setback = max(self.setback - seconds * _SETTLING_RATE, 0.0)
         if is_backed:
             self.age += seconds

@@ -12,7 +12,8 @@ from oned.fsck.objects import BACKUP_CONFIG, BACKUP_IDS, IMAGE, JOB, VM, Key, Ob
 from oned.fsck.references import IMAGE_VMS, REFERENCES, is_backup
 from oned.model.tables.repairs import SetMember, SetText
 
-_QUEUE, _MOVES = "vm_backups", "backupjob_moves"
+_QUEUE = "vm_backups"
+_MOVES = "backupjob_moves"
 
 
 def check(content: Content) -> Iterator[Finding]:

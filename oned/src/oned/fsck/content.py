@@ -97,7 +97,8 @@ class Content:
     def load(self, progress: Progress) -> Iterator[Finding]:
         """Read all objects, and compare each with the columns of its row."""
         tables = [name for name, columns in self._columns.items() if "owner_u" in columns]
-        total, done = sum(self.select(name, "count(*)")[0][0] for name in tables), 0
+        total = sum(self.select(name, "count(*)")[0][0] for name in tables)
+        done = 0
         for table in tables:
             self.pools[table] = {}
             columns = [name for name in _COLUMNS if name in self._columns[table]]

@@ -63,9 +63,11 @@ def check(content: Content) -> Iterator[Finding]:
 
 
 def _check_share(host: Object, placed: dict[int, Placement]) -> Iterator[Finding]:
-    key, listed = host.key, host.ids("VMS")
+    key = host.key
+    listed = host.ids("VMS")
     for oid in sorted(listed ^ placed.keys()):
-        vm, is_here = Key(VM, oid), oid in placed
+        vm = Key(VM, oid)
+        is_here = oid in placed
         text = f"{key} lacks {vm} in VMS" if is_here else f"{key} lists {vm}, which is not there"
         fix = SetMember(*key, "VMS", oid, is_listed=is_here)
         yield Finding(text, (fix,), (key.existing, *placements.sources(oid)))
@@ -84,7 +86,8 @@ def _check_ports(content: Content, placed: list[Placement]) -> Iterator[Finding]
     rows = content.select(_PORTS.table, rest="WHERE name GLOB 'VNC_PORT_*'")
     stored: dict[str, Any] = dict(rows)
     users = sorted({(f"VNC_PORT_{it.host_id}_{it.port}", it.vm) for it in placed if it.port})
-    counts, expected = Counter(name for name, _ in users), {}
+    counts = Counter(name for name, _ in users)
+    expected = {}
     for name, vm in users:
         # The row also says whether the VM asked for this port, which nothing else records.
         is_right = stored.get(name, "").split(" ")[0] == str(vm)

@@ -105,7 +105,8 @@ class _Holdings:
                     self.holders[at][vm.oid] += 1
 
     def _add_range(self, each: Items) -> None:
-        key, is_shared = (each.key.oid, each.number("AR_ID")), each.is_yes("SHARED")
+        key = (each.key.oid, each.number("AR_ID"))
+        is_shared = each.is_yes("SHARED")
         by = "MAC" if not is_shared else "IP" if "IP" in each else "IP6"
         self.ranges[key] = _Range(by, each.read(by, _number), each.number("SIZE"), is_shared)
         numbers = iter(each.read("ALLOCATED", lambda text: list(map(int, text.split()))))

@@ -68,7 +68,8 @@ def _vlan_ids(network: Object) -> set[int]:
 
 
 def _check_vlan_ids(content: Content) -> Iterator[Finding]:
-    networks, automatic = content.pools[NETWORK], dict[str, Key]()
+    networks = content.pools[NETWORK]
+    automatic = dict[str, Key]()
     stored = content.select(_CLAIMS.table)
     # A network keeps its former IDs, which its VMs may still use.
     expected = [row for row in stored if row[0] in networks]

@@ -14,15 +14,29 @@ from oned.model.vm_states import State
 
 T = TypeVar("T")
 
-VM, HOST, IMAGE, NETWORK = "vm_pool", "host_pool", "image_pool", "network_pool"
-USER, GROUP, CLUSTER, DATASTORE = "user_pool", "group_pool", "cluster_pool", "datastore_pool"
-ROUTER, VM_GROUP, SECURITY_GROUP = "vrouter_pool", "vmgroup_pool", "secgroup_pool"
-JOB, MARKET, APP = "backupjob_pool", "marketplace_pool", "marketplaceapp_pool"
-VDC, ZONE, HOOK = "vdc_pool", "zone_pool", "hook_pool"
+VM = "vm_pool"
+HOST = "host_pool"
+IMAGE = "image_pool"
+NETWORK = "network_pool"
+USER = "user_pool"
+GROUP = "group_pool"
+CLUSTER = "cluster_pool"
+DATASTORE = "datastore_pool"
+ROUTER = "vrouter_pool"
+VM_GROUP = "vmgroup_pool"
+SECURITY_GROUP = "secgroup_pool"
+JOB = "backupjob_pool"
+MARKET = "marketplace_pool"
+APP = "marketplaceapp_pool"
+VDC = "vdc_pool"
+ZONE = "zone_pool"
+HOOK = "hook_pool"
 
 NICS = ("TEMPLATE/NIC", "TEMPLATE/NIC_ALIAS", "TEMPLATE/PCI")
-DISK, RECORD = "TEMPLATE/DISK", "HISTORY_RECORDS/HISTORY"
-BACKUP_CONFIG, BACKUP_IDS = "BACKUPS/BACKUP_CONFIG", "BACKUPS/BACKUP_IDS"
+DISK = "TEMPLATE/DISK"
+RECORD = "HISTORY_RECORDS/HISTORY"
+BACKUP_CONFIG = "BACKUPS/BACKUP_CONFIG"
+BACKUP_IDS = "BACKUPS/BACKUP_IDS"
 
 _PARSER = etree.XMLParser(resolve_entities=False, huge_tree=True, collect_ids=False)
 _TEMPLATES = ("TEMPLATE", "USER_TEMPLATE")
@@ -102,7 +116,8 @@ class Items:
     __slots__ = ("key", "values")
 
     def __init__(self, key: Key, values: Mapping[str, str]) -> None:
-        self.key, self.values = key, values
+        self.key = key
+        self.values = values
 
     def __contains__(self, name: str) -> bool:
         return name in self.values

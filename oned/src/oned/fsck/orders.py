@@ -10,9 +10,11 @@ from oned.fsck.findings import Finding, Rows
 from oned.fsck.objects import APP, IMAGE, JOB, VM, Key, Object
 from oned.model.tables.repairs import Delete, SetMember, SetText
 
-_ORDERS, _JOBS = "open_orders", "federation_app_jobs"
+_ORDERS = "open_orders"
+_JOBS = "federation_app_jobs"
 _SUBJECTS = {"VM": VM, "IMAGE": IMAGE, "MARKETPLACEAPP": APP}
-_APP_LOCKED, _APP_ERROR = 2, 3
+_APP_LOCKED = 2
+_APP_ERROR = 3
 
 
 def check(content: Content) -> Iterator[Finding]:
@@ -40,7 +42,8 @@ def _app_sources(oid: int) -> tuple[Rows, ...]:
 
 
 def _check_apps(content: Content, purposes: Mapping[Key, str]) -> Iterator[Finding]:
-    images, copying = content.pools[IMAGE], set()
+    images = content.pools[IMAGE]
+    copying = set()
     waiting = {*purposes, *(Key(APP, oid) for (oid,) in content.select(_JOBS, "oid"))}
     for oid, app in content.pools[APP].items():
         if purposes.get(app.key) in ("publish", "cancel") and app.number("ORIGIN_ID") in images:
@@ -50,7 +53,8 @@ def _check_apps(content: Content, purposes: Mapping[Key, str]) -> Iterator[Findi
             yield Finding(f"{app.key} is LOCKED, but waits for nothing", (fix,), _app_sources(oid))
     listed = {(oid, app) for oid, image in images.items() for app in image.ids("APP_CLONES")}
     for pair in sorted(copying ^ listed):
-        image, is_copied = Key(IMAGE, pair[0]), pair in copying
+        image = Key(IMAGE, pair[0])
+        is_copied = pair in copying
         text = f"{image} {'lacks' if is_copied else 'wrongly has'} app {pair[1]} in APP_CLONES"
         listing = SetMember(*image, "APP_CLONES", pair[1], is_copied)
         yield Finding(text, (listing,), (image.existing, *_app_sources(pair[1])))
@@ -62,7 +66,9 @@ def _check_schedules(
     stored = set(content.select(table, "vm, id"))
     listed = {(oid, it) for oid, owner in owners.items() for it in owner.ids("SCHED_ACTIONS")}
     for pair in sorted(stored ^ listed):
-        owner, number, exists = Key(pool, pair[0]), pair[1], pair in stored
+        owner = Key(pool, pair[0])
+        number = pair[1]
+        exists = pair in stored
         rests_on = (owner.unchanged, Rows(table, pair))
         if owner.oid in owners:
             text = f"{owner} {'lacks its' if exists else 'lists the missing'} scheduled action"

@@ -13,7 +13,9 @@ from oned.fsck.objects import DATASTORE, DISK, HOST, RECORD, VM, Key, Object
 from oned.model.tables.repairs import Delete, Put, SetText
 
 TABLE = "placements"
-HOME, TARGET, RETIRED = "home", "target", "retired"
+HOME = "home"
+TARGET = "target"
+RETIRED = "retired"
 
 
 class Placement(NamedTuple):
@@ -91,7 +93,8 @@ def _may_have(vm: Object, placement: Placement) -> bool:
 
 
 def _check_home(content: Content, vm: Object, rows: list[Placement]) -> Iterator[Finding]:
-    right, homes = _implied(vm), [each for each in rows if each.role == HOME]
+    right = _implied(vm)
+    homes = [each for each in rows if each.role == HOME]
     if not rows:
         # No order of this VM had a later epoch than the counter, so hosts accept this one.
         counter = content.select("pool_control", "last_oid", f"WHERE tablename = '{TABLE}'")

@@ -57,7 +57,8 @@ def check(content: Content) -> Iterator[Finding]:
                 yield Finding(text, (Delete("quota_usage", tuple(key)),))
     counted = _count(content)
     for owner, metric in sorted(stored.keys() | counted.keys()):
-        shown, right = stored[owner, metric], counted[owner, metric]
+        shown = stored[owner, metric]
+        right = counted[owner, metric]
         if shown != right and owner.oid in content.pools[owner.table] and owner not in unreadable:
             fix = AddUsage(_TABLES[owner.table], owner.oid, metric, str(right - shown))
             text = f"{owner} has {_describe(*metric)} {shown} instead of {right}"

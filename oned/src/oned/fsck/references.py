@@ -28,7 +28,8 @@ from oned.fsck.objects import (
 )
 from oned.model.tables.repairs import Delete, Fix, Put, Rewrite, SetMember, SetText
 
-REFERENCES, IMAGE_VMS = "object_references", "IMAGE/VMS"
+REFERENCES = "object_references"
+IMAGE_VMS = "IMAGE/VMS"
 
 
 class Link(NamedTuple):
@@ -112,7 +113,10 @@ _OWNED_ROWS = (
     ("vdc_grants", "vdc_id", VDC),
 )
 
-_READY, _USED, _CLONE, _USED_PERSISTENT = 1, 2, 6, 8
+_READY = 1
+_USED = 2
+_CLONE = 6
+_USED_PERSISTENT = 8
 _USERS_GROUP = 1
 
 
@@ -136,7 +140,8 @@ def _pairs(content: Content, link: Link) -> set[tuple[int, int]]:
 
 
 def _check_link(content: Content, link: Link, rows: set[tuple[int, int]]) -> Iterator[Finding]:
-    targets, path = content.pools[link.target], link.relation.partition("/")[2]
+    targets = content.pools[link.target]
+    path = link.relation.partition("/")[2]
     inline = {(oid, member) for oid, target in targets.items() for member in target.ids(path)}
     expected = _pairs(content, link)
     if link is _IMAGE_VMS:  # A backup names the VM that was saved, which may be gone.
@@ -144,8 +149,10 @@ def _check_link(content: Content, link: Link, rows: set[tuple[int, int]]) -> Ite
     for pair in sorted(
         expected ^ (rows | inline) | {it for it in expected if it[0] not in targets}
     ):
-        owner, member = Key(link.target, pair[0]), Key(link.source, pair[1])
-        row, exists = (link.relation, *pair), owner.oid in targets
+        owner = Key(link.target, pair[0])
+        member = Key(link.source, pair[1])
+        row = (link.relation, *pair)
+        exists = owner.oid in targets
         rests_on = (member.unchanged, owner.existing if exists else owner.unchanged)
         fixes: list[Fix] = [Delete(REFERENCES, row)] if pair in rows else []
         if pair not in expected:
@@ -186,7 +193,8 @@ def _check_vdcs(content: Content, groups: set[tuple[int, int]]) -> Iterator[Find
 
 
 def _check_accounts(content: Content) -> Iterator[Finding]:
-    users, groups = content.pools[USER], content.pools[GROUP]
+    users = content.pools[USER]
+    groups = content.pools[GROUP]
     for user in users.values():
         primary = Key(GROUP, user.number("GID"))
         fix: Fix = SetMember(*user.key, "GROUPS", primary.oid, is_listed=True)
@@ -210,9 +218,11 @@ def _check_accounts(content: Content) -> Iterator[Finding]:
 
 
 def _check_image_states(content: Content) -> Iterator[Finding]:
-    users, clones = dict(_pairs(content, _IMAGE_VMS)), dict(_pairs(content, _CLONES))
+    users = dict(_pairs(content, _IMAGE_VMS))
+    clones = dict(_pairs(content, _CLONES))
     for oid, image in content.pools[IMAGE].items():
-        key, state = image.key, image.number("STATE")
+        key = image.key
+        state = image.number("STATE")
         right = _USED if oid in users or oid in clones or image.ids("APP_CLONES") else _READY
         if right == _USED and image.number("PERSISTENT"):
             right = _USED_PERSISTENT if oid in users else _CLONE

@@ -55,7 +55,8 @@ def _group_members(content: Content) -> Iterator[tuple[int, int, str, int, int]]
         for named in vm.each("TEMPLATE/VMGROUP"):
             # A VM keeps naming a group that was deleted.
             if (group := named.number("VMGROUP_ID", -1)) in content.pools[VM_GROUP]:
-                home, target = hosts[oid, placements.HOME], hosts[oid, placements.TARGET]
+                home = hosts[oid, placements.HOME]
+                target = hosts[oid, placements.TARGET]
                 yield group, oid, named.text("ROLE"), home, target
 
 

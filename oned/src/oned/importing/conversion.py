@@ -134,7 +134,8 @@ def _stage(source: Server | str, scratch: Path, stack: ExitStack, progress: Prog
     if isinstance(source, Server):
         mysql_server.read(source, staging := new_staging())
         return staging
-    place, path = locations.place(source), scratch / "download"
+    place = locations.place(source)
+    path = scratch / "download"
     if isinstance(place, locations.Directory):
         path = place.path
     else:

@@ -57,7 +57,8 @@ def _read(paths: list[Path]) -> str | None:
 
 
 def _cloud(space: Workspace) -> old_settings.Cloud:
-    clusters, hosts = space.held(Cluster), space.held(Host).values()
+    clusters = space.held(Cluster)
+    hosts = space.held(Host).values()
     return old_settings.Cloud(
         zone_id=membership.zone_id(space.target),
         zone=Template(),

@@ -22,7 +22,9 @@ _ATTRIBUTE = re.compile(
 )
 _ITEM = re.compile(r"<(\w+)><!\[CDATA\[(.*?)\]\]></\w+>", re.DOTALL)
 _FIELD = re.compile(r"<(\w+)>([^<]*)</")
-_OPENING, _BETWEEN, _CLOSING = "<TEMPLATE>", "</TEMPLATE><USER_TEMPLATE>", "</USER_TEMPLATE>"
+_OPENING = "<TEMPLATE>"
+_BETWEEN = "</TEMPLATE><USER_TEMPLATE>"
+_CLOSING = "</USER_TEMPLATE>"
 _LENGTH_MAX = 128 << 10
 """The patterns need memory for each item."""
 
@@ -73,7 +75,8 @@ def record_pattern(tags: Iterable[str], optional: Container[str]) -> re.Pattern[
 def _template(body: str, position: int, only: Container[str] | None) -> tuple[Template, int]:
     attributes = []
     while found := _ATTRIBUTE.match(body, position):
-        position, name = found.end(), found[1]
+        position = found.end()
+        name = found[1]
         if only is None or name in only:
             attributes.append(Attribute(name, _vector(found[3]) if found[3] else found[2]))
     return Template.stored(attributes), position

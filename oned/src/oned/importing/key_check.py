@@ -59,7 +59,8 @@ class KeyCheck:
     def __init__(
         self, cipher: AttributeCipher | None, paths: Mapping[str, tuple[str, ...]]
     ) -> None:
-        self._cipher, self._paths = cipher, paths
+        self._cipher = cipher
+        self._paths = paths
         self.trials = Trials()
 
     def fresh(self) -> KeyCheck:

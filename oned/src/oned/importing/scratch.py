@@ -22,7 +22,8 @@ class Scratch:
     """Implements ``oned.model.calls.call.Facts``."""
 
     def __init__(self, path: Path, cipher: AttributeCipher | None) -> None:
-        self.cipher, self.observed = cipher, Observed()
+        self.cipher = cipher
+        self.observed = Observed()
         self._connection = sqlite3.connect(path, cached_statements=512)
         self._connection.executescript("PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF")
         for statement in tables.CREATE:
@@ -61,7 +62,8 @@ class NoRows(Scratch):
     """An empty ``Scratch`` for forked workers, which must not use the parent's connection."""
 
     def __init__(self, of: Scratch) -> None:
-        self.cipher, self.observed = of.cipher, of.observed
+        self.cipher = of.cipher
+        self.observed = of.observed
 
     def rows(self, _sql: str, _parameters: tuple[Value, ...] = ()) -> list[Row]:
         return []

@@ -60,7 +60,8 @@ class Place(NamedTuple):
 def place(attributes: Template) -> Place:
     """Read FEDERATION as OpenNebula does: a zone that stands alone ignores its ZONE_ID."""
     given = checks.given(attributes.vector("FEDERATION"))
-    mode, zone_id = given.get("MODE", "").upper(), given.get("ZONE_ID", "")
+    mode = given.get("MODE", "").upper()
+    zone_id = given.get("ZONE_ID", "")
     if mode not in ("MASTER", "SLAVE"):
         return Place()
     if mode == "MASTER" and not zone_id:
@@ -82,7 +83,8 @@ def compare(attributes: Template, old: Config, new: Config) -> Iterator[Finding]
     for name, (before, after) in pairs.items():
         if before != after and name in attributes and name not in _DAEMON_SETTINGS:
             text = " ".join(Template.stored(attributes.attributes(name)[:1]).to_text().split())
-            problem, action = "It differs in the new oned.conf.", f"To keep it, set: {text}"
+            problem = "It differs in the new oned.conf."
+            action = f"To keep it, set: {text}"
             yield Finding(Severity.NOTE, _KIND, None, name, problem, action)
     for suffix, lists, effect in (
         (RESTRICTED_SUFFIX, new.restricted_attributes, "Users could set"),
@@ -95,7 +97,8 @@ def compare(attributes: Template, old: Config, new: Config) -> Iterator[Finding]
                 problem = f"{effect}: {', '.join(lost)}."
                 yield Finding(Severity.NOTE, _KIND, None, name, problem, action)
     yield from _zone_findings(attributes)
-    before, after = old.database, new.database
+    before = old.database
+    after = new.database
     if before.backend == after.backend == "mysql" and (
         before.server,
         before.port,
@@ -117,7 +120,8 @@ def _covers(known: tuple[str, ...], path: str) -> bool:
 
 def _pairs(old: Any, new: Any) -> Iterator[tuple[str, object, object]]:
     for item in fields(old):
-        before, after = getattr(old, item.name), getattr(new, item.name)
+        before = getattr(old, item.name)
+        after = getattr(new, item.name)
         match item.metadata.get(METADATA):
             case Single(name=name) | Section(name=name) if name not in _LEADER_HOOKS:
                 yield name, before, after

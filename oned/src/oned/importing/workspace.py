@@ -69,8 +69,13 @@ class Workspace:
         now: int,
         progress: Progress,
     ) -> None:
-        self.staging, self.target, self.version = staging, target, version
-        self.config, self.keys, self.now, self._progress = config, keys, now, progress
+        self.staging = staging
+        self.target = target
+        self.version = version
+        self.config = config
+        self.keys = keys
+        self.now = now
+        self._progress = progress
         self.findings: list[Finding] = []
         self.counts: Counter[str] = Counter()
         self.usage: defaultdict[tuple[int, int], Usage] = defaultdict(dict)
@@ -147,7 +152,9 @@ class Workspace:
         Its drafts see the rows that are stored only if ``reads`` is set.
         """
         branch = copy(self)
-        branch.findings, branch.usage, branch.keys = [], defaultdict(dict), self.keys.fresh()
+        branch.findings = []
+        branch.usage = defaultdict(dict)
+        branch.keys = self.keys.fresh()
         facts = self.target if reads else NoRows(self.target)
         branch._collected, branch._facts = [], facts  # noqa: SLF001  # its own class
         return branch
@@ -234,7 +241,8 @@ class Workspace:
 
     def recount(self, owner: PoolObject, name: str, members: Iterable[int]) -> None:
         """Set a list of IDs that is derived from other objects, with a note if it was wrong."""
-        stored, counted = getattr(owner, name), set(members)
+        stored = getattr(owner, name)
+        counted = set(members)
         if wrong := sorted(counted ^ set(stored)):
             shown = ", ".join(map(str, wrong[:8])) + (", ..." if len(wrong) > 8 else "")  # noqa: PLR2004
             self.note(owner, f"Its list {name.upper()} was wrong about {shown}, and is corrected")

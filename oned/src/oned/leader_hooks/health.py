@@ -24,9 +24,11 @@ class HookHealth:
 
     def __init__(self) -> None:
         self.repairs = 0
-        self._failures, self._error = 0, ""
+        self._failures = 0
+        self._error = ""
         self._works_at = math.inf
-        self._verdict, self._judged_at = "", 0.0
+        self._verdict = ""
+        self._judged_at = 0.0
         self._circumstances: tuple[str, int | None] | None = None
 
     def begin_role(self) -> None:
@@ -48,12 +50,14 @@ class HookHealth:
         Returns:
             Whether the hook was failing until this repair, and so is worth retrying at once.
         """
-        before, self._circumstances = self._circumstances, (cause, changed_ns)
+        before = self._circumstances
+        self._circumstances = (cause, changed_ns)
         if cause or before in (None, self._circumstances):
             return False
         self.repairs += 1
         was_failing = self._failures > 0
-        self._failures, self._verdict = 0, ""
+        self._failures = 0
+        self._verdict = ""
         return was_failing
 
     def judge_leader(self, address_failure: str) -> str:
@@ -61,7 +65,8 @@ class HookHealth:
         now = time.monotonic()
         if now > self._works_at:
             self._failures = 0
-        self._verdict, self._judged_at = address_failure, now
+        self._verdict = address_failure
+        self._judged_at = now
         if self._failures >= FAILURES:
             self._verdict = f"has a leader hook that keeps failing: {self._error}"
         return self._verdict

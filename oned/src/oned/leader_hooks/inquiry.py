@@ -26,7 +26,9 @@ FRAMES_MAX = 256
 
 _FRAME_BYTES = 128
 _SO_ATTACH_FILTER = 26
-_LOAD_WORD, _JUMP_IF_EQUAL, _RETURN = 0x20, 0x15, 0x06
+_LOAD_WORD = 0x20
+_JUMP_IF_EQUAL = 0x15
+_RETURN = 0x06
 
 
 class Inquiry:
@@ -43,7 +45,8 @@ class Inquiry:
         Raises:
             OSError: this machine's addresses cannot be read.
         """
-        interface, address = self._floating.interface, self._floating.address
+        interface = self._floating.interface
+        address = self._floating.address
         present = netlink.list_addresses(interface) or []
         own_ips = {assigned.address.ip for assigned in present}
         holds = address.ip in own_ips
@@ -80,7 +83,8 @@ class Inquiry:
         return replace(local, has_asked=True, answers=frozenset(answers), askers=frozenset(askers))
 
     def _open(self) -> socket.socket:
-        interface, ip = self._floating.interface, self._floating.address.ip
+        interface = self._floating.interface
+        ip = self._floating.address.ip
         wire = self._sockets.enter_context(socket.socket(socket.AF_PACKET, socket.SOCK_RAW))
         wire.setblocking(False)
         _attach_filter(wire, ip)

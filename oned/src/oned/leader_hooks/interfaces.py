@@ -80,7 +80,8 @@ class Interfaces:
 
     async def obstacle(self, floating: Floating, *, is_held: bool) -> str:
         """Say why this server could not hold an address, or "". This changes nothing."""
-        interface, ip = floating.interface, floating.address.ip
+        interface = floating.interface
+        ip = floating.address.ip
         if trouble := await self.run(_interface_trouble, floating):
             return f"{trouble}, for the floating IP {ip}"
         if not is_held and (error := await self._permission.error(lambda: self._try(interface))):
@@ -160,7 +161,8 @@ class Interfaces:
         Raises:
             HookError: the frames cannot be sent.
         """
-        interface, address = floating.interface, floating.address.ip
+        interface = floating.interface
+        address = floating.address.ip
         hardware = netlink.hardware_address(interface)
         if hardware is None:
             return  # not Ethernet, so there are no neighbour caches to update
@@ -180,7 +182,8 @@ class Interfaces:
 
         Without ``CAP_NET_RAW``, this probes only if ``sudo`` is set.
         """
-        interface, address = floating.interface, floating.address.ip
+        interface = floating.interface
+        address = floating.address.ip
         hardware = netlink.hardware_address(interface)
         if hardware is None:
             return []

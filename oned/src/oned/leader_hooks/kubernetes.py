@@ -158,7 +158,8 @@ class KubernetesHook:
         try:
             await self._hold(request, occasion.term, me, log)
         finally:
-            self._confirmed, self._trouble = None, ("", 0.0)
+            self._confirmed = None
+            self._trouble = ("", 0.0)
 
     async def rehearse(self, arguments: Sequence[str], *, afresh: bool) -> str:
         """Report the leader's failing request, or else make a dry run. See ``Rehearses``."""
@@ -187,13 +188,15 @@ class KubernetesHook:
 
     async def close(self) -> None:
         """Remove this server from the slice if it is still there, and close the connection."""
-        led, self._last_claim = self._last_claim, None
+        led = self._last_claim
+        self._last_claim = None
         if led is not None:
             await self._release(*led)
         await self._close_session()
 
     async def _close_session(self) -> None:
-        session, self._session = self._session, None
+        session = self._session
+        self._session = None
         if session is not None:
             await session.close()
 
@@ -364,7 +367,8 @@ def _parse(arguments: Sequence[str]) -> _Request:
 
 
 def _api_server(environ: Mapping[str, str]) -> str:
-    host, port = environ.get("KUBERNETES_SERVICE_HOST"), environ.get("KUBERNETES_SERVICE_PORT")
+    host = environ.get("KUBERNETES_SERVICE_HOST")
+    port = environ.get("KUBERNETES_SERVICE_PORT")
     if not host or not port:
         return ""
     return f"https://[{host}]:{port}" if ":" in host else f"https://{host}:{port}"

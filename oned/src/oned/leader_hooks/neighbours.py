@@ -187,7 +187,9 @@ def _arp_sender(frame: bytes, address: IPv4Address | IPv6Address) -> bytes | Non
 
 def _advertiser(message: bytes, address: IPv4Address | IPv6Address) -> bytes | None:
     """Return the target link-layer address, which an answer to a probe always includes."""
-    target, option, hardware = message[8:24], message[24:26], message[26:32]
+    target = message[8:24]
+    option = message[24:26]
+    hardware = message[26:32]
     return hardware if target == address.packed and option == b"\x02\x01" else None
 
 

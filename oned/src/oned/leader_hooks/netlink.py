@@ -27,14 +27,30 @@ _ATTRIBUTE = struct.Struct("=HH")
 _CACHE_INFO = struct.Struct("=IIII")  # preferred and valid seconds, created, updated
 _FLAGS = struct.Struct("=I")
 
-_ERROR, _DONE = 2, 3
-_NEW_ADDRESS, _DELETE_ADDRESS, _GET_ADDRESS = 20, 21, 22
-_REQUEST, _ACKNOWLEDGE, _REPLACE, _DUMP, _CREATE = 0x1, 0x4, 0x100, 0x300, 0x400
-_IFA_ADDRESS, _IFA_LOCAL, _IFA_CACHEINFO, _IFA_FLAGS = 1, 2, 6, 8
-_SECONDARY, _NO_DAD, _PERMANENT, _NO_PREFIX_ROUTE = 0x1, 0x2, 0x80, 0x200
-_SOL_NETLINK, _STRICT_CHECK = 270, 12
-_SIOCGIFFLAGS, _SIOCGIFHWADDR = 0x8913, 0x8927
-_UP, _RUNNING = 0x1, 0x40
+_ERROR = 2
+_DONE = 3
+_NEW_ADDRESS = 20
+_DELETE_ADDRESS = 21
+_GET_ADDRESS = 22
+_REQUEST = 0x1
+_ACKNOWLEDGE = 0x4
+_REPLACE = 0x100
+_DUMP = 0x300
+_CREATE = 0x400
+_IFA_ADDRESS = 1
+_IFA_LOCAL = 2
+_IFA_CACHEINFO = 6
+_IFA_FLAGS = 8
+_SECONDARY = 0x1
+_NO_DAD = 0x2
+_PERMANENT = 0x80
+_NO_PREFIX_ROUTE = 0x200
+_SOL_NETLINK = 270
+_STRICT_CHECK = 12
+_SIOCGIFFLAGS = 0x8913
+_SIOCGIFHWADDR = 0x8927
+_UP = 0x1
+_RUNNING = 0x40
 _ETHERNET = 1
 _ALL_INTERFACES = 0
 _INFINITY = 0xFFFFFFFF
@@ -171,7 +187,8 @@ def _ask(kind: int, flags: int, body: bytes) -> Iterator[bytes]:
             answer = kernel.recv(_RECEIVE_BYTES)
             while answer:
                 length, answered, _, _, _ = _HEADER.unpack_from(answer)
-                payload, answer = answer[_HEADER.size : length], answer[_aligned(length) :]
+                payload = answer[_HEADER.size : length]
+                answer = answer[_aligned(length) :]
                 if answered == _ERROR:
                     number = -struct.unpack_from("=i", payload)[0]
                     if number:

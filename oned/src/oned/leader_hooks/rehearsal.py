@@ -34,7 +34,8 @@ class Costly:
     """
 
     def __init__(self, good_seconds: float, bad_seconds: float) -> None:
-        self._good_seconds, self._bad_seconds = good_seconds, bad_seconds
+        self._good_seconds = good_seconds
+        self._bad_seconds = bad_seconds
         self._error = ""
         self._until = -math.inf
 

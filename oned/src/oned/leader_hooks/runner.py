@@ -355,7 +355,8 @@ class HookRunner:
             self._newer.clear()
             self._rerun_at = math.inf
             assert self._latest is not None
-            occasion, hook = self._latest, self._hooks.get(self._latest.side)
+            occasion = self._latest
+            hook = self._hooks.get(self._latest.side)
             if self._is_held and not _is_own_route(hook):
                 hook = None
             stand_in = hook.stand_in if isinstance(hook, _Executable) else None

@@ -20,7 +20,8 @@ from oned.raft.types import Member, ServerId
 
 LOCAL_ZONE = 0
 
-ENABLED, DISABLED = 0, 1
+ENABLED = 0
+DISABLED = 1
 NO_ENDPOINT = "-"
 """Stored when an update leaves a zone without ENDPOINT."""
 

@@ -50,7 +50,8 @@ class Handler(web.RequestHandler):
 
     def __init__(self, server: web.Server) -> None:
         super().__init__(server, loop=asyncio.get_running_loop(), **server._kwargs)  # noqa: SLF001
-        self._max_msg_queue_size, self._msg_queue_resume_size = QUEUED_MAX, QUEUED_MAX - 1
+        self._max_msg_queue_size = QUEUED_MAX
+        self._msg_queue_resume_size = QUEUED_MAX - 1
         self._body: StreamReader | None = None
         self._head_bytes = self._responses = 0
         self._has_ended = False
@@ -59,10 +60,12 @@ class Handler(web.RequestHandler):
         return not self._upgraded and (self._body is None or self._body.is_eof())
 
     def data_received(self, data: bytes) -> None:
-        is_head, before = self._is_between_requests(), self._request_count
+        is_head = self._is_between_requests()
+        before = self._request_count
         super().data_received(data)
         if new := self._request_count - before:
-            self._body, self._head_bytes = self._messages[-1][1], 0
+            self._body = self._messages[-1][1]
+            self._head_bytes = 0
             longest = max(_size(self._messages[-1 - each][0]) for each in range(new))
         else:
             longest = self._head_bytes = self._head_bytes + len(data) * is_head

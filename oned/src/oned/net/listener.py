@@ -112,10 +112,14 @@ class Listener:
         front: Callable[[Handler], asyncio.Protocol] | None = None,
     ) -> None:
         self._server = server
-        self._host, self._port, self._shared_port = host, port, shared_port
+        self._host = host
+        self._port = port
+        self._shared_port = shared_port
         self._backlog = backlog
-        self._most, self._most_by_address = most, min(most, most_by_address)
-        self._context, self._allows_plain = context, allows_plain
+        self._most = most
+        self._most_by_address = min(most, most_by_address)
+        self._context = context
+        self._allows_plain = allows_plain
         self._on_cleartext = on_cleartext
         self._rejected = rejected
         self._until_due = until_due
@@ -153,7 +157,8 @@ class Listener:
         Raises:
             OSError: the port cannot be bound.
         """
-        loop, port = asyncio.get_running_loop(), self._shared_port
+        loop = asyncio.get_running_loop()
+        port = self._shared_port
         shared = [each for each in self._sockets if each.getsockname()[1] == port]
         if not port or wanted == bool(shared):
             return

@@ -26,7 +26,8 @@ async def begins_tls(connection: socket.socket) -> bool:
     Raises:
         OSError: the client has closed the connection, or stays silent.
     """
-    loop, is_readable = asyncio.get_running_loop(), asyncio.Event()
+    loop = asyncio.get_running_loop()
+    is_readable = asyncio.Event()
     descriptor = connection.fileno()
     loop.add_reader(descriptor, is_readable.set)
     try:

@@ -122,7 +122,8 @@ class Resolver:
 
     def failing(self, seconds: float) -> list[str]:
         """Return the known names that were looked up in vain within the last ``seconds``."""
-        since, hosts = time.monotonic() - seconds, []
+        since = time.monotonic() - seconds
+        hosts = []
         with self._lock:
             for host, name in reversed(self._names.items()):
                 if name.asked_at < since:
@@ -187,7 +188,8 @@ class Resolver:
             if self._free_threads:
                 threading.Thread(target=self._work, name="resolve", daemon=True).start()
                 self._free_threads -= 1
-            name.lookup, name.asked_at = Future(), time.monotonic()
+            name.lookup = Future()
+            name.asked_at = time.monotonic()
             name.lookup.set_running_or_notify_cancel()  # so that no waiter cancels it for all
             self._queue.append((host, name))
             self._names.pop(host, None)  # They are ordered by ``asked_at``.
@@ -205,7 +207,8 @@ class Resolver:
                 host, name = self._queue.popleft()
             addresses, failure = self._outcome(host)
             with self._lock:
-                lookup, name.failure = name.lookup, failure
+                lookup = name.lookup
+                name.failure = failure
                 name.was_slow = time.monotonic() - name.asked_at > PATIENCE_SECONDS
                 self._remember(name, addresses or name.addresses)
                 name.lookup = None
@@ -234,7 +237,8 @@ class Resolver:
     def _save(self, file: Path) -> None:
         while True:
             with self._lock:
-                self._is_saving, self._is_unsaved = self._is_unsaved, False
+                self._is_saving = self._is_unsaved
+                self._is_unsaved = False
                 if not self._is_saving:
                     return
                 known = {
@@ -245,7 +249,8 @@ class Resolver:
             except PeerError as error:
                 _log.debug("addresses are not saved yet", error=str(error))
                 with self._lock:  # The next lookup tries again.
-                    self._is_saving, self._is_unsaved = False, True
+                    self._is_saving = False
+                    self._is_unsaved = True
                 return
 
 

@@ -109,7 +109,8 @@ class Certificates:
 
     async def stop(self) -> None:
         """Stop watching. Safe to call without ``start``."""
-        watcher, self._watcher = self._watcher, None
+        watcher = self._watcher
+        self._watcher = None
         if watcher is not None:
             watcher.cancel()
             # Awaiting the task directly would confuse its cancellation with the caller's.
@@ -167,7 +168,9 @@ class Certificates:
             return
         if self._signature() != signature:
             return  # they changed during the read, which may have mixed old and new files
-        self._seen, self._refused, self._material = signature, "", material
+        self._seen = signature
+        self._refused = ""
+        self._material = material
         self._use(material)
         _log.info(
             "certificate loaded",
@@ -186,10 +189,12 @@ class Certificates:
     def _refuse(self, signature: tuple[object, ...], reason: str) -> None:
         if signature != self._seen:
             _log.error("certificate refused, the one before stays", which=self.which, error=reason)
-        self._seen, self._refused = signature, reason
+        self._seen = signature
+        self._refused = reason
 
     def _use(self, material: Material) -> None:
-        self.server.current, self.client.current = material.server, material.client
+        self.server.current = material.server
+        self.client.current = material.client
 
     def _signature(self) -> tuple[object, ...]:
         """Return a value that changes when a file is written or replaced, or a link moves."""
@@ -227,7 +232,8 @@ def load_peer(directory: Path, name: str, zone_uuid: str | None = None) -> Mater
     Raises:
         PeerError: a file is missing, has expired or does not match the others.
     """
-    certificate_path, key_path = directory / f"{name}.crt", directory / f"{name}.key"
+    certificate_path = directory / f"{name}.crt"
+    key_path = directory / f"{name}.key"
     authority_path = directory / pki.AUTHORITY_CERTIFICATE
     certificate, peer = pki.read_server(certificate_path, key_path, authority_path, name)
     if zone_uuid is not None and peer.zone_uuid != zone_uuid:

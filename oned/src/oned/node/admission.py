@@ -55,7 +55,8 @@ class Admission:
         if version != self._version:
             # On a read error, keep the cached keys. The store has reported the error.
             with suppress(StorageError):
-                self._keys, self._version = recognition.read(self._replica.store), version
+                self._keys = recognition.read(self._replica.store)
+                self._version = version
         return self._keys
 
     def prove(self, name: str) -> tuple[bytes, ...]:
@@ -82,7 +83,8 @@ class Admission:
         only grow within a history. The process at the member's address is the member, so a
         server that is added again with its old disk is still adopted.
         """
-        hello, member = link.hello, self._replica.core.configuration.named(link.name)
+        hello = link.hello
+        member = self._replica.core.configuration.named(link.name)
         if hello is None or member is None or hello.server_id >= member.server_id:
             return False
         if not (link.is_incoming and hello.initialised):

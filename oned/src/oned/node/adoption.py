@@ -50,7 +50,8 @@ class Adoption:
 
     async def received(self, link: Link, adopt: Adopt) -> None:
         """Validate an ``Adopt`` frame and apply it."""
-        state, fixed = self._replica.store.state, self._fixed_id
+        state = self._replica.store.state
+        fixed = self._fixed_id
         if link.hello is None or link.hello.server_id != adopt.leader:
             return
         if adopt.discard:

@@ -111,7 +111,8 @@ class CorruptionCheck:
         self._round = _Round(0, frozenset())
         self._range: Range | None = None
         self._is_comparing = self._has_mismatch = False
-        self._ranges, self._ranges_before = 0, len(tables.REPLICATED)
+        self._ranges = 0
+        self._ranges_before = len(tables.REPLICATED)
         self._next = self._cost = 0.0
         self._term = 0
 
@@ -119,7 +120,8 @@ class CorruptionCheck:
 
     def write(self, write: Write) -> Applied:
         """Apply a write, stopping at each index for which a digest was requested."""
-        store, applied = self._replica.store, Applied()
+        store = self._replica.store
+        applied = Applied()
         for index in sorted({each.request.index for each in self._awaited}):
             if store.state.applied < index < write.apply_to:
                 applied.add(store.write(replace(write, apply_to=index)))
@@ -156,7 +158,8 @@ class CorruptionCheck:
         """Answer the requests whose index has been reached or passed."""
         if not self._awaited:
             return
-        now, applied = self._now(), self._replica.store.state.applied
+        now = self._now()
+        applied = self._replica.store.state.applied
         due = [each for each in self._awaited if each.request.index <= applied]
         self._awaited = [
             each for each in self._awaited if each.request.index > applied and now < each.expires
@@ -225,7 +228,8 @@ class CorruptionCheck:
             self._steps.spawn(self._compare_next())
 
     async def _compare_next(self) -> None:
-        started, self._cost = self._now(), 0.0
+        started = self._now()
+        self._cost = 0.0
         pause = self._pass_seconds / self._ranges_before
         try:
             back = self._replica.store.read_back()
@@ -247,7 +251,8 @@ class CorruptionCheck:
         """Advance to the next range. After a full pass without mismatches, clear the report."""
         self._range, self._ranges = which, self._ranges + 1
         if which.is_last:
-            self._ranges_before, self._ranges = self._ranges, 0
+            self._ranges_before = self._ranges
+            self._ranges = 0
             if not self._has_mismatch and self._leads():
                 self._broadcast_report("")
             self._has_mismatch = False

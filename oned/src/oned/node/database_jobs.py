@@ -43,7 +43,8 @@ class _WriterThread(Executor):
     def _run(self, work: Callable[[], Any], job: asyncio.Future[Any]) -> None:
         if job.cancelled():
             return
-        result, error = None, None
+        result = None
+        error = None
         try:
             result = work()
         except BaseException as raised:  # noqa: BLE001  # passed on to the caller

@@ -55,7 +55,8 @@ class DiskWatch(Probe[float]):
 
     def step(self, now: float) -> None:
         """Update the core's view of the disks. Call it before the core gets its input."""
-        core, wait = self._replica.core, self._status.wait
+        core = self._replica.core
+        wait = self._status.wait
         if wait is None or now - wait.began < SYNC_SECONDS:
             core.disk = Disk.QUICK
             if core.sync_seconds or self._status.last_sync_seconds >= SYNC_SECONDS:
@@ -71,7 +72,8 @@ class DiskWatch(Probe[float]):
 
     def compare(self, now: float) -> None:
         """On a leader that waits for its disk, test the followers' disks, or step down for them."""
-        core, wait = self._replica.core, self._status.wait
+        core = self._replica.core
+        wait = self._status.wait
         if wait is None or core.leadership is None or core.leadership.transfer is not None:
             return
         successors = self._successors(now, core.leadership)
@@ -94,7 +96,8 @@ class DiskWatch(Probe[float]):
         return due if due > now else NEVER
 
     def judge(self, peers: Mapping[str, float]) -> Iterator[Finding]:
-        core, now = self._replica.core, self._steps.now()
+        core = self._replica.core
+        now = self._steps.now()
         voters = [member.name for member in core.configuration.members if member.voter]
         self._peers_seconds = [peers[name] for name in voters if name in peers]
         expected = core.sync_seconds
@@ -103,7 +106,8 @@ class DiskWatch(Probe[float]):
             self._steps.schedule()
         is_idle = core.applied == core.log.last_index and core.disk is Disk.QUICK
         if core.applied != self._applied or is_idle or not core.is_leading:
-            self._applied, self._progressed_at = core.applied, now
+            self._applied = core.applied
+            self._progressed_at = now
         self._status.stalled_seconds = now - self._progressed_at if core.is_leading else 0.0
         if self._status.stalled_seconds >= stalls.STALL_SECONDS:
             self._reads.fail()
@@ -114,7 +118,8 @@ class DiskWatch(Probe[float]):
             )
 
     def _set_expectation(self, now: float, *, waited: float) -> None:
-        core, status = self._replica.core, self._status
+        core = self._replica.core
+        status = self._status
         if now - status.last_sync_at < stalls.MEMORY_SECONDS:
             waited = max(waited, status.last_sync_seconds)
         core.sync_seconds = stalls.expected_seconds(
@@ -122,8 +127,10 @@ class DiskWatch(Probe[float]):
         )
 
     def _successors(self, now: float, leadership: Leadership) -> list[ServerId]:
-        core, reports = self._replica.core, self._fitness.exchange.fresh()
-        ids, others = {}, []
+        core = self._replica.core
+        reports = self._fitness.exchange.fresh()
+        ids = {}
+        others = []
         for member in core.configuration.members:
             if member.voter and (progress := leadership.progress.get(member.server_id)):
                 silence = now - progress.last_contact(otherwise=leadership.started)

@@ -70,7 +70,8 @@ class Driver:
         self._metrics = metrics
         self._purge_interval = purge_interval
         self._next_purge = steps.now() + purge_interval
-        self._next_reconcile, self._steps_left = steps.now(), 0
+        self._next_reconcile = steps.now()
+        self._steps_left = 0
 
     def step(self, now: float) -> None:
         """Process input, advance the core, send its messages, and start the next write."""
@@ -107,7 +108,8 @@ class Driver:
     def _reconcile(self, now: float) -> None:
         """Run the parts that start from the current state, and so may skip a step."""
         core = self._replica.core
-        self._next_reconcile, self._steps_left = now + RECONCILE_SECONDS, RECONCILE_STEPS
+        self._next_reconcile = now + RECONCILE_SECONDS
+        self._steps_left = RECONCILE_STEPS
         if core.leadership is not None:
             if core.serving:
                 self._membership.reconcile(now)

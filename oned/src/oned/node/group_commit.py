@@ -126,11 +126,14 @@ class GroupCommit:
 
     def _sync(self, queued: float) -> None:
         """Make the last write durable. Runs in the writer thread."""
-        store, started = self._replica.store, self._now()
+        store = self._replica.store
+        started = self._now()
         store.sync()
-        status, now = self._status, self._now()
+        status = self._status
+        now = self._now()
         self._metrics.sync(seconds := now - started)
-        status.last_sync_seconds, status.last_sync_at = now - queued, now
+        status.last_sync_seconds = now - queued
+        status.last_sync_at = now
         # Reset in this thread, so that a slow loop is not mistaken for a slow disk.
         status.wait = None
         if seconds >= PATIENCE_SECONDS:
@@ -140,7 +143,8 @@ class GroupCommit:
         self, write: Write, applied: Applied, started: float, done: asyncio.Future[None]
     ) -> None:
         self._under_way = None
-        now, self._status.wait = self._now(), None
+        now = self._now()
+        self._status.wait = None
         error = done.exception()
         if isinstance(error, StorageError):
             self._database_failed(error)
@@ -252,7 +256,8 @@ class GroupCommit:
         last = min(store.state.applied - retention, store.state.base_index + limit)
         while self._status.state is State.RUNNING:
             async with self._idle():
-                count, started = min(last - store.state.base_index, PURGE_RECORDS), self._now()
+                count = min(last - store.state.base_index, PURGE_RECORDS)
+                started = self._now()
                 base = store.purge_target(retention=retention, limit=count)
                 if base is None:
                     break

@@ -62,12 +62,14 @@ class Leaderless:
             if self._told and self._since is not None:
                 seconds = round(now - self._since, 1)
                 _log.info("there is a leader again", leader=core.leader_id, after_seconds=seconds)
-            self._since, self._told = None, False
+            self._since = None
+            self._told = False
         elif self._since is None:
             self._since = now
             self._next = now + PATIENCE * core.options.election_timeout
         elif now >= self._next and core.server_id in core.voters:
-            self._next, self._told = now + AGAIN_SECONDS, True
+            self._next = now + AGAIN_SECONDS
+            self._told = True
             reach = self._reach()
             _log.error(
                 reach.reason(),

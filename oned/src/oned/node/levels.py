@@ -66,7 +66,8 @@ class Levels:
             self._raise = asyncio.create_task(self._raise_in(self._replica.core.term))
 
     def _may_raise(self) -> bool:
-        store, latest = self._replica.store, self._settings.latest_level
+        store = self._replica.store
+        latest = self._settings.latest_level
         if store.state.level >= latest or self._replica.core.change_pending:
             return False
         is_due = asyncio.get_running_loop().time() >= self._retry_at
@@ -85,14 +86,16 @@ class Levels:
         store = self._replica.store
         version = store.table_versions["system_attributes"]
         if version != self._version:
-            self._version, self._is_held = version, levels.is_held(store)
+            self._version = version
+            self._is_held = levels.is_held(store)
         return self._is_held
 
     async def _raise_in(self, term: Term) -> None:
         # The change rewrites rows that calls write too, such as the default cluster. New calls wait
         # for this task, and it waits for the changes that are in flight.
         await self._proposals.wait_until_decided()
-        core, latest = self._replica.core, self._settings.latest_level
+        core = self._replica.core
+        latest = self._settings.latest_level
         if not (core.serving and self._may_raise()):
             return
         before = core.configuration

@@ -153,7 +153,8 @@ class Lineage:
         """
         hello = link.hello
         assert hello is not None
-        state, core = self._replica.store.state, self._replica.core
+        state = self._replica.store.state
+        core = self._replica.core
         known = hello.remembers
         # Use the core's term, not the durable one: a new leader can truncate this log before its
         # term is on disk.

@@ -62,7 +62,8 @@ class Mailbox:
         zone's level, since its replies would not count.
         """
         member = self._replica.core.configuration.get(server_id)
-        peers, link = self._connections.peers, None
+        peers = self._connections.peers
+        link = None
         if member is not None and peers is not None:
             link = peers.link(member.name)
             if counts and link is not None and not self._may_follow(link, member):
@@ -71,7 +72,8 @@ class Mailbox:
 
     def _may_follow(self, link: Link, member: Member) -> bool:
         """Whether the peer has its registered disk and supports the zone's level."""
-        hello, level = link.hello, self._replica.core.configuration.level
+        hello = link.hello
+        level = self._replica.core.configuration.level
         is_current = level == levels.FIRST or (
             hello is not None and levels.supported(hello.supports) >= level
         )

@@ -121,7 +121,8 @@ class Membership:
 
         A server with foreign data is first told to discard it.
         """
-        core, hello = self._replica.core, link.hello
+        core = self._replica.core
+        hello = link.hello
         assert hello is not None
         if core.change_pending:
             return

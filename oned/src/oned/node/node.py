@@ -130,7 +130,9 @@ class Node:
 
     def _make_membership(self, runtime: Runtime) -> None:
         """Create the parts that verify peers and manage membership."""
-        replica, connections, settings = self._replica, self._connections, self.settings
+        replica = self._replica
+        connections = self._connections
+        settings = self.settings
         self.lineage = Lineage(replica, runtime.token)
         self._admission = Admission(replica, self.propose, settings.name, runtime.token)
         self._removal = Removal(replica, self.lineage, settings.name, self.observers.membership)
@@ -393,7 +395,8 @@ class Node:
         await self.wait_until_mirrored()
 
     async def _confirm_read(self) -> None:
-        now, core = self._now(), self._replica.core
+        now = self._now()
+        core = self._replica.core
         if core.lease_read(now):
             if core.leadership is not None and core.applied < core.commit:
                 # A follower may already have served entries that are not yet applied here.

@@ -92,7 +92,8 @@ class PeerHandler:
     # --- incoming events ----------------------------------------------------------
 
     def hello(self, name: str) -> Hello:
-        state, lineage = self._replica.store.state, self._lineage
+        state = self._replica.store.state
+        lineage = self._lineage
         return Hello(
             protocol=codec.PROTOCOL,
             zone_uuid=state.zone_uuid,

@@ -97,7 +97,8 @@ class PendingProposals:
 
     def is_gathering(self, now: float) -> bool:
         """Whether the batch should wait: several proposals have arrived since the last check."""
-        arrivals, self._arrivals = self._arrivals, 0
+        arrivals = self._arrivals
+        self._arrivals = 0
         is_growing = arrivals > 1 and 0 < len(self._queue) < GATHER_ENTRIES
         return is_growing and now < self._queue[0].since + GATHER_SECONDS
 
@@ -193,7 +194,8 @@ class PendingProposals:
 
         Any that are still undecided after ``FATE_SECONDS`` fail with ``in_flight``.
         """
-        undecided, self._in_flight = self._in_flight, {}
+        undecided = self._in_flight
+        self._in_flight = {}
         for index, proposal in undecided.items():
             self._undecided.setdefault(index, []).append(proposal)
         if undecided:

@@ -84,7 +84,8 @@ class PendingReads:
         """Release the reads that are ready, or fail all if leadership was lost."""
         if not self._reads:
             return
-        waiting, self._reads = self._reads, []
+        waiting = self._reads
+        self._reads = []
         for read in waiting:
             if read.done.done():
                 continue
@@ -115,7 +116,8 @@ class PendingReads:
 
     def fail(self) -> None:
         """Fail all waiting reads after a role change or restart."""
-        reads, self._reads = self._reads, []
+        reads = self._reads
+        self._reads = []
         for read in reads:
             if not read.done.done():
                 read.done.set_exception(_CHANGED())

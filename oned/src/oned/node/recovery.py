@@ -155,7 +155,8 @@ class Recovery:
 
     async def _try_to_reopen(self) -> bool:
         """Try once to reopen the database. Return whether to stop retrying."""
-        status, trouble = self._status, self._status.trouble
+        status = self._status
+        trouble = self._status.trouble
         assert trouble is not None
         try:
             await self._jobs.write(lambda: self._reopen(trouble))

@@ -42,10 +42,12 @@ class Removal:
         self._changed = changed
         # Use a file, because a server that is downgraded refuses unknown rows in ``raft_state``.
         self._path = replica.store.path.with_name(f"{replica.store.path.name}.removed")
-        self._index, self._database = 0, ""
+        self._index = 0
+        self._database = ""
         with suppress(OSError, ValueError):
             index, _, database = self._path.read_text().partition(" ")
-            self._index, self._database = int(index), database
+            self._index = int(index)
+            self._database = database
 
     @property
     def is_removed(self) -> bool:
@@ -57,7 +59,8 @@ class Removal:
 
     def link_closed(self, link: Link) -> None:
         """Record the removal if that is why the peer closed the connection."""
-        hello, core = link.hello, self._replica.core
+        hello = link.hello
+        core = self._replica.core
         if self.is_removed or not link.was_closed_for(not_a_member(self._name)):
             return
         if hello is None or hello.holds is None or link.refused or not core.initialised:

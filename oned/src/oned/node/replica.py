@@ -26,7 +26,8 @@ class Replica:
 
     def restart(self) -> None:
         """Build a new Raft core from the state on disk."""
-        store, state = self.store, self.store.state
+        store = self.store
+        state = self.store.state
         last_index, last_term = store.last()
         log = Log(
             store,

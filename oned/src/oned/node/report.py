@@ -50,7 +50,8 @@ class Report:
 
     def serves(self) -> bool:
         """Whether this server may answer from its tables."""
-        core, status = self._replica.core, self._status
+        core = self._replica.core
+        status = self._status
         # A leader with a stuck disk still leads only if no other server could do better.
         is_usable = status.trouble is None and (core.is_leading or not status.is_stuck)
         return core.serving and is_usable and not self._removal.is_removed
@@ -101,8 +102,11 @@ class Report:
 
     def of_all(self) -> dict[str, Any]:
         """Return ``/status``: see docs/reference/admin-api.md."""
-        core, state, now = self._replica.core, self._replica.store.state, self._now()
-        database, staleness = self._status.database, core.staleness(now)
+        core = self._replica.core
+        state = self._replica.store.state
+        now = self._now()
+        database = self._status.database
+        staleness = core.staleness(now)
         serves = self.serves()
         return {
             "version": __version__,

@@ -121,7 +121,8 @@ class RoleChanges:
 
     def _note_election(self, *, won: bool) -> None:
         """Record the start or the end of this server's candidacy."""
-        now, since = self._now(), self._candidate_since
+        now = self._now()
+        since = self._candidate_since
         if since is None:
             self._candidate_since = now
             return

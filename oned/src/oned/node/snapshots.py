@@ -147,7 +147,8 @@ class Snapshots:
             _log.info(
                 "sending a snapshot", to=member.name, index=export.header.index, bytes=export.size
             )
-            core, peers = self._replica.core, self._connections.peers
+            core = self._replica.core
+            peers = self._connections.peers
             assert peers is not None
             if core.configuration.get(member.server_id) is None:
                 raise PeerError("it was removed while its snapshot was written")

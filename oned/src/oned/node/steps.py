@@ -60,12 +60,14 @@ class Steps:
             return
         if self._timer is not None:
             self._timer.cancel()
-        self._timer, self._timer_at = None, deadline
+        self._timer = None
+        self._timer_at = deadline
         if deadline != NEVER:
             self._timer = self._loop.call_later(max(0.0, deadline - now), self._expired)
 
     def _expired(self) -> None:
-        self._timer, self._timer_at = None, NEVER
+        self._timer = None
+        self._timer_at = NEVER
         self.schedule()
 
     def soon(self, work: Callable[[float], None]) -> None:

@@ -22,7 +22,8 @@ NEXT_TURN = 1 / 3
 def become_follower(state: State, now: float, term: Term, why: Ending) -> None:
     """Become a follower, in the current term or a higher one."""
     if term > state.term:
-        state.term, state.voted_for = term, NO_SERVER
+        state.term = term
+        state.voted_for = NO_SERVER
         state.writes.messages = []  # drop the replies of the previous term
     if (leadership := state.leadership) is not None:
         is_asked = why is Ending.HIGHER_TERM and leadership.transfer and leadership.transfer.told

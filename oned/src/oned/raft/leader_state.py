@@ -212,7 +212,8 @@ class Leadership:
         previous = Index(progress.next - 1)
         previous_term = self.log.term_at(previous)
         if progress.flow is Flow.SNAPSHOT or previous_term is None:
-            previous, previous_term = Index(0), Term(0)
+            previous = Index(0)
+            previous_term = Term(0)
         return self._request(peer, previous, previous_term, (), commit)
 
     def _request(

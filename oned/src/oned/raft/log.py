@@ -127,7 +127,8 @@ class Log:
             before = Index(first - 1)
             term = self.term_at(before)
             assert term is not None
-            self._tail, self._tail_bytes = [], 0
+            self._tail = []
+            self._tail_bytes = 0
             self._tail_from = first
             self._last_before_tail = (before, term)
         while len(self._configurations) > 1 and self._configurations[-1][0] >= first:
@@ -171,7 +172,8 @@ class Log:
         too_many = len(self._tail) >= TAIL_ENTRIES + TAIL_ENTRIES // _SLACK
         if not too_many and self._tail_bytes < TAIL_BYTES + TAIL_BYTES // _SLACK:
             return
-        size, excess = self._tail_bytes, 0
+        size = self._tail_bytes
+        excess = 0
         for entry in self._tail[: max(0, applied - self._tail_from)]:
             if size <= TAIL_BYTES and len(self._tail) - excess <= TAIL_ENTRIES:
                 break
@@ -191,7 +193,8 @@ class Log:
     def compact(self, index: Index, term: Term) -> None:
         """Move the base to ``index``, because storage purges the entries up to it."""
         assert self.base_index <= index <= self.last_index
-        self.base_index, self.base_term = index, term
+        self.base_index = index
+        self.base_term = term
         kept = [pair for pair in self._configurations if pair[0] > index]
         self._configurations = [(index, self.configuration_at(index)), *kept]
         if index >= self._tail_from:
@@ -201,8 +204,11 @@ class Log:
 
     def reset(self, index: Index, term: Term, configuration: Configuration) -> None:
         """Discard the whole log after a snapshot."""
-        self.base_index, self.base_term = index, term
-        self._tail, self._tail_bytes, self._tail_from = [], 0, Index(index + 1)
+        self.base_index = index
+        self.base_term = term
+        self._tail = []
+        self._tail_bytes = 0
+        self._tail_from = Index(index + 1)
         self._last_before_tail = (index, term)
         self._configurations = [(index, configuration)]
 

@@ -351,7 +351,8 @@ class Raft(State):
             return []
         if not self.writes.is_durable(self._hard_state):
             return []
-        messages, self.outbox = self.outbox, []
+        messages = self.outbox
+        self.outbox = []
         return messages
 
     def take_write(self) -> Write | None:

@@ -81,7 +81,8 @@ class Progress:
         while self.inflight and self.inflight[0] <= match:
             self.inflight.popleft()
         if self.flow is Flow.PROBE:
-            self.flow, self.probing = Flow.REPLICATE, False
+            self.flow = Flow.REPLICATE
+            self.probing = False
 
     def refused(self, rejected: Index, common: Index) -> bool:
         """Record that the server rejected an append after ``rejected``, and probe at ``common``.
@@ -98,9 +99,12 @@ class Progress:
 
     def probe_from(self, index: Index) -> None:
         """Forget the requests in flight, and probe from ``index``."""
-        self.flow, self.probing, self.next = Flow.PROBE, False, index
+        self.flow = Flow.PROBE
+        self.probing = False
+        self.next = index
         self.inflight.clear()
 
     def needs_snapshot(self) -> None:
-        self.flow, self.probing = Flow.SNAPSHOT, False
+        self.flow = Flow.SNAPSHOT
+        self.probing = False
         self.inflight.clear()

@@ -161,10 +161,12 @@ def leave_all(draft: Draft, member: Member) -> None:
 
 def register_membership(registry: Registry, model: type[Member]) -> None:
     """``one.cluster.adddatastore`` and ``deldatastore``, or ``addvnet`` and ``delvnet``."""
-    kind, noun = model.KIND, model.KIND.root.lower()
+    kind = model.KIND
+    noun = model.KIND.root.lower()
 
     def change(call: Call, oid: int, member_id: int, *, joins: bool) -> int:
-        cluster, member = call.load(Cluster, oid), call.load(model, member_id)
+        cluster = call.load(Cluster, oid)
+        member = call.load(model, member_id)
         call.authorize(needs(Right.ADMIN, cluster, Cluster.KIND), needs(Right.ADMIN, member, kind))
         if joins != (oid in member.clusters):
             with Draft(call) as draft:

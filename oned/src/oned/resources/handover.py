@@ -113,8 +113,10 @@ def changing(objects: Sequence[Owned], owner: int, uid: int, gid: int) -> list[O
 
 
 def _transfer(call: Call, oid: int, uid: int, gid: int, in_parts: bool) -> Steps[None]:
-    user, draft = call.load_authorized(User, oid, Right.MANAGE), Draft(call)
-    uid, gid = max(uid, NO_OID), max(gid, NO_OID)
+    user = call.load_authorized(User, oid, Right.MANAGE)
+    draft = Draft(call)
+    uid = max(uid, NO_OID)
+    gid = max(gid, NO_OID)
     _check_heir(call, uid, gid)
     objects = changing((yield from owned(call, oid)), oid, uid, gid)
     part = first_part(objects) if in_parts else objects
@@ -126,7 +128,8 @@ def _transfer(call: Call, oid: int, uid: int, gid: int, in_parts: bool) -> Steps
 
 def _move(call: Call, oid: int, gid: int, uid: int, *, prepared: str = "") -> Steps[None]:
     del prepared
-    former, draft = call.load(User, oid), Draft(call)
+    former = call.load(User, oid)
+    draft = Draft(call)
     memberships.change_primary(draft, oid, gid)
     heir = (NO_OID, gid) if uid < 0 or uid == oid else (uid, NO_OID)
     _check_heir(call, *heir)

@@ -304,7 +304,8 @@ def _build_problem_displays(
     def is_readable() -> bool:
         return node.database == "ok" and node.core.initialised
 
-    shared, index = api.changes.services, ProblemIndex(api.changes, feed)
+    shared = api.changes.services
+    index = ProblemIndex(api.changes, feed)
     node.fitness.add(Conditions(shared, report, is_readable), Objects(index, is_readable))
     node.fitness.add(Ldap(shared), OpenId(shared))
     return Console(api, feed, report, index)
@@ -330,7 +331,8 @@ def _build_cloud_scrapes(api: ApiServer, node: Node, feed: Feed, config: Config)
     collector = exporter.Collector(node, shared.observed, may_export)
     if config.cloud_metrics.access != "off":
         feed.subscribe(collector.changed, collector.FOLLOWED)
-        notify_others, node.observers.installed = node.observers.installed, installed
+        notify_others = node.observers.installed
+        node.observers.installed = installed
     return CloudScrapes(config.cloud_metrics, collector.collect, shared.sources.shown_time)
 
 

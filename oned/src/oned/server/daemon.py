@@ -226,7 +226,8 @@ async def _stay_fenced(
 
     The database stays closed, so that an administrator can inspect it.
     """
-    store, fence = await database.wait_until_open(config, environment), stop_events.fence
+    store = await database.wait_until_open(config, environment)
+    fence = stop_events.fence
     async with _serve_as_fenced(config, environment, store):
         _log.warning("fenced: this server does not join its zone", file=str(fence.path))
         await stopping.first(stop_events.stopped.wait(), fence.wait(up=False))

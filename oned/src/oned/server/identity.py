@@ -114,7 +114,8 @@ def named(config: Config, environment: Environment) -> Environment:
     """
     if config.federation.solo or environment.server_name != socket.gethostname():
         return environment
-    owner, wanted = None, config.federation.server_id
+    owner = None
+    wanted = config.federation.server_id
     with contextlib.suppress(StorageError):  # reported or repaired when it is opened
         owner = read(environment.var / "one.db")
     if owner is not None and wanted != "AUTO":
@@ -143,7 +144,8 @@ def check(config: Config, environment: Environment) -> None:
         files = config.api_tls
         tls.load_api(files.certificate, files.key, files.authority)
     if not solo:
-        directory, name = config.peer.directory, environment.server_name
+        directory = config.peer.directory
+        name = environment.server_name
         tls.load_peer(directory, name)
         zone_uuid = pki.identity(directory / f"{name}.crt").zone_uuid
     path = environment.var / "one.db"

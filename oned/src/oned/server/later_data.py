@@ -29,7 +29,8 @@ class Search:
     """Reads later copies into ``future``. One that cannot be read adds to ``warnings``."""
 
     def __init__(self, restored: Store, warnings: list[str]) -> None:
-        self._restored, self._warnings = restored, warnings
+        self._restored = restored
+        self._warnings = warnings
         self._own = Name.of(restored.state.zone_uuid, zone_history.read(restored))
         self.future = Future.after(restored, restored.state.applied)
 

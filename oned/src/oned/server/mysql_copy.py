@@ -28,7 +28,8 @@ def check(config: Config, environment: Environment) -> str:
     Raises:
         StorageError: the server would refuse to start.
     """
-    mirror, path = build(config, environment), environment.var / "one.db"
+    mirror = build(config, environment)
+    path = environment.var / "one.db"
     if mirror is None:
         return ""
     with suppress(DatabaseDamaged):  # the leader replaces it, or the check of one.db has failed

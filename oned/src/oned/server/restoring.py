@@ -143,14 +143,16 @@ def restore(
     """
     if as_standby and config.standby is None:
         raise ConfigError(f"{config.path}: a standby needs STANDBY = [ LOCATION = ... ]")
-    outcome, scratch = Outcome(), source.snapshot.parent
+    outcome = Outcome()
+    scratch = source.snapshot.parent
 
     def finish(store: Store) -> None:
         if source.archive and source.route:
             outcome.history = str(source.route.history.name)
             reached = replay.replay(source.archive, source.route, source.target, store, scratch)
             outcome.time_us = reached.time_us
-        outcome.zone_id, outcome.index = membership.zone_id(store), store.state.applied
+        outcome.zone_id = membership.zone_id(store)
+        outcome.index = store.state.applied
         if environment is not None:
             outcome.warnings += stored_settings.key_warnings(store, config, environment)
         own = membership.read(store)
@@ -215,7 +217,8 @@ def _future(
     source: Source, restored: Store, former: Path, config: Config, warnings: list[str]
 ) -> Future:
     """Read the server's former databases, and then what the archives have beyond them."""
-    search, scratch = later_data.Search(restored, warnings), source.snapshot.parent
+    search = later_data.Search(restored, warnings)
+    scratch = source.snapshot.parent
     search.read_databases(former)
     if source.archive:
         search.read_archive(source.archive, list(source.histories), scratch)
@@ -228,7 +231,8 @@ def _future(
 
 def take_precautions(store: Store, config: Config, outcome: Outcome) -> Change:
     """Return the change with which a stopped server's own database begins a new history."""
-    search, call = later_data.Search(store, outcome.warnings), _call(store, config)
+    search = later_data.Search(store, outcome.warnings)
+    call = _call(store, config)
     search.read_databases(store.path)
     search.read_configured_archive(config, store.path.parent)
     outcome.findings = precautions.take(Draft(call), search.future)
@@ -241,7 +245,8 @@ class _Facts:
     cipher = None
 
     def __init__(self, store: Store) -> None:
-        self.rows, self.scan = store.rows, store.scan
+        self.rows = store.rows
+        self.scan = store.scan
         self.rules = Rules.read(store, zone_id=membership.zone_id(store))
         self.observed = Observed()
 

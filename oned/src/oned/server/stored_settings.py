@@ -43,7 +43,8 @@ def warnings(reader: Reader, config: Config, environment: Environment) -> Iterat
 
 
 def _master_warnings(reader: Reader, config: Config) -> Iterator[str]:
-    given, epoch = config.federation.master_oned, membership.read(reader).epoch
+    given = config.federation.master_oned
+    epoch = membership.read(reader).epoch
     master = Zone.load(reader, epoch.master.zone_id) if epoch and given else None
     if master is not None and (endpoint := master.template.get("ENDPOINT")) != given:
         yield f"FEDERATION/MASTER_ONED is {given}, but the master is zone {master.oid}, {endpoint}"

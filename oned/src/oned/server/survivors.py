@@ -44,7 +44,8 @@ async def find(database: Path) -> list[Server]:
         history = zone_history.read(Frozen(connection))
 
     async def ask(member: Member) -> Server:
-        answer, server = await original_probe.ask(member.endpoint), Server(member)
+        answer = await original_probe.ask(member.endpoint)
+        server = Server(member)
         theirs = (answer and answer["history"]) or ""
         if answer and theirs and theirs.partition(".")[0] == history.partition(".")[0]:
             server = Server(

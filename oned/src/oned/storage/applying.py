@@ -62,7 +62,8 @@ def apply_entry(
     if not entry.data:
         return ()
     execute = writer.execute
-    tables, rows = set(), []
+    tables = set()
+    rows = []
     try:
         statements = decode(entry.data).statements
         record = statements[-1] if statements and statements[-1].sql == AUDIT.sql else None
@@ -85,7 +86,9 @@ def apply_entry(
         if has_savepoint:
             execute("ROLLBACK TO entry")
         applied.rejected[entry.index] = Rejected(str(error))
-        statements, tables, rows = (), set(), []
+        statements = ()
+        tables = set()
+        rows = []
     except (DriverError, ValueError) as error:
         if not is_by_statement(error):
             raise
@@ -102,7 +105,8 @@ def insert_records(writer: Connection, applied: Applied) -> None:
 
     They share statements, because this thread has to win back the GIL after each one.
     """
-    waiting, applied.records = applied.records, []
+    waiting = applied.records
+    applied.records = []
     for at in range(0, len(waiting), _RECORDS_AT_ONCE):
         part = waiting[at : at + _RECORDS_AT_ONCE]
         writer.execute(_AUDIT_OR_IGNORE + _NEXT_RECORD * (len(part) - 1), sum(part, ()))
@@ -127,7 +131,8 @@ def _unfit(entry: Entry, error: Exception) -> NewerRelease | Nondeterminism:
 
 def _execute_followed(writer: Connection, row: Subject, statement: Statement) -> list[RowChange]:
     """Run a statement, and return its rows before and after. Only a DELETE may have several."""
-    names, width = REPLICATED[row.table], KEY_WIDTHS.get(row.table, 1)
+    names = REPLICATED[row.table]
+    width = KEY_WIDTHS.get(row.table, 1)
     if len(statement.parameters) < width:  # It deletes all rows whose keys begin alike.
         select = f"SELECT {', '.join(names)}{statement.sql.removeprefix('DELETE')}"
         deleted = writer.execute(select, statement.parameters).fetchall()

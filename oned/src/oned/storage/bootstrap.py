@@ -218,7 +218,8 @@ def _with_password(reader: Reader, name: str, password: str) -> Statement:
     user = User.load(reader, ONEADMIN)
     if user is None or user.name != name:
         raise StorageError(f"the administrator of this zone is not called {name}")
-    user.driver, user.enabled = "core", True
+    user.driver = "core"
+    user.enabled = True
     user.password = stored_password("core", password)
     return user.update()
 

@@ -102,14 +102,17 @@ class ReadBack:
     def following(self, previous: Range | None) -> Range:
         """Return the range after ``previous``, wrapping from the last table to the first."""
         names = levels.replicated(self._connection)
-        table, after = names[0], None
+        table = names[0]
+        after = None
         if previous is not None and previous.until is not None:
-            table, after = previous.table, previous.until
+            table = previous.table
+            after = previous.until
         elif previous is not None:
             table = names[(names.index(previous.table) + 1) % len(names)]
         rows = size = 0
         for row in self._rows(Range(table, after)):
-            rows, size = rows + 1, size + sum(len(each) for each in row if isinstance(each, bytes))
+            rows = rows + 1
+            size = size + sum(len(each) for each in row if isinstance(each, bytes))
             if rows >= RANGE_ROWS or size >= RANGE_BYTES:
                 return Range(table, after, _bound(row[: tables.KEY_WIDTHS.get(table, 1)]))
         return Range(table, after)
@@ -124,8 +127,10 @@ def _bound(key: tuple[Any, ...]) -> Value:
 
 
 def _rows(source: Source, which: Range) -> Iterator[tuple[Any, ...]]:
-    columns, width = tables.REPLICATED[which.table], tables.KEY_WIDTHS.get(which.table, 1)
-    key, marks = ", ".join(columns[:width]), ", ".join("?" * width)
+    columns = tables.REPLICATED[which.table]
+    width = tables.KEY_WIDTHS.get(which.table, 1)
+    key = ", ".join(columns[:width])
+    marks = ", ".join("?" * width)
     conditions = []
     values: list[Value] = []
     for sign, bound in ((">", which.after), ("<=", which.until)):

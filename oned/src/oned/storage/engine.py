@@ -303,7 +303,8 @@ class SQLiteEngine:
             if not restart:
                 return
             self._refreshed = 0
-        start, self._refreshed = self._refreshed, self._refreshed + REFRESH_BYTES
+        start = self._refreshed
+        self._refreshed = self._refreshed + REFRESH_BYTES
         os.posix_fadvise(self._data, start, REFRESH_BYTES, os.POSIX_FADV_DONTNEED)
         for offset in range(start, start + REFRESH_BYTES, _BLOCK_BYTES):
             os.posix_fadvise(self._data, offset, _BLOCK_BYTES, os.POSIX_FADV_WILLNEED)

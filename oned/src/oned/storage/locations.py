@@ -216,7 +216,8 @@ class Bucket:
     def fetch(self, path: Path) -> None:
         import obstore  # noqa: PLC0415
 
-        store, written = self._store(), 0
+        store = self._store()
+        written = 0
         with self._translated("read"):
             before = obstore.head(store, self.key)
             # Fetch in parts, because a single request for a large file would time out.

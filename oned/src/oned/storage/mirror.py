@@ -171,7 +171,8 @@ class Mirror:
         with self._changed:
             self._queue.clear()
             self._queued_bytes = 0
-            self._applied, self._copied = applied, Index(0)
+            self._applied = applied
+            self._copied = Index(0)
             self._must_attach = True
             self._changed.notify_all()
 
@@ -206,7 +207,8 @@ class Mirror:
     def stop(self) -> None:
         """Stop copying, without waiting for MySQL. Idempotent."""
         with self._changed:
-            source, self._source = self._source, None
+            source = self._source
+            self._source = None
             if source is None:
                 return
             if self._round_started is not None:
@@ -253,7 +255,8 @@ class Mirror:
             predecessor.join()
         pause = 0.0
         while self._wait_for_work(source, pause):
-            started, flushes = self._now(), self._flushes_asked
+            started = self._now()
+            flushes = self._flushes_asked
             failure, wasted = self._attempt(source)
             pause = max(PAUSES.after(pause), min(wasted, FILL_PAUSE_SECONDS)) if failure else 0.0
             with self._changed:
@@ -287,7 +290,8 @@ class Mirror:
 
         A first failure is retried at once on a new connection, because MySQL may have restarted.
         """
-        failure, wasted = None, 0.0
+        failure = None
+        wasted = 0.0
         for _ in range(1 if self._failure else 2):
             has_diverged = False
             try:
@@ -311,9 +315,12 @@ class Mirror:
         """Copy everything that is applied now, and run the checks that are due."""
         copier = self._copier
         with self._changed:
-            must_attach, self._must_attach = self._must_attach, False
-            comparison, self._comparison = self._comparison, None
-            target, is_flush = self._applied, self._flushes_done < self._flushes_asked
+            must_attach = self._must_attach
+            self._must_attach = False
+            comparison = self._comparison
+            self._comparison = None
+            target = self._applied
+            is_flush = self._flushes_done < self._flushes_asked
         if must_attach or not copier.is_attached:
             copier.attach(source)
         while (queued := self._next_batch(source, target)) is not None:

@@ -57,7 +57,8 @@ class Copier:
 
     def attach(self, source: MirrorSource) -> None:
         """Lock the schema, check that it is this server's, and fill it unless the log can."""
-        schema, name = self._schema, self._server.name
+        schema = self._schema
+        name = self._server.name
         if not self._is_connected:
             schema.connect()
             self._is_connected = True
@@ -67,7 +68,8 @@ class Copier:
             replica = None
         local = source.describe(replica)
         local = replace(local, former_disks={*local.former_disks, self._disk})
-        task, state = decide(replica, self._server, local, schema.name), local.state
+        task = decide(replica, self._server, local, schema.name)
+        state = local.state
         if task is Task.TAKE:
             raise StorageError(Trouble.DUMP.message(f"the schema {schema.name} holds a dump"))
         schema.create_tables()  # it may lack those of newer levels
@@ -75,7 +77,8 @@ class Copier:
         is_valid = replica is not None and replica.disk == state.disk and not self._has_diverged
         if state.initialised or replica is None or replica.index < 0:
             schema.label(name, state.disk, state.zone_uuid, is_complete=is_valid)
-            self._disk, self.loaded = state.disk, None
+            self._disk = state.disk
+            self.loaded = None
         self.index = replica.index if replica and state.initialised else Index(0)
         if replica and replica.was_restored and self.index < state.applied:
             _log.warning(
@@ -129,7 +132,8 @@ class Copier:
     def _check_layout(self) -> None:
         """Raise ``StorageError`` while someone else drops or creates the tables."""
         if self._layout is not None and (layout := self._schema.layout()) != self._layout:
-            self._layout, self._has_diverged = layout, True
+            self._layout = layout
+            self._has_diverged = True
             self._quiet_at = self._now() + QUIET_SECONDS
         if self._now() < self._quiet_at:
             raise StorageError(
@@ -145,6 +149,8 @@ class Copier:
                 raise StorageError(
                     Trouble.ALTERED.message(f"{self._schema.name} does not take a row: {error}")
                 ) from error
-        self.index, self._disk = replica.index, replica.disk
-        self._has_diverged, self.fill_started = False, None
+        self.index = replica.index
+        self._disk = replica.disk
+        self._has_diverged = False
+        self.fill_started = None
         _log.info("the tables in MySQL were filled", schema=self._schema.name, up_to=self.index)

@@ -39,7 +39,8 @@ T = TypeVar("T")
 
 def batch(steps: Iterable[Step]) -> list[Step]:
     """Return the first steps, as many as one transaction takes."""
-    taken, size = [], 0
+    taken = []
+    size = 0
     for step in steps:
         taken.append(step)
         size += step.size
@@ -76,7 +77,9 @@ class MirrorSource:
 
     def describe(self, replica: Replica | None) -> Local:
         """Collect the facts for a decision about a schema. The database need not exist."""
-        state, others, is_in_log = ServerState(disk=""), False, False
+        state = ServerState(disk="")
+        others = False
+        is_in_log = False
         if self._path.exists():
             with self._transaction() as connection:
                 if _disk(connection):

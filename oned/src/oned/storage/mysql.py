@@ -497,7 +497,8 @@ def _groups(texts: Iterable[str], between: str = ";\n") -> Iterator[str]:
     for text in texts:
         if group and size + len(text) > GROUP_CHARACTERS:
             yield between.join(group)
-            group, size = [], 0
+            group = []
+            size = 0
         group.append(text)
         size += len(text)
     if group:

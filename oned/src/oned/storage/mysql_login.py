@@ -22,7 +22,8 @@ def read_login(settings: DatabaseSettings) -> dict[str, Any]:
     Raises:
         StorageError: a file cannot be used.
     """
-    password, setting = settings.password, "PASSWD_FILE"
+    password = settings.password
+    setting = "PASSWD_FILE"
     try:
         if settings.password_file:
             password = textfiles.read_text(settings.password_file, PASSWORD_BYTES_MAX).strip("\n")

@@ -61,7 +61,8 @@ class Reading:
 
     def scan(self, sql: str, parameters: tuple[Value, ...] = ()) -> Generator[Row, None, None]:
         """Stream rows from one consistent state. See ``oned.model.tables.entry.Reader``."""
-        engine, spare = self._engine, self._spare
+        engine = self._engine
+        spare = self._spare
         cursor = None
         try:
             connection = spare.pop() if spare else engine.connect()

@@ -76,7 +76,8 @@ def check(rows: Iterable[tuple[Any, ...]], base: Index) -> tuple[Index, LogOutli
     Raises:
         DatabaseDamaged: one is missing or corrupt.
     """
-    expected, outline = int(base), LogOutline()
+    expected = int(base)
+    outline = LogOutline()
     for index, term, data, members, noted in rows:
         expected += 1
         if index != expected:

@@ -16,7 +16,8 @@ from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
 PREFIX = ".onezone-scratch-"
-_LOCK, _CONTENT = "lock", "content"
+_LOCK = "lock"
+_CONTENT = "content"
 _ATTEMPTS = 8
 
 

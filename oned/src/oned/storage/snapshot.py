@@ -95,7 +95,8 @@ def export(connection: Connection, path: Path) -> Header:
 
 def position(connection: Connection, state: ServerState) -> tuple[Term, Configuration]:
     """The term of the applied entry, and the configuration in force there."""
-    term, configuration = state.base_term, state.base_configuration
+    term = state.base_term
+    configuration = state.base_configuration
     for row in connection.execute(
         "SELECT term, members FROM logdb WHERE log_index<=? AND (members<>'' OR log_index=?)"
         " ORDER BY log_index",
@@ -176,7 +177,9 @@ def restore(connection: Connection, path: Path) -> Header:
 
 
 def _restore_tables(connection: Connection, lines: Iterator[bytes]) -> None:
-    insert, batch, count = "", [], 0
+    insert = ""
+    batch = []
+    count = 0
     for line in lines:
         if line.startswith(b"["):
             batch.append(_ROW.decode(line))

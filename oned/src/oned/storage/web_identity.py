@@ -96,7 +96,8 @@ class WebIdentity:
             raise
 
     def _exchange(self) -> S3Credential:
-        role, token = self._environ["AWS_ROLE_ARN"], self._read_token()
+        role = self._environ["AWS_ROLE_ARN"]
+        token = self._read_token()
         status, answer = self._post(
             Action="AssumeRoleWithWebIdentity",
             Version="2011-06-15",

@@ -117,7 +117,8 @@ class Writing(Reading):
                 if ATTRIBUTES in applied.tables:
                     after = self._with_level(after)
             after = self._save(after)
-        self.state, self._unapplied = after, pending
+        self.state = after
+        self._unapplied = pending
         self._recent.follow(executed)
         if self._mirror is not None and steps:
             self._mirror.add(steps)
@@ -132,7 +133,8 @@ class Writing(Reading):
             self._outline.truncate(write.truncate_from)
         may_change_voters = write.truncate_from is not None
         for entry in write.entries:
-            size, has_configuration = len(entry.data), entry.configuration is not None
+            size = len(entry.data)
+            has_configuration = entry.configuration is not None
             may_change_voters |= has_configuration
             self._outline.append(entry.index, size, has_configuration=has_configuration)
             self._wal_bytes += size

@@ -136,7 +136,8 @@ class AdminServer:
             raise ConfigError(
                 f"ADMIN: cannot listen on {self._host}:{self._port}: {error.strerror}"
             ) from error
-        self._runner, self._listener = runner, listener
+        self._runner = runner
+        self._listener = listener
         self._lag_monitor.start()
         if self.disk_wait is not None:
             self._stand_in = StandIn(listener.sockets, self._status, self.disk_wait)
@@ -147,7 +148,8 @@ class AdminServer:
         self._lag_monitor.stop()
         if self._stand_in is not None:
             self._stand_in.stop()
-        runner, self._runner = self._runner, None
+        runner = self._runner
+        self._runner = None
         if runner is not None:
             if self._listener is not None:
                 self._listener.stop()

@@ -83,7 +83,8 @@ class CloudScrapes:
         scraper = request.remote, request.headers.get("User-Agent")
         async with self._collecting:
             time_ms = int(1000 * self._wall())
-            current, now = await self._collect(), time.monotonic()
+            current = await self._collect()
+            now = time.monotonic()
             if not current:
                 self._endings = series.Endings()  # They go on, from another server.
             endings = self._endings

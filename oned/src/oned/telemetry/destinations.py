@@ -93,7 +93,9 @@ class LogFile:
     """A log file that is rotated by size, and reopened if something else renames it."""
 
     def __init__(self, path: Path, size: int = FILE_BYTES, kept: int = FILES_KEPT) -> None:
-        self._path, self._size, self._kept = path.absolute(), size, kept
+        self._path = path.absolute()
+        self._size = size
+        self._kept = kept
         self._lock = threading.Lock()
         self._is_told = False
         try:
@@ -138,7 +140,8 @@ class LogFile:
             for newer, older in reversed(list(pairwise(names))):
                 with suppress(FileNotFoundError):
                     newer.replace(older)
-        former, self._file = self._file, self._path.open("ab", buffering=0)
+        former = self._file
+        self._file = self._path.open("ab", buffering=0)
         self._output = Descriptor(self._file)
         former.close()
 

@@ -58,13 +58,15 @@ class LogQueue:
             with self._changed:
                 self._changed.wait_for(lambda: self._records)
                 text = self._records[0]
-            is_written, lost = self._deliver(text), 0
+            is_written = self._deliver(text)
+            lost = 0
             with self._changed:
                 self._size -= len(text)
                 if not is_written:
                     self._lost += 1
                 elif len(self._records) == 1:
-                    lost, self._lost = self._lost, 0
+                    lost = self._lost
+                    self._lost = 0
             if lost:
                 _log.warning("the log could not be written, and lacks records", records=lost)
             with self._changed:

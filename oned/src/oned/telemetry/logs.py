@@ -70,7 +70,8 @@ class _Malformed(logging.Filter):
         record.exc_info = record.exc_text = None
         record.msg = f"malformed request: {record.msg}"
         if record.levelno > logging.WARNING:
-            record.levelno, record.levelname = logging.WARNING, "WARNING"
+            record.levelno = logging.WARNING
+            record.levelname = "WARNING"
         return True
 
 
@@ -173,11 +174,13 @@ def write_json(event: str, objects: Sequence[str]) -> None:
     if not objects or _origin.stream is None:
         return
     if _origin.lines is not None:
-        begin, end = f"{_origin.lines.prefix('AuM', 'info')}{event} ", "\n"
+        begin = f"{_origin.lines.prefix('AuM', 'info')}{event} "
+        end = "\n"
     else:
         now = datetime.now(UTC).isoformat().replace("+00:00", "Z")
         fields = {"event": event, "level": "info", **_origin.tell(), "timestamp": now}
-        begin, end = f'{json.dumps(fields)[:-1]}, "record": ', "}\n"
+        begin = f'{json.dumps(fields)[:-1]}, "record": '
+        end = "}\n"
     _origin.stream.write(begin + (end + begin).join(objects) + end)
 
 

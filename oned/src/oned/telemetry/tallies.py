@@ -23,7 +23,8 @@ class Series:
 
     def __init__(self, bounds: Sequence[float]) -> None:
         self.created = time.time()
-        self.counts, self.sum = [0] * len(bounds), 0.0
+        self.counts = [0] * len(bounds)
+        self.sum = 0.0
         self._bounds = bounds
 
     def observe(self, value: float) -> None:
@@ -41,7 +42,9 @@ class _Tally(Collector):
         buckets: Sequence[float] = (),
         registry: CollectorRegistry | None,
     ) -> None:
-        self._name, self._documentation, self._labelnames = name, documentation, labels
+        self._name = name
+        self._documentation = documentation
+        self._labelnames = labels
         self._bounds = (*buckets, inf)
         self._series: dict[tuple[str, ...], Series] = {}
         if registry is not None:

@@ -64,7 +64,8 @@ def is_file(image: Template) -> bool:
 
 def attach(template: Template, oid: int, image: Template, disk: dict[str, str]) -> None:
     """Make a VM template use the new image ``oid``, as its type and the app's DISK say."""
-    kind, file = image.get("TYPE").upper(), f"$FILE[IMAGE_ID={oid}]"
+    kind = image.get("TYPE").upper()
+    file = f"$FILE[IMAGE_ID={oid}]"
     if kind in _OF_OS:
         template.set("OS", Vector({**(template.vector("OS") or {}), _OF_OS[kind]: file}))
     elif kind == "CONTEXT":
@@ -72,7 +73,8 @@ def attach(template: Template, oid: int, image: Template, disk: dict[str, str]) 
         context["FILES_DS"] = f"{context.get('FILES_DS', '')} {file}".lstrip()
         template.set("CONTEXT", Vector(context))
     else:
-        found, position = template.vectors("DISK"), disk.get(POSITION, "")
+        found = template.vectors("DISK")
+        position = disk.get(POSITION, "")
         items = {key: it for key, it in disk.items() if key not in _OF_APP} | {"IMAGE_ID": str(oid)}
         found.insert(int(position[:4]) if position.isdecimal() else len(found), Vector(items))
         template.remove("DISK")
@@ -87,7 +89,8 @@ def drop_unusable_groups(
 
     Without a group, a NIC only passes less traffic. ``usable`` lists the IDs of the user's groups.
     """
-    nics, notes = template.vectors("NIC"), []
+    nics = template.vectors("NIC")
+    notes = []
     template.remove("NIC")
     for nic in nics:
         items = dict(nic)

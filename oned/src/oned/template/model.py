@@ -212,7 +212,9 @@ class Template:
         if "_attributes" not in self.__dict__:  # It is not parsed yet.
             return Template.from_stored_xml(self._xml or "")
         copy = Template()
-        copy._attributes, copy._xml, self._unshared = self._attributes.copy(), self._xml, set()
+        copy._attributes = self._attributes.copy()
+        copy._xml = self._xml
+        self._unshared = set()
         return copy
 
     def merge(self, other: Template) -> None:

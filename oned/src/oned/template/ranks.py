@@ -53,7 +53,8 @@ def parse(text: str) -> Rank:
 def _chain(tokens: deque[str], level: int = 0) -> Rank:
     if level == len(_BY_PRECEDENCE):
         return _factor(tokens)
-    left, operators = _chain(tokens, level + 1), _BY_PRECEDENCE[level]
+    left = _chain(tokens, level + 1)
+    operators = _BY_PRECEDENCE[level]
     while tokens and tokens[0] in operators:
         left = _combine(operators[tokens.popleft()], left, _chain(tokens, level + 1))
     return left

@@ -198,7 +198,8 @@ class Schema:
 
         Others were never checked, so they excuse nothing.
         """
-        sources, found = tuple(sources), dict[str, Counter[Value]]()
+        sources = tuple(sources)
+        found = dict[str, Counter[Value]]()
 
         def values_of(name: str) -> Counter[Value]:
             if name not in found:
@@ -425,5 +426,6 @@ def _within_one_edit(one: str, other: str) -> bool:
     if len(one) > 3 and one[0] != other[:1] and one[-1] != other[-1:]:  # noqa: PLR2004
         return False  # the usual case: one edit cannot change both ends
     while one and other and one[0] == other[0]:
-        one, other = one[1:], other[1:]
+        one = one[1:]
+        other = other[1:]
     return one[1:] in {other, other[1:]} or one in {other[1:], other[1::-1] + other[2:]}

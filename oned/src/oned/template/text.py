@@ -136,13 +136,15 @@ def with_attributes(text: str, source: str, names: Iterable[str]) -> str:
     Raises:
         TemplateError: one of the texts does not parse.
     """
-    text, source = _folded(text), _folded(source)
+    text = _folded(text)
+    source = _folded(source)
     wanted = {name.upper(): "" for name in names}
     kept = frozenset(wanted)
     for attribute, start, end in _TextParser(source, literal=True).spans():
         if (name := attribute.name.upper()) in kept:
             wanted[name] += f"{source[start:end]}\n"
-    made, at = [], 0
+    made = []
+    at = 0
     for attribute, start, end in _TextParser(text, literal=True).spans():
         if (name := attribute.name.upper()) in kept:
             made += [text[at:start], wanted.pop(name, "").removesuffix("\n")]
@@ -221,7 +223,8 @@ class _TextParser:
     def _vector_item(self, vector: str, items: dict[str, str], lines: dict[str, int]) -> None:
         line = self._line(self._at)
         if simple := self._simple():
-            name, value = normal_item_name(simple[0]), simple[1]
+            name = normal_item_name(simple[0])
+            value = simple[1]
         else:
             name = normal_item_name(self._name("VARIABLE" if items else "VARIABLE or CBRACKET"))
             value = self._plain_value(name, "STRING", is_json=self._equal("EQUAL"))
@@ -354,8 +357,10 @@ class _TextParser:
 
     def _error(self, message: str, start: int, end: int, hint: str = "") -> TemplateError:
         line_start = self._text.rfind("\n", 0, start) + 1
-        first, last = start - line_start + 1, end - line_start + 1
-        line, advice = self._line(start), f". {hint}" if hint else ""
+        first = start - line_start + 1
+        last = end - line_start + 1
+        line = self._line(start)
+        advice = f". {hint}" if hint else ""
         plain = message.removeprefix("syntax error, ")
         if plain != message:  # Other messages quote the user.
             plain = _TOKEN_NAMES.sub(lambda it: _TOKENS[it[0]], plain)

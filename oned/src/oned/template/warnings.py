@@ -37,7 +37,8 @@ def joined(known: Iterable[str], new: Iterable[str]) -> list[str]:
 
 def to_headers(lines: Iterable[str]) -> list[str]:
     """The values of ``HEADER``, in ASCII."""
-    values, room = list[str](), _HEADERS_BYTES
+    values = list[str]()
+    room = _HEADERS_BYTES
     for line in lines:
         value = _PREFIX + json.dumps(line)
         room -= len(value) + len(HEADER) + 4

@@ -55,14 +55,17 @@ def _read_stored(content: str) -> tuple[Attribute, ...]:
     """An XML parser takes several times as long, so it reads only the unusual forms."""
     if "\r" in content:  # which XML reads as a line feed
         return _read_any(content)
-    attributes, vector, items = [], "", dict[str, str]()
+    attributes = []
+    vector = ""
+    items = dict[str, str]()
     for name, text, tag in _WRITTEN.findall(content):
         if name and vector:
             items[name] = text
         elif name:
             attributes.append(Attribute(name, text))
         elif tag and not vector and tag[0] != "/":
-            vector, items = tag, {}
+            vector = tag
+            items = {}
         elif items and tag == f"/{vector}":
             attributes.append(Attribute(vector, Vector.stored(items)))
             vector = ""
@@ -136,7 +139,8 @@ def _vector(parent: etree._Element, notes: list[str]) -> Vector:
     _refuse_unread(parent, has_value=False)
     items: dict[str, str] = {}
     for item in parent:
-        name, value = normal_item_name(_name(item)), _text(item)
+        name = normal_item_name(_name(item))
+        value = _text(item)
         if items.setdefault(name, value) != value:
             notes.append(repeated_item(_name(parent), name))
     return Vector(items)

@@ -53,7 +53,9 @@ class Audit:
     """
 
     def __init__(self, database: ReplicatedDatabase, sources: Sources, *, is_enabled: bool) -> None:
-        self._database, self._sources, self.is_enabled = database, sources, is_enabled
+        self._database = database
+        self._sources = sources
+        self.is_enabled = is_enabled
         self.waiting: deque[Record] = deque()
         self._rates = Rates()
         self._unstored = 0
@@ -98,10 +100,8 @@ class Audit:
         source = Source("failed logins", address=address) if error else Source("logins", name=name)
         if error and not self._admits(source):
             return
-        caller, reader = (
-            replace(_STRANGER, address=address, via=via),
-            self._database.reader,
-        )
+        caller = replace(_STRANGER, address=address, via=via)
+        reader = self._database.reader
         with suppress(StorageError):
             if (uid := objects.named(reader, users.KIND, name[: _NAME_MAX + 1])) is not None:
                 caller = replace(caller, uid=uid, uname=name)
@@ -136,7 +136,8 @@ class Audit:
             )
             self._keep(caller, _LEFT_OUT, (source.kind, count), "")
         if self._unstored and len(self.waiting) < WAITING_MAX:
-            count, self._unstored = self._unstored, 0
+            count = self._unstored
+            self._unstored = 0
             self._keep(_ZONE, _LEFT_OUT, ("only in the log", count), "")
 
     def _admits(self, source: Source) -> bool:
@@ -146,7 +147,8 @@ class Audit:
         return self._rates.admit(source)
 
     def _keep(self, caller: Caller, method: Method, arguments: Sequence[Any], error: str) -> None:
-        now, owner = int(self._sources.wall()), partial(self._owner, lambda *_: None)
+        now = int(self._sources.wall())
+        owner = partial(self._owner, lambda *_: None)
         record = describing.describe(caller, method, arguments, now=now, owner=owner, error=error)
         log([record])
         if len(self.waiting) < WAITING_MAX:

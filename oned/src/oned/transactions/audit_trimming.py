@@ -39,7 +39,8 @@ class Trimmer:
     """Knows how much each share has. Replace it after an error, or a change of the leader."""
 
     def __init__(self, changes: Changes) -> None:
-        self._changes, self._services = changes, changes.services
+        self._changes = changes
+        self._services = changes.services
         self._used: Counter[Share] = Counter()
         self._counted = 0
         self._aged_at: float | None = None
@@ -54,14 +55,18 @@ class Trimmer:
             for _, _, *share, size in step:
                 self._used[tuple(share)] += size
         self._counted = logged
-        settings, now = services.config.audit, services.sources.now()
-        room, oldest, excess = settings.size_mb << 20, 0, Counter[Share]()
+        settings = services.config.audit
+        now = services.sources.now()
+        room = settings.size_mb << 20
+        oldest = 0
+        excess = Counter[Share]()
         if self._used.total() > room:
             excess = shares.excess(self._used, int(room * FILL))
         is_due = self._aged_at is None or now >= self._aged_at + AGE_SECONDS
         if is_due and settings.days and services.sources.is_sure():
             leaps = self._changes.read(Leaps)
-            self._aged_at, oldest = now, leaps.recorded(services.now() - settings.days * 86400)
+            self._aged_at = now
+            oldest = leaps.recorded(services.now() - settings.days * 86400)
         if excess or oldest:
             async for step in self._steps(0, logged - 1):
                 if ranges := self._choose(step, excess, oldest):

@@ -187,7 +187,8 @@ class Changes:
             except Failure as error:
                 await self._report_forwarded(method, arguments, caller, error)
                 raise
-            caller, is_shared = authenticate(), shared_calls.is_shared(method)
+            caller = authenticate()
+            is_shared = shared_calls.is_shared(method)
         request = None
         if is_shared or self.outbox.wants(method.name):
             request = Request(method, tuple(arguments), arguments)
@@ -301,7 +302,8 @@ class Changes:
                 caller = authenticate()
             else:
                 raise Busy("what this call is about changes all the time, try again")
-            change, call = self._propose(decision), decision.call
+            change = self._propose(decision)
+            call = decision.call
             if change is not None:
                 hold.keep_room(change[0])
         refusal = call.deed.error if call.deed else ""
@@ -343,17 +345,20 @@ class Changes:
         long_work: LongWork,
     ) -> Decision | Key | NeedsHostQuery | Bulky | Unfinished:
         """Run the handler once. Return its decision, or the reason to wait and retry."""
-        services, database = self.services, self.services.database
+        services = self.services
+        database = self.services.database
         if not database.leads():
             raise NotLeader("leadership was lost while the call waited")
-        term, zone = database.term, services.zone.value
+        term = database.term
+        zone = services.zone.value
         own = zone.membership
         if (level_change := database.level_change()) is not None:
             _ = self._pending.touch([zone.row], level_change)
             return zone.row
         if (current := (term, zone.level, own.epoch)) != self._ids_valid_in:
             # Earlier ids are applied or lost by now. A new level or epoch moves the counters.
-            self._ids_valid_in, self._ids = current, {}
+            self._ids_valid_in = current
+            self._ids = {}
         facts = TrackedReader(
             services, self._ids, self._pending, hold, replies=replies, zone_id=own.zone_id
         )

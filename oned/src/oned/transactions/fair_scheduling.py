@@ -79,7 +79,8 @@ class Account:
 
     def add(self, seconds: float, now: float, weight: int = 1) -> None:
         if now - self.at > BATCH_SECONDS:  # Usage decays in steps, which changes it by under 1 %.
-            self.used, self.at = self.used_at(now), now
+            self.used = self.used_at(now)
+            self.at = now
         self.used += weight * seconds
         self.turn += (seconds - self.turn) / 4
 
@@ -140,7 +141,8 @@ class Turns:
         self._long_call_slots: WeakValueDictionary[int, asyncio.Semaphore] = WeakValueDictionary()
         self._clock = clock
         self._accounts: dict[Hashable, Account] = {}
-        self._modest, self._greedy = _Queue(), _Queue()
+        self._modest = _Queue()
+        self._greedy = _Queue()
         self.favour_until = self._rest_until = -math.inf
         self._rest: asyncio.TimerHandle | None = None
         self._last_account: Account | None = None
@@ -172,7 +174,9 @@ class Turns:
         """Await ``call``, scheduling each of its turns and charging it to ``work``."""
         error: BaseException | None = None
         while True:
-            account, started, queue = work.account, self._clock(), None
+            account = work.account
+            started = self._clock()
+            queue = None
             if self._must_wait(account, started):
                 try:
                     queue = yield from self._wait(account, started)
@@ -199,7 +203,8 @@ class Turns:
 
     async def until_due(self, caller: Hashable) -> None:
         """Wait for a turn, before work that the loop does outside of any call."""
-        account, now = self.account(caller), self._clock()
+        account = self.account(caller)
+        now = self._clock()
         if self._must_wait(account, now):
             await self._wait(account, now)
 
@@ -221,7 +226,8 @@ class Turns:
         if work.seconds > LONG_CALL_SECONDS:
             work.account.greedy_until = now + GREEDY_SECONDS
         if work.account is not self._last_account or not work.is_authenticated:
-            self._last_account, self._shared_until = work.account, now + FAVOUR_SECONDS
+            self._last_account = work.account
+            self._shared_until = now + FAVOUR_SECONDS
         if not work.account.is_greedy(now):
             if work.is_authenticated:
                 self.favour_until = now + FAVOUR_SECONDS
@@ -276,7 +282,8 @@ class Turns:
         self._end_round()
 
     def _end_rest(self) -> None:
-        self._rest, self._rest_until = None, -math.inf
+        self._rest = None
+        self._rest_until = -math.inf
         self._greedy.wake(ROUND_SECONDS)  # now, before another turn starts the next rest
         self._end_round()
 

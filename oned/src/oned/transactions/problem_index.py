@@ -41,7 +41,8 @@ class ProblemIndex:
     def __init__(self, changes: Changes, feed: Feed) -> None:
         self.affected: dict[str, list[Affected]] = {}
         self.version = 0
-        self._changes, self._database = changes, changes.services.database
+        self._changes = changes
+        self._database = changes.services.database
         self._facts: dict[tuple[Source, int], list[Fact]] = {}
         self._stale: dict[Source, set[int]] = {source: set() for source in sources.ALL}
         self._readers: dict[str, list[tuple[Source, str]]] = defaultdict(list)
@@ -72,7 +73,8 @@ class ProblemIndex:
     def _steps(self) -> Iterator[None]:
         # A snapshot reports no rows, but raises the versions of all tables.
         if (content := self._database.table_version(_RARELY_CHANGED)) != self._content:
-            self._facts, self._has_news = {}, True
+            self._facts = {}
+            self._has_news = True
             for source in sources.ALL:
                 yield from self._list(source)
             self._content = content
@@ -83,7 +85,8 @@ class ProblemIndex:
         if self._has_news:
             affected = sources.conclude([fact for facts in self._facts.values() for fact in facts])
             self.version += affected != self.affected
-            self.affected, self._has_news = affected, False
+            self.affected = affected
+            self._has_news = False
 
     def _list(self, source: Source) -> Iterator[None]:
         """Examine all objects of a pool that have not ended."""

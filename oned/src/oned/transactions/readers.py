@@ -66,7 +66,8 @@ class NeedsHostQuery(Exception):
 
     def __init__(self, target: Target, query: Query) -> None:
         super().__init__()
-        self.target, self.query = target, query
+        self.target = target
+        self.query = query
         self.key = repr((target, query))
 
 
@@ -102,8 +103,12 @@ class TrackedReader:
         zone_id: int,
     ) -> None:
         self.observed = services.observed
-        self._services, self._ids, self._replies, self._zone_id = services, ids, replies, zone_id
-        self._pending, self._hold = pending, hold
+        self._services = services
+        self._ids = ids
+        self._replies = replies
+        self._zone_id = zone_id
+        self._pending = pending
+        self._hold = hold
         self._rules: Rules | None = None
         self._answers: dict[tuple[str, Row], list[Row]] = {}
 

@@ -148,7 +148,8 @@ class Hold:
 
     def keep_room(self, change: asyncio.Future[None]) -> None:
         """Keep the reservation until ``change`` has an outcome, even if the call is cancelled."""
-        size, self.size = self.size, LARGE_CHANGE
+        size = self.size
+        self.size = LARGE_CHANGE
         if size > LARGE_CHANGE:
             change.add_done_callback(lambda _: self._budget.give(self._payer, size))
 

@@ -39,7 +39,9 @@ class Restarts:
             now: monotonic time in seconds.
         """
         if term != self._term:
-            self._term, self._leading_since, self._holder = term, now, None
+            self._term = term
+            self._leading_since = now
+            self._holder = None
         if now < self._leading_since + SETTLE_SECONDS:
             return "the leader does not know yet whether another server restarts"
         if self._holder not in (None, server):
@@ -49,5 +51,7 @@ class Restarts:
                 return f"server {self._holder} restarts"
         if unwell:
             return "; ".join(unwell.values())
-        self._holder, self._granted_at, self._was_down = server, now, False
+        self._holder = server
+        self._granted_at = now
+        self._was_down = False
         return ""

@@ -57,7 +57,8 @@ class Pending:
 
     def first(self, keys: Iterable[Key], *, ticket: float) -> Key | None:
         """Return the first key that has a pending change, or is locked by an earlier call."""
-        changes, queues = self._changes, self._queues
+        changes = self._changes
+        queues = self._queues
         for key in keys:
             if key in changes:
                 return key

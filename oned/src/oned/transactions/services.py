@@ -72,7 +72,8 @@ class ZoneState(Struct, frozen=True):
 
     @classmethod
     def read(cls, reader: Reader) -> ZoneState:
-        own, phase = membership.read(reader), activation.phase(reader)
+        own = membership.read(reader)
+        phase = activation.phase(reader)
         return cls(
             own,
             Key(zones.KIND.table, "oid", own.zone_id),
@@ -182,7 +183,8 @@ class TransactionServices:
         fresh: Callable[[], str] | None = None,
     ) -> Call:
         """Create a call with the current time, and by default with new random digits."""
-        zone, sources = zone or self.zone.value, self.sources
+        zone = zone or self.zone.value
+        sources = self.sources
         return Call(
             method=method,
             caller=caller,

@@ -44,7 +44,8 @@ class Shares:
     """
 
     def __init__(self, total: int, each: int) -> None:
-        self.total, self.each = total, each
+        self.total = total
+        self.each = each
         self._for_groups = max(total - math.ceil(total * RESERVE), 1)
         self._used = self._used_by_groups = 0
         self._users: Counter[Hashable] = Counter()

@@ -29,7 +29,9 @@ class LongWork:
     _digits = ""
 
     def __init__(self, services: TransactionServices, uid: int) -> None:
-        self._services, self._turns, self._uid = services, services.turns, uid
+        self._services = services
+        self._turns = services.turns
+        self._uid = uid
         self._results: dict[Hashable, Any] = {}
 
     def attempt(self, method: str, caller: Caller, facts: Facts, zone: ZoneState) -> Call:
@@ -54,7 +56,8 @@ class LongWork:
             raise _NeedsLock(iter(()))
         if key not in self._results:
             own = call.again()
-            own.reader, own.long_work = Current(self._services), None
+            own.reader = Current(self._services)
+            own.long_work = None
             rest = self._run(key, work(own))
             for _ in rest:
                 raise _NeedsLock(iter(())) if is_unlocked else Unfinished(rest)

@@ -109,7 +109,8 @@ class Conntrack:
 
     async def _disguise(self, own: Address, flow: Flow) -> None:
         """Add a NAT entry, so that our next connection appears to come from the service."""
-        client, service = flow.client, flow.service
+        client = flow.client
+        service = flow.service
         ports = {
             "attrs": [
                 ["CTA_PROTONAT_PORT_MIN", service.port],

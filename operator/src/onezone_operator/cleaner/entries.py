@@ -19,9 +19,13 @@ ANSWERED = 1 << 1
 SYN_SENT, _ESTABLISHED, _RESET = 1, 3, 8
 """States of TCP in the table."""
 
-_ORIGINAL, _REPLY, _STATUS, _PROTOCOL_INFO = 1, 2, 3, 4
+_ORIGINAL = 1
+_REPLY = 2
+_STATUS = 3
+_PROTOCOL_INFO = 4
 _TCP = _TCP_STATE = 1
-_IPS, _PORTS = 1, 2
+_IPS = 1
+_PORTS = 2
 _SOURCE_IP = {socket.AF_INET: 1, socket.AF_INET6: 3}
 _SOURCE_PORT = 2
 """The destination's attribute follows the source's."""
@@ -62,7 +66,8 @@ class Entry(dict[str, Any]):
 def _ends(data: bytes, family: socket.AddressFamily) -> list[Address]:
     """Source and destination of one direction."""
     found = _attributes(data)
-    ips, ports = _attributes(found[_IPS]), _attributes(found[_PORTS])
+    ips = _attributes(found[_IPS])
+    ports = _attributes(found[_PORTS])
     return [
         Address(
             socket.inet_ntop(family, ips[_SOURCE_IP[family] + end]),
@@ -74,7 +79,8 @@ def _ends(data: bytes, family: socket.AddressFamily) -> list[Address]:
 
 def _attributes(data: bytes) -> dict[int, bytes]:
     """Parse netlink attributes by type: length, type and value, padded to four bytes."""
-    found, at = {}, 0
+    found = {}
+    at = 0
     while at < len(data):
         length, kind = _ATTRIBUTE.unpack_from(data, at)
         found[kind & _TYPE_BITS] = data[at + _ATTRIBUTE.size : at + length]

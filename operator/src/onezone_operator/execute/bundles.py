@@ -174,7 +174,8 @@ class Bundles:
 
     async def _create_own_secrets(self, final: OneZone, bundle: Bundle) -> list[str]:
         """Create the zone's missing Secrets, and return those that exist with other values."""
-        zone, auth = self.zone, bundle.own.get("auth", {})
+        zone = self.zone
+        auth = bundle.own.get("auth", {})
         kept = []
         retained = {naming.ssh_secret_name(zone.name): bundle.own.get("ssh", {})}
         if final.spec.credentials_secret_ref is None:

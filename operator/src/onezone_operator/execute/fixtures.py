@@ -99,7 +99,8 @@ class FixtureExecutor:
 
     async def plan(self, fixture: AnyFixture, written: Mapping[str, str] | None = None) -> Plan:
         """Plan the next step. Each pool is read at most once."""
-        zone, now = self.zone, self.clock()
+        zone = self.zone
+        now = self.clock()
         if isinstance(zone, Outage):
             return plan_outage(fixture, zone, now)
         fixture = recall(fixture, zone.cloud)
@@ -162,7 +163,8 @@ class FixtureExecutor:
             if planned.change is None:
                 await self._write_memo(fixture)
                 return
-            is_confirmed, written = True, {}
+            is_confirmed = True
+            written = {}
             oid, error = await self._execute(fixture, planned.change, planned.oid)
             if error is None:
                 written = planned.change.forms
@@ -214,7 +216,9 @@ class FixtureExecutor:
 
     async def _read_vms(self, zone: Connection) -> Pool:
         """Read only the VMs that fixtures have, or could mean."""
-        cloud, ids, names = zone.cloud, set(), set()
+        cloud = zone.cloud
+        ids = set()
+        names = set()
         for each in (it for it in cloud.fixtures if isinstance(it, OneVM)):
             ids |= {it for it in (each.status.id, each.status.lost_id) if it is not None}
             if each.status.id is None or each.status.history != cloud.history:
@@ -228,7 +232,8 @@ class FixtureExecutor:
         self, fixture: AnyFixture, oid: int | None, secrets: tuple[str, ...] = ()
     ) -> None:
         assert isinstance(self.zone, Connection)
-        cloud, noun = self.zone.cloud, NOUNS[type(fixture)]
+        cloud = self.zone.cloud
+        noun = NOUNS[type(fixture)]
         for name in secrets:
             await self._load_secret(cloud, fixture, name, is_fresh=True)
         if oid is not None:

@@ -40,8 +40,10 @@ class Departures:
         """Given all fixtures of a namespace and zone, list the vanished ones, the latest first."""
         if not present:
             return []
-        oldest, key = now - REMEMBERED, (present[0].metadata.namespace, present[0].zone_key)
-        known, uids = self._seen.pop(key, []), {each.metadata.uid for each in present}
+        oldest = now - REMEMBERED
+        key = (present[0].metadata.namespace, present[0].zone_key)
+        known = self._seen.pop(key, [])
+        uids = {each.metadata.uid for each in present}
         gone = [(time, it) for time, it in known if time > oldest and it.metadata.uid not in uids]
         self._seen = {place: seen for place, seen in self._seen.items() if seen[0][0] > oldest}
         self._seen[key] = [*((now, each) for each in present), *gone]

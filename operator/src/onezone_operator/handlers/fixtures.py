@@ -101,7 +101,8 @@ class FixtureMemory:
 
     def update(self, listed: list[tuple[str, Manifest]]) -> None:
         """Parse what has changed, and forget what is gone."""
-        known, self.parsed = self.parsed, {}
+        known = self.parsed
+        self.parsed = {}
         for kind, live in listed:
             metadata = live["metadata"]
             found = known.get(metadata["uid"])
@@ -162,7 +163,8 @@ class FixtureReconciler:
                 return Outcome("The zone has no fixtures", None)
             memory = self.memories.setdefault((namespace, name), FixtureMemory())
             memory.update(listed)
-            fixtures, now = list(memory.parsed.values()), self.clock()
+            fixtures = list(memory.parsed.values())
+            now = self.clock()
             own = [each for each in fixtures if each.login_secret is None]
             note_fixtures(namespace, name, own)
             is_brief = now - (memory.silent_since or now) < timedelta(seconds=outage.BRIEF_SECONDS)
@@ -237,7 +239,8 @@ class FixtureReconciler:
             return Outage(f"OneZone {name} is not allowed")
         if keeps_volumes(observed):
             return Outage(f"OneZone {name} is being rebuilt")
-        uuid, credentials = zone_uuid(zone, observed), observation.credentials
+        uuid = zone_uuid(zone, observed)
+        credentials = observation.credentials
         leader = diagnose(observed, zone_uuid=uuid).leader if uuid else None
         key = await read_digest_key(self.kube, namespace, name)
         if leader is None or credentials is None or key is None:

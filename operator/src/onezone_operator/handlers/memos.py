@@ -60,7 +60,8 @@ class MemoKeeper:
             status = None
             if request.status != before.status:
                 status = request.status.model_dump(by_alias=True, exclude_none=True)
-            kind, annotations = type(request).__name__, plan_request_memo(request)
+            kind = type(request).__name__
+            annotations = plan_request_memo(request)
             metadata = await self._write(kind, request.metadata, annotations, status)
             updated.append(request.model_copy(update={"metadata": metadata}))
         return tuple(reversed(updated))

@@ -164,7 +164,8 @@ class Reconciler:
         return replace(observation, zone=observed)
 
     async def _run(self, zone: OneZone, observation: Observation) -> Outcome:
-        observed, memory = observation.zone, self.memories[zone.namespace, zone.name]
+        observed = observation.zone
+        memory = self.memories[zone.namespace, zone.name]
         planned = self._plan(zone, observed)
         retry = self._choose_retry(zone, observed, planned)
         if observed.refused_steps != memory.refusals.steps:
@@ -188,7 +189,8 @@ class Reconciler:
             await self._report(zone, observed, self._plan(zone, observed))
             return Outcome(str(error), self.settings.progress_seconds)
         except ZoneFailure as error:
-            memory.failed_step, memory.failure = step, f"{step.sentence}: {error}"
+            memory.failed_step = step
+            memory.failure = f"{step.sentence}: {error}"
             memory.is_failure_lasting = isinstance(error, ZoneRefused)
             await self._report(zone, observed, _failed(memory))
             raise
@@ -224,7 +226,8 @@ class Reconciler:
 
     async def _execute(self, executor: Executor, step: Step) -> RefusedStep | None:
         """Execute a step up to the first part that Kubernetes refuses; remember and return that."""
-        zone, observed = executor.zone, executor.observed
+        zone = executor.zone
+        observed = executor.observed
         refusals = self.memories[zone.namespace, zone.name].refusals
         for part in split_step(step):
             key = step_key(part)

@@ -121,8 +121,11 @@ async def wake_zone(*, body: kopf.Body, memo: Runtime, **_: Any) -> None:
 
     A reconciliation that did not find a new zone in the cache would never be repeated.
     """
-    live, store = dict(body), memo.store
-    kind, namespace, version = live["kind"], live["metadata"]["namespace"], version_of(live)
+    live = dict(body)
+    store = memo.store
+    kind = live["kind"]
+    namespace = live["metadata"]["namespace"]
+    version = version_of(live)
     zone = zone_of(kind, live)
     if store is None or zone is None:
         return
@@ -240,7 +243,9 @@ async def look_after(
             )
             await informers.wait_until_tried()
             CACHED.set_function(store.count)
-            memo.wakeups, memo.fixture_wakeups, memo.informers = wakeups, fixtures, informers
+            memo.wakeups = wakeups
+            memo.fixture_wakeups = fixtures
+            memo.informers = informers
             log.info("looking after the zones", objects=store.count())
             for live in store.all_of(naming.KIND):
                 wakeups.wake(live["metadata"]["namespace"], live["metadata"]["name"])

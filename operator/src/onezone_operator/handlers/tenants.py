@@ -152,13 +152,17 @@ class TenantReconciler:
             note_fixtures(namespace, WITH_LOGIN, chain.from_iterable(groups.values()))
             if not groups:
                 return Outcome("The namespace has no fixtures with a login", None)
-            end, busy, items = clock() + timedelta(seconds=WORK_SECONDS), 0, 0
+            end = clock() + timedelta(seconds=WORK_SECONDS)
+            busy = 0
+            items = 0
             for group in sorted(groups, key=lambda it: memory.served.get(it, _NEVER)):
                 if clock() > end:
-                    busy, items = busy + len(groups[group]), items + len(groups[group])
+                    busy = busy + len(groups[group])
+                    items = items + len(groups[group])
                     continue
                 turn = await self._serve(namespace, group, groups[group], zones.get(group[0], []))
-                busy, items = busy + turn.busy, items + turn.items
+                busy = busy + turn.busy
+                items = items + turn.items
             pause = self.fixtures.pause(memory.fixtures, busy=busy, items=items)
             return Outcome(f"{busy} fixtures with a login needed work", pause)
 
@@ -247,7 +251,8 @@ class TenantReconciler:
         self, zone: Cloud, namespace: str, scope: str, peers: list[AnyFixture]
     ) -> Cloud:
         """Keep the facts about a zone, and replace those about its namespace."""
-        kube, settings = self.fixtures.kube, self.fixtures.settings
+        kube = self.fixtures.kube
+        settings = self.fixtures.settings
         is_managed = settings.manages(namespace)
         return replace(
             zone,

@@ -39,7 +39,8 @@ async def release_fields(kube: KubeApi, manifest: Manifest, live: Manifest) -> M
 async def _patch_metadata(
     kube: KubeApi, manifest: Manifest, live: Manifest, fields: Manifest
 ) -> Manifest:
-    kind, metadata = manifest["kind"], live["metadata"]
+    kind = manifest["kind"]
+    metadata = live["metadata"]
     change = {"metadata": {"resourceVersion": metadata["resourceVersion"], **fields}}
     try:
         return await kube.patch(

@@ -53,7 +53,8 @@ _LIST_LIMIT = 500
 """One zone never has this many objects, so more of them mean a wrong selector."""
 _PAGE = 100
 """Objects in one page of a whole kind. At the start, a page of each kind is in memory at once."""
-_OK, _GONE = 200, 410
+_OK = 200
+_GONE = 410
 _WATCH_GRACE_SECONDS = 10.0
 """A watch that is still silent this long after its timeout has lost its connection."""
 _KEEP_ALIVE = {"TCP_KEEPIDLE": 10, "TCP_KEEPINTVL": 5, "TCP_KEEPCNT": 3}
@@ -189,7 +190,8 @@ class KubeClient:
             auth_settings=["BearerToken"],
         )
         timeout = aiohttp.ClientTimeout(connect=3.0, sock_read=seconds + _WATCH_GRACE_SECONDS)
-        started, status = time.monotonic(), "unavailable"
+        started = time.monotonic()
+        status = "unavailable"
         try:
             # The headers arrive at once, unless the pooled connection is dead.
             async with asyncio.timeout(self._timeout.total):
@@ -302,7 +304,8 @@ class KubeClient:
             body=body,
             auth_settings=["BearerToken"],
         )
-        started, status = time.monotonic(), "unavailable"
+        started = time.monotonic()
+        status = "unavailable"
         try:
             response = await client.call_api(*request, _request_timeout=self._timeout)
             data = await response.read()  # type: ignore[no-untyped-call]

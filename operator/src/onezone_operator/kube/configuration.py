@@ -82,7 +82,8 @@ async def _resolve(kube: KubeApi, zone: OneZone) -> tuple[str, dict[str, bytes]]
 def _filled(setting: Setting, secrets: Mapping[str, Manifest | None]) -> Setting:
     if isinstance(setting.value, str):
         return setting
-    name, key = setting.value.name, setting.value.key
+    name = setting.value.name
+    key = setting.value.key
     if secrets[name] is None:
         raise BadConfig(f"{setting.path}: Secret {name} does not exist")
     raw = secret_data(secrets[name]).get(key)

@@ -243,7 +243,8 @@ class Informers:
     async def _follow(self, place: Place, before: asyncio.Task[None] | None = None) -> None:
         if before is not None:
             await asyncio.wait({before})
-        watch, version = self._watches[place], self._store.heard(place)
+        watch = self._watches[place]
+        version = self._store.heard(place)
         while True:
             try:
                 version = await self._watch(place, version or await self._list(place))
@@ -261,7 +262,8 @@ class Informers:
 
     def _fail(self, place: Place, error: Exception) -> float:
         """Record a failure, and return the seconds until the next attempt."""
-        watch, gap = self._watches[place], Gap(*place, _cause(error))
+        watch = self._watches[place]
+        gap = Gap(*place, _cause(error))
         watch.failures += 1
         watch.failed_at = self._clock()
         watch.tried.set()
@@ -284,7 +286,8 @@ class Informers:
         return (_REFUSAL_BACKOFF if is_refused else _BACKOFF).seconds(watch.failures)
 
     def _set_gap(self, watch: _Watch, gap: Gap | None) -> None:
-        before, watch.gap = watch.gap, gap
+        before = watch.gap
+        watch.gap = gap
         if before is not None and before != gap:
             self._note_gap(before, False)
         if gap is not None:

@@ -310,7 +310,8 @@ def _statefulset(live: Manifest) -> ObservedStatefulSet:
 
 def parse_pod(live: Manifest) -> ObservedPod:
     """Return the facts about a pod."""
-    metadata, status = live["metadata"], live.get("status", {})
+    metadata = live["metadata"]
+    status = live.get("status", {})
     conditions = {each["type"]: each for each in status.get("conditions") or []}
     tls = read_pod_tls(live.get("spec", {}))
     volumes = live.get("spec", {}).get("volumes", ())
@@ -365,7 +366,9 @@ def _trouble(status: dict[str, Any], conditions: dict[str, dict[str, Any]]) -> s
 
 
 def _volume(live: Manifest) -> ObservedVolume:
-    metadata, spec, status = live["metadata"], live.get("spec") or {}, live.get("status") or {}
+    metadata = live["metadata"]
+    spec = live.get("spec") or {}
+    status = live.get("status") or {}
     owners = {owner["kind"] for owner in metadata.get("ownerReferences") or []}
     resize, is_failing = _resize(status)
     return ObservedVolume(

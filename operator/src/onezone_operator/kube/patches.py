@@ -40,7 +40,8 @@ async def observe_spare_slice(kube: KubeApi, zone: OneZone) -> dict[ObjectKey, M
     """
     if zone.has_second_family:
         return {}
-    kind, name = "EndpointSlice", second_slice_name(zone)
+    kind = "EndpointSlice"
+    name = second_slice_name(zone)
     slices = await kube.list_objects(kind, zone.namespace, selector=naming.zone_selector(zone.name))
     for live in slices:
         if live["metadata"]["name"] == name and not is_foreign(zone, live):

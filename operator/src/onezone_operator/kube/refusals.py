@@ -44,7 +44,8 @@ async def read_job_refusal(kube: KubeApi, job: Manifest) -> ControllerRefusal | 
 async def _read_refusal(
     kube: KubeApi, zone: OneZone, observed: ObservedZone, kind: str, live: Manifest
 ) -> ControllerRefusal | None:
-    name, status = live["metadata"]["name"], live.get("status") or {}
+    name = live["metadata"]["name"]
+    status = live.get("status") or {}
     match kind:
         case "StatefulSet" if name == zone.name:
             if _lacks_server_pod(zone, observed):

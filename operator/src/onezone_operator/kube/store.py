@@ -101,7 +101,9 @@ class Store:
         """Replace the cached objects with a list. An empty version marks the kind as absent."""
         known = self._known[place]
         known.is_absent = not version
-        before, known.objects, known.zones = known.objects, {}, {}
+        before = known.objects
+        known.objects = {}
+        known.zones = {}
         for item in items:
             self._put(known, item)
         changed = [

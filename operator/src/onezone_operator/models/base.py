@@ -50,7 +50,8 @@ def rules(*given: tuple[str, str]) -> dict[str, Any]:
 
 def unchanged(advice: str, *names: str, within: str = "") -> tuple[tuple[str, str], ...]:
     """Return CEL rules that make these fields immutable."""
-    new, old = f"self{within}", f"oldSelf{within}"
+    new = f"self{within}"
+    old = f"oldSelf{within}"
     return tuple(
         (
             (

@@ -22,7 +22,8 @@ from onezone_operator.models.fixture import (
 from onezone_operator.models.fixture_access import OneSecurityGroup, OneVDC
 from onezone_operator.models.vm import OneVM
 
-FINDINGS_MAX, FINDING_MAX = 256, 4000
+FINDINGS_MAX = 256
+FINDING_MAX = 4000
 
 _Address = Annotated[str, Field(min_length=1, max_length=45)]
 _Limit = Annotated[int, Field(ge=-2)] | None

@@ -31,7 +31,8 @@ def amount(text: str) -> Decimal | None:
 
 def are_equal(one: Any, other: Any) -> bool:
     """Whether two values are the same amount (the API server rewrites ``1000m`` to ``1``)."""
-    left, right = amount(str(one)), amount(str(other))
+    left = amount(str(one))
+    right = amount(str(other))
     return left is not None and left == right
 
 

@@ -114,7 +114,8 @@ def _is_typo(path: str, entry: str, default: str) -> bool:
         return True  # A whole vector cannot be encrypted.
     one, other = (each.replace("_MEMORY", "_MEM").replace("_", "") for each in (entry, default))
     while one and other and one[0] == other[0]:
-        one, other = one[1:], other[1:]
+        one = one[1:]
+        other = other[1:]
     # One letter was added, changed, dropped, or swapped with the next.
     return one[1:] in {other, other[1:]} or one in {other[1:], other[1::-1] + other[2:]}
 

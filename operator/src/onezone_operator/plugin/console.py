@@ -85,11 +85,14 @@ async def _forward(
     kube: KubeReader, login: Login, zone: OneZone, port: int | None, show: Callable[[str], None]
 ) -> None:
     """Keep a local port connected to a server, until interrupted."""
-    is_shown, failures, last = False, 0, ""
+    is_shown = False
+    failures = 0
+    last = ""
 
     def listening(number: int) -> None:
         nonlocal port, is_shown, failures
-        port, failures = number, 0
+        port = number
+        failures = 0
         if not is_shown:
             is_shown = True
             show(f"{zone.api.scheme}://127.0.0.1:{number}{naming.CONSOLE_PATH}/")

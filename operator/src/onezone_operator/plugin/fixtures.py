@@ -68,7 +68,8 @@ def build_view(fixtures: Fixtures) -> FixturesView | None:
 
 
 def _pending(fixture: AnyFixture) -> FixtureView:
-    place, status = (fixture.kind, fixture.metadata.namespace, fixture.name), fixture.status
+    place = (fixture.kind, fixture.metadata.namespace, fixture.name)
+    status = fixture.status
     if status.observed_generation == fixture.metadata.generation:
         for each in status.conditions:
             if each.type in _STANDINGS and each.status == "True":

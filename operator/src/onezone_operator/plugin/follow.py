@@ -35,7 +35,8 @@ _KINDS: dict[str, type[Asked]] = {
 
 async def create(kube: KubeReader, zone: Manifest, kind: str, word: str, **spec: Any) -> Asked:
     """Create a task or a backup, named after the zone, the operation and the time."""
-    name, namespace = zone["metadata"]["name"], zone["metadata"]["namespace"]
+    name = zone["metadata"]["name"]
+    namespace = zone["metadata"]["namespace"]
     moment = f"{word}-{now():%Y%m%d%H%M%S}"
     manifest = {
         "apiVersion": naming.API_VERSION,
@@ -90,7 +91,8 @@ async def _unconfirmed(
     kube: KubeReader, zone: Manifest, kind: str, spec: dict[str, Any]
 ) -> OneZoneTask | None:
     """Find an identical task that has not been confirmed yet."""
-    name, namespace = zone["metadata"]["name"], zone["metadata"]["namespace"]
+    name = zone["metadata"]["name"]
+    namespace = zone["metadata"]["namespace"]
     wanted = {key: value for key, value in spec.items() if value is not None}
     wanted |= {"zoneRef": {"name": name}, "type": kind}
     for live in await kube.list_objects(naming.TASK_KIND, namespace, selector=""):
@@ -131,7 +133,9 @@ async def _poll(
     tells: bool = False,
 ) -> Asked:
     """Poll the request until ``holds`` is true or the time is up, and return its last state."""
-    begun, told, warned = time.monotonic(), "", False
+    begun = time.monotonic()
+    told = ""
+    warned = False
     while True:
         try:
             live = await kube.get(_kind(asked), asked.metadata.namespace, asked.name)

@@ -67,7 +67,8 @@ async def gather(kube: KubeReader, raw: Manifest) -> Facts:
     zone = parse_zone(raw)
     observation = await observe_kubernetes(kube, zone)
     observed = observation.zone
-    reports, silent = {}, {}
+    reports = {}
+    silent = {}
     names = [pod.name for pod in observed.pods]
     answers = await asyncio.gather(*(read_report(kube, zone.namespace, name) for name in names))
     for name, answer in zip(names, answers, strict=True):
@@ -85,7 +86,8 @@ async def gather(kube: KubeReader, raw: Manifest) -> Facts:
 
 async def gather_fixtures(kube: KubeReader, zone: OneZone) -> Fixtures:
     """Read a zone's fixtures, also those in its tenants' namespaces."""
-    gate, unread = asyncio.Semaphore(LISTS_AT_ONCE), set()
+    gate = asyncio.Semaphore(LISTS_AT_ONCE)
+    unread = set()
 
     async def read(kind: str, namespace: str) -> list[AnyFixture]:
         try:
@@ -149,7 +151,9 @@ async def gather_report(
     kube: KubeReader, zone: OneZone, fixtures: Fixtures | None = None
 ) -> Material:
     """Read objects, events, ``/status`` and logs, and the Secrets whose values must be redacted."""
-    found, namespace, fixtures = Material(), zone.namespace, fixtures or Fixtures()
+    found = Material()
+    namespace = zone.namespace
+    fixtures = fixtures or Fixtures()
     selector = naming.zone_selector(zone.name)
     for kind in _OBJECTS:
         try:

@@ -139,7 +139,8 @@ def explain(file: Any, *, output: str, **options: Any) -> None:
             checked = [await _checked(kube, each, login.namespace or default) for each in manifests]
             if manifests[0]["kind"] == naming.KIND:
                 steps = await _explained(kube, checked[0])
-                text, data = view.render_forecast(steps), {"steps": view.forecast_data(steps)}
+                text = view.render_forecast(steps)
+                data = {"steps": view.forecast_data(steps)}
             else:
                 # Loading the operator's reconcilers would slow all other commands down.
                 from onezone_operator.plugin.preview import preview  # noqa: PLC0415

@@ -76,7 +76,8 @@ def _server(zone: str, text: str | None) -> str | None:
 def _impairments(_context: click.Context, _option: click.Parameter, text: str | None) -> list[str]:
     if text is None:
         return []
-    names, known = {each.strip().lower() for each in text.split(",")}, get_args(ImpairmentName)
+    names = {each.strip().lower() for each in text.split(",")}
+    known = get_args(ImpairmentName)
     if not names <= set(known):
         raise click.BadParameter(f"name some of {', '.join(known)}, separated by commas")
     return sorted(names)
@@ -101,7 +102,8 @@ def promote(
     """Transfer leadership to SERVER (name or number); default: to the best server."""
     if despite and server is None:
         raise click.UsageError("--despite needs a SERVER")
-    login, wanted = login_from(options), _server(zone, server)
+    login = login_from(options)
+    wanted = _server(zone, server)
 
     async def call() -> int:
         async with login.open() as (kube, namespace):

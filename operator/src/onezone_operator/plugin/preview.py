@@ -41,7 +41,8 @@ class _ProxiedApi:
         return {name: each for name, each in answers.items() if isinstance(each, ServerReport)}
 
     async def call(self, address: ApiAddress, method: str, *parameters: Parameter) -> Any:
-        pod, body = address.host.partition(".")[0], encode_call(method, *parameters)
+        pod = address.host.partition(".")[0]
+        body = encode_call(method, *parameters)
         scheme = "http" if address.authority is None else "https"
         try:
             reply = await self.kube.send_call(self.namespace, pod, body, scheme=scheme)
@@ -97,7 +98,8 @@ async def _find_peers(
     kube: KubeReader, fixture: AnyFixture, wanted: list[AnyFixture]
 ) -> list[AnyFixture]:
     """The fixtures of its namespace and zone, as they would be."""
-    stored, namespace = FixtureMemory(), fixture.metadata.namespace
+    stored = FixtureMemory()
+    namespace = fixture.metadata.namespace
     stored.update(await list_all_fixtures(kube, namespace))
     alike = (
         each for each in (*stored.parsed.values(), *wanted) if each.zone_key == fixture.zone_key

@@ -101,7 +101,8 @@ class ZoneView:
 
 def build_view(facts: Facts, now: datetime) -> ZoneView:
     """Compute the plan and the status as the operator would."""
-    zone, observed = facts.zone, facts.observed
+    zone = facts.zone
+    observed = facts.observed
     step: Step = Nothing("NotPlanned", "You may not read all that the plan needs")
     if not facts.unread:
         step = plan(zone, observed, now)
@@ -111,10 +112,12 @@ def build_view(facts: Facts, now: datetime) -> ZoneView:
     shown = zone.status.plan if by_operator else status.plan
     leader = observed.reports.get(status.leader or "")
     diagnosis = diagnose(observed, zone_uuid=status.zone_uuid)
-    fitness, verdict = read_fitness(observed, diagnosis), explain_fitness(zone, observed, diagnosis)
+    fitness = read_fitness(observed, diagnosis)
+    verdict = explain_fitness(zone, observed, diagnosis)
     servers = []
     for server in status.servers:
-        report, pod = observed.reports.get(server.name), observed.pod(server.name)
+        report = observed.reports.get(server.name)
+        pod = observed.pod(server.name)
         notes = [pod.trouble if pod is not None else "no pod", facts.silent.get(server.name)]
         if server.last_contact is not None:
             notes.append(f"last contact at {server.last_contact}")
@@ -297,13 +300,15 @@ def render_forecast(steps: Sequence[Step]) -> str:
     """Number the steps, and say how the forecast ends."""
     *changes, last = steps
     if len(steps) == STEPS_MAX:
-        changes, end = list(steps), "… and more: the forecast ends here."
+        changes = list(steps)
+        end = "… and more: the forecast ends here."
     elif isinstance(last, Nothing):
         end = f"Then: {last.reason}: {last.message}"
     elif isinstance(last, Wait):
         end = f"Then it waits ({last.reason}): {last.message}"
     else:
-        changes, end = list(steps), "The same step again: the forecast ends here."
+        changes = list(steps)
+        end = "The same step again: the forecast ends here."
     lines = [f"{number:>3}. {step.sentence}" for number, step in enumerate(changes, 1)]
     return "\n".join([*(lines or ["Nothing would be changed."]), end])
 

@@ -100,7 +100,8 @@ def _secret(path: str) -> Rule:
 
 def storage_rules(path: str) -> tuple[Rule, ...]:
     """The rules for a ``BackupStorage``."""
-    s3, identity = f"{path}.s3", f"{path}.s3.webIdentity"
+    s3 = f"{path}.s3"
+    identity = f"{path}.s3.webIdentity"
     return (
         Rule(f"{path}.volume.claimName", "persistent_volume_claims"),
         Rule(s3, "buckets", ("bucket",), "bucket", f"{s3}.endpoint"),
@@ -222,7 +223,8 @@ def _find(root: Any, keys: Iterable[str]) -> list[Any]:
     """Return the values at a path."""
     nodes = [root]
     for key in keys:
-        parents, nodes = nodes, []
+        parents = nodes
+        nodes = []
         for parent in parents:
             model: type = type(parent)
             child = parent.get(key) if model is dict else getattr(parent, _names(model)[key])

@@ -60,7 +60,8 @@ class MarkCopy(Step):
 
 def plan_copy(zone: OneZone, observed: ObservedZone, now: datetime) -> Step | None:
     """Detect a copy and isolate it, or release one that is active. This comes first."""
-    uuid, mark = zone_uuid(zone, observed), zone.copy_mark
+    uuid = zone_uuid(zone, observed)
+    mark = zone.copy_mark
     certified = {
         server: home
         for server, home in observed.peers.homes.items()

@@ -131,7 +131,8 @@ def _(_: WriteConfigSecret, world: _World) -> ObservedZone:
 
 @_after.register
 def _(step: PatchObject, world: _World) -> ObservedZone:
-    key, observed = (step.kind, step.name), world.observed
+    key = (step.kind, step.name)
+    observed = world.observed
     if key not in observed.label_patches:
         patched = observed.objects[key] | {step.part: step.change[step.part]}
         return replace(observed, objects={**observed.objects, key: patched})
@@ -304,7 +305,8 @@ def _with_api_certificate(
 
 
 def _with_secret(world: _World, name: str, *, owned: bool) -> ObservedZone:
-    zone, observed = world.zone, world.observed
+    zone = world.zone
+    observed = world.observed
     owner = [{"kind": naming.KIND, "uid": zone.metadata.uid}] if owned else []
     secret = {
         "kind": "Secret",
@@ -407,7 +409,8 @@ def _handed_over(observed: ObservedZone, server: str, *, to: str | None = None) 
         return observed
     leader = _leader(observed)
     assert leader is not None
-    term, heir = leader.term + 1, heirs[0]
+    term = leader.term + 1
+    heir = heirs[0]
     reports = {
         name: replace(
             each,

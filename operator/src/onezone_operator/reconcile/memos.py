@@ -132,7 +132,8 @@ def _recall_backup(observed: ObservedZone, backup: OneZoneBackup, now: datetime)
 
 def _find_refused_file(backup: OneZoneBackup, observed: ObservedZone) -> str | None:
     """Return why the backup could not have written its file, which the retention would delete."""
-    storage, location = backup.status.storage, backup.status.location
+    storage = backup.status.storage
+    location = backup.status.location
     if storage is None and location is None:
         return None
     if storage is None or (storage.volume is None) == (storage.s3 is None):

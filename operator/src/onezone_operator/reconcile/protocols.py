@@ -153,7 +153,8 @@ def _unmoved_clients(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> Iterator[str]:
     """Yield what must happen before the servers stop taking the old scheme."""
-    leader, drift = diagnosis.leader, partial(plan_drift, zone, observed)
+    leader = diagnosis.leader
+    drift = partial(plan_drift, zone, observed)
     if leader is None:
         yield "a leader"
         return

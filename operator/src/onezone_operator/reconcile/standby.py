@@ -10,7 +10,8 @@ from onezone_operator.reconcile.steps import PromoteStandby, Wait, rounded_lag
 
 def plan_promotion(zone: OneZone, diagnosis: Diagnosis) -> PromoteStandby | None:
     """Promote a standby if the spec says so. The zone itself checks that this is safe."""
-    spec, leader = zone.spec.standby, diagnosis.leader
+    spec = zone.spec.standby
+    leader = diagnosis.leader
     if spec is None or spec.promote is None or leader is None or leader.standby is None:
         return None
     mode = spec.promote.lower()

@@ -67,7 +67,8 @@ def active_task(observed: ObservedZone) -> OneZoneTask | None:
 def plan_finished_tasks(observed: ObservedZone, now: datetime) -> Step | None:
     """Delete the next finished task whose TTL has expired."""
     for task in observed.tasks:
-        seconds, ended = task.spec.ttl_seconds_after_finished, task.status.completed_at
+        seconds = task.spec.ttl_seconds_after_finished
+        ended = task.status.completed_at
         if not task.is_finished or seconds is None or ended is None:
             continue
         if now >= datetime.fromisoformat(ended) + timedelta(seconds=seconds):
@@ -99,7 +100,9 @@ def _plan_hand_over(
     task: OneZoneTask, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> Step | None:
     assert diagnosis.leader is not None
-    leader, term, wanted = diagnosis.leader.name, diagnosis.leader.term, task.spec.server
+    leader = diagnosis.leader.name
+    term = diagnosis.leader.term
+    wanted = task.spec.server
     if not task.is_started and (fault := _hand_over_fault(wanted, diagnosis)):
         return fail(task, fault, now)
     fitness = read_fitness(observed, diagnosis)

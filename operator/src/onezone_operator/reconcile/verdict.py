@@ -95,7 +95,8 @@ def progress(
 
     ``is_refused`` stalls a request that has not failed, but cannot start as it is.
     """
-    generation, message = request.metadata.generation, verdict.message[:TEXT_MAX]
+    generation = request.metadata.generation
+    message = verdict.message[:TEXT_MAX]
     if verdict.holds:
         standing = Standing.reconciled(verdict.reason, message)
     elif is_refused or verdict.status == "False":

@@ -13,7 +13,8 @@ _COUNTED = {"pods": "Pod", "count/pods": "Pod", "count/statefulsets.apps": "Stat
 
 def build_server_pod(statefulset: Manifest, name: str) -> Manifest:
     """Build the pod that a live StatefulSet would create under this name."""
-    metadata, spec = statefulset["metadata"], statefulset["spec"]
+    metadata = statefulset["metadata"]
+    spec = statefulset["spec"]
     template = spec["template"]
     owner = {"apiVersion": "apps/v1", "kind": "StatefulSet", "controller": True}
     claims = [claim["metadata"]["name"] for claim in spec["volumeClaimTemplates"]]
@@ -48,7 +49,8 @@ def fits_only_in_place(quotas: Iterable[Manifest], *, old: Manifest, new: Manife
     for quota in quotas:
         status = quota.get("status") or {}
         for resource, limit in status.get("hard", {}).items():
-            hard, used = amount(limit), amount(status.get("used", {}).get(resource, "0"))
+            hard = amount(limit)
+            used = amount(status.get("used", {}).get(resource, "0"))
             needed = _usage(resource, new["kind"], old, new)
             if hard is None or used is None or not needed or used + needed <= hard:
                 continue

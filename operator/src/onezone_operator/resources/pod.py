@@ -58,7 +58,8 @@ def build_pod_template(
     one node. The same goes for the source of an import, which ``import_digest`` approves.
     Only the init container gets the ``recovery_key`` of a restore.
     """
-    archive, standby = build_archive_access(zone), build_standby_access(zone)
+    archive = build_archive_access(zone)
+    standby = build_standby_access(zone)
     access = share_claim(build_access_to(restore_storage, read_only=True), archive)
     access = share_claim(access, standby) + build_outbound_access(zone.spec.outbound)
     access += build_recovery_access(recovery_key)

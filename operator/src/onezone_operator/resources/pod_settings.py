@@ -26,7 +26,8 @@ def adapt_pod(zone: OneZone, template: dict[str, Any]) -> dict[str, Any]:
     Its spec must start from ``containers.build_pod_basics``. ``reconcile.pod_rules`` has refused
     whatever would collide with the operator's own.
     """
-    pods, spec = zone.spec.pods, dict(template["spec"])
+    pods = zone.spec.pods
+    spec = dict(template["spec"])
     volumes = list(spec.get("volumes", ()))
     # Writable ones first: the first mount of a PVC decides whether its volume is read-only.
     mounts = [_attach(each, volumes) for each in sorted(pods.volumes, key=lambda it: it.read_only)]

@@ -153,7 +153,8 @@ def find_operator_namespace(live: Manifest | None) -> str | None:
 
 def _into_servers(zone: OneZone) -> list[dict[str, Any]]:
     """Build the ingress rules. The kubelet's probes need none: the pod's node is always allowed."""
-    policy, operator = zone.spec.network_policy, _operator(zone)
+    policy = zone.spec.network_policy
+    operator = _operator(zone)
     clients = [_peer(each) for each in policy.clients_from]
     companions = [_companion(zone, it.name) for it in COMPANIONS if it.spec(zone) is not None]
     if clients:

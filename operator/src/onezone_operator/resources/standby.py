@@ -24,7 +24,8 @@ def render_standby(zone: OneZone) -> str:
 
 def build_standby_access(zone: OneZone) -> Access:
     """For the server's container, in addition to its access to spec.archive."""
-    standby, archive = zone.spec.standby, zone.spec.archive
+    standby = zone.spec.standby
+    archive = zone.spec.archive
     if standby is None or (standby.storage.s3 and archive and archive.storage.s3):
         return Access()  # both buckets have the same store and keys
     access = build_access_to(standby.storage, read_only=True, volume=_VOLUME)

@@ -52,7 +52,8 @@ def api_hosts(zone: OneZone, service: Manifest | None = None) -> tuple[str, ...]
         zone: the zone.
         service: the leader's Service as it is, with the address of its load balancer.
     """
-    spec, namespace = zone.spec, zone.namespace
+    spec = zone.spec
+    namespace = zone.namespace
     hosts = []
     for name in (naming.leader_service_name(zone.name), naming.any_service_name(zone.name)):
         hosts += [name, f"{name}.{namespace}", f"{name}.{namespace}.svc"]

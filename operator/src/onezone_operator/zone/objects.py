@@ -13,9 +13,13 @@ from onezone_operator.zone.interface import ApiAddress, ObjectApi
 
 _FILTERED = frozenset({"vn", "image", "template", "secgroup"})
 """Their lists take an owner and a range of IDs."""
-_EVERYBODY, _ANY_ID, _CALLER = -2, -1, -1
-_MINE, _NOT_DONE = -3, -1
-_AUTHORIZATION, _NO_EXISTS = 0x0200, 0x0400
+_EVERYBODY = -2
+_ANY_ID = -1
+_CALLER = -1
+_MINE = -3
+_NOT_DONE = -1
+_AUTHORIZATION = 0x0200
+_NO_EXISTS = 0x0400
 _DONE = 6
 _VMS_AT_ONCE = 48
 """So many VMs of the greatest size fit into one answer."""
@@ -61,9 +65,11 @@ class ZoneObjects:
 
     async def read_vms(self, ids: Iterable[int]) -> list[ZoneObject]:
         """Read those of these VMs that the caller can see, and that have not ended."""
-        wanted, found = sorted(ids), []
+        wanted = sorted(ids)
+        found = []
         for start in range(0, len(wanted), _VMS_AT_ONCE):
-            listed, extended = ",".join(map(str, wanted[start : start + _VMS_AT_ONCE])), True
+            listed = ",".join(map(str, wanted[start : start + _VMS_AT_ONCE]))
+            extended = True
             found += await self._list(call("vmpool.infoset", listed, extended))
         return [each for each in found if each.number("STATE") != _DONE]
 

@@ -44,7 +44,8 @@ def may_copy(work: Work) -> bool:
 
 
 async def adopt_vm(attempt: Attempt, work: AdoptVm) -> Result:
-    machine, uuid = work["machine"], None
+    machine = work["machine"]
+    uuid = None
     if not machine.get("is_stored"):
         # By name: old VMs have no UUID in their template.
         uuid = (await attempt.system.domains()).get(machine["domain"])
@@ -76,7 +77,8 @@ async def adopt_image(attempt: Attempt, work: AdoptImage) -> Result:
 
 
 async def _claim_directory(attempt: Attempt, work: AdoptVm) -> None:
-    system, machine = attempt.system, work["machine"]
+    system = attempt.system
+    machine = work["machine"]
     directory = machine["directory"]
     if work["former_directory"]:
         await fetching.vm_directory(
@@ -106,7 +108,8 @@ def _with_formats(work: AdoptVm, definition: str, found: Findings, *, is_running
     A file is never probed: a guest can write any header into a raw disk. And the definition of a
     guest that is off may be older than its disks.
     """
-    disks, formats = dict(work["disks"]), {}
+    disks = dict(work["disks"])
+    formats = {}
     for node in ET.fromstring(definition or "<domain/>").iterfind("devices/disk"):  # noqa: S314
         device = "".join(it.get("dev", "") for it in node.iterfind("target"))
         used = "".join(it.get("type", "") for it in node.iterfind("driver"))
@@ -125,13 +128,15 @@ def _with_formats(work: AdoptVm, definition: str, found: Findings, *, is_running
 
 
 async def _adopt_files(attempt: Attempt, work: AdoptVm, uuid: str | None, found: Findings) -> None:
-    system, machine = attempt.system, work["machine"]
+    system = attempt.system
+    machine = work["machine"]
     drives = await system.facet(MIGRATIONS).drives(uuid) if uuid else {}
     own = {device: disk for device, disk in work["disks"].items() if storage.is_file(disk)}
     for disk in own.values():
         await links.check(system, machine, disk)
     for device, disk in own.items():
-        path, image = data_path(machine, disk), disk["source"]
+        path = data_path(machine, disk)
+        image = disk["source"]
         if disk["format"] == "qcow2" and not disk.get("is_cdrom"):
             guest = Guest(attempt, uuid, device) if uuid and device in drives else None
             source = image["path"] if image and disk.get("kind") != "link" else ""
@@ -154,7 +159,8 @@ async def _adopt_files(attempt: Attempt, work: AdoptVm, uuid: str | None, found:
 
 async def _definition(attempt: Attempt, machine: Machine, uuid: str | None) -> str:
     """Take it from the domain, or its checkpoint, or the file from which it last booted."""
-    system, directory = attempt.system, machine["directory"]
+    system = attempt.system
+    directory = machine["directory"]
     names = await system.names(directory)
     suffixes = (it.removeprefix(_DEPLOYMENT) for it in names if it.startswith(_DEPLOYMENT))
     xml = ""
@@ -183,7 +189,8 @@ async def _adopt_tpm(attempt: Attempt, machine: Machine, xml: str, *, is_running
             f" the host: sudo /var/tmp/one/vtpm_setup backup {machine['uuid']}"
             f" {machine['directory']}; then shut the guest down from inside"
         )
-    system, path = attempt.system, f"{machine['directory']}/{TPM_STATE}"
+    system = attempt.system
+    path = f"{machine['directory']}/{TPM_STATE}"
     if not await system.exists(path):
         if state := await system.read(f"{machine['directory']}/tpm/{TPM_STATE}"):
             await attempt.check()
@@ -192,7 +199,8 @@ async def _adopt_tpm(attempt: Attempt, machine: Machine, xml: str, *, is_running
 
 async def _adopt_system_snapshots(attempt: Attempt, work: AdoptVm, uuid: str | None) -> None:
     """Rewrite their descriptions. libvirt must forget them, or it refuses to migrate the guest."""
-    system, machine = attempt.system, work["machine"]
+    system = attempt.system
+    machine = work["machine"]
     for name in work["system_snapshots"]:
         times = [0]
         for disk in work["disks"].values():

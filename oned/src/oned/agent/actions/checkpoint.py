@@ -18,10 +18,12 @@ from oned.agent.storage import disks, vm_files
 
 
 async def run(attempt: Attempt, work: Checkpoint) -> Result:
-    system, machine = attempt.system, work["machine"]
+    system = attempt.system
+    machine = work["machine"]
     store = storage.of(attempt, machine)
     await (store.activate() if work["verb"] == "restore" else store.require())
-    path, is_running = store.path(CHECKPOINT), await machines.is_running(system, machine)
+    path = store.path(CHECKPOINT)
+    is_running = await machines.is_running(system, machine)
     if work["verb"] == "save" and is_running:
         await _save(attempt, machine, path)
     elif is_running or work["verb"] == "restore":
@@ -48,7 +50,8 @@ async def _save(attempt: Attempt, machine: Machine, path: str) -> None:
 
 async def _publish(attempt: Attempt, path: str) -> bool:
     """Give a complete checkpoint its name, or delete a partial one. Return whether there is one."""
-    system, partial = attempt.system, _partial(path)
+    system = attempt.system
+    partial = _partial(path)
     if await system.exists(partial):
         if await system.facet(CHECKPOINTS).is_complete(partial):
             await system.sync(partial)

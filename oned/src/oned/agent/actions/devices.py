@@ -46,7 +46,9 @@ async def _attach(attempt: Attempt, machine: Machine, xml: str) -> None:
 
 
 async def unplug(attempt: Attempt, work: Hotplug) -> Result:
-    machine, next_request, refusal = work["machine"], clock(), ""
+    machine = work["machine"]
+    next_request = clock()
+    refusal = ""
     await attempt.say(f"Waiting for the guest to release {_target(work)}")
     while (found := await _find(attempt, await _devices(attempt, machine), work)) is not None:
         if attempt.is_overdue:
@@ -80,10 +82,12 @@ async def find(attempt: Attempt, work: Hotplug) -> Result:
 
 
 async def change_context(attempt: Attempt, work: ChangeContext) -> Result:
-    system, machine = attempt.system, work["machine"]
+    system = attempt.system
+    machine = work["machine"]
     if not await machines.is_running(system, machine):
         return {"outcome": "done", "running": False}
-    store, devices = storage.of(attempt, machine), system.facet(DEVICES)
+    store = storage.of(attempt, machine)
+    devices = system.facet(DEVICES)
     await store.require()
     await attempt.say(f"Changing the context CD of {machine['domain']}")
     await vm_files.provide(attempt, machine)
@@ -117,7 +121,8 @@ async def _find(
     """A domain of OpenNebula may name an image by the link in the VM's directory."""
     if (found := _match(present, work["device"])) is not None:
         return found
-    image, real_path = _value(_parse(work["device"]), "source", "file"), attempt.system.real_path
+    image = _value(_parse(work["device"]), "source", "file")
+    real_path = attempt.system.real_path
     for device in present or ():
         link = _value(device, "source", "file")
         if image and link and _value(device, "target", "dev") == _target(work):
@@ -147,7 +152,8 @@ def _fitted(domain: ET.Element, xml: str) -> str:
 
     It may have been started without fixed addresses and spare ports, or before an ``updateconf``.
     """
-    device, present = _parse(xml), domain.findall("devices/*")
+    device = _parse(xml)
+    present = domain.findall("devices/*")
     for driver in device.iterfind("driver[@iothread]"):
         if int(driver.attrib["iothread"]) > int(domain.findtext("iothreads", "0")):
             del driver.attrib["iothread"]

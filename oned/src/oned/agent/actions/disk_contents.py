@@ -19,7 +19,8 @@ from oned.agent.storage.guest import Guest
 
 
 async def change_disk(attempt: Attempt, work: ChangeDisk) -> Result:
-    action, content = work["action"], await _open(attempt, work)
+    action = work["action"]
+    content = await _open(attempt, work)
     if action == "resize-disk":
         await content.grow(work["disk"]["size_mb"])
         try:
@@ -62,7 +63,9 @@ async def _settle(content: Content) -> Result:
 
 async def _open(attempt: Attempt, work: ChangeDisk) -> Content:
     """Ask libvirt whether a guest has the disk: it may have stopped since the order was written."""
-    system, machine, guest = attempt.system, work["machine"], None
+    system = attempt.system
+    machine = work["machine"]
+    guest = None
     if work["device"] and await machines.is_running(system, machine):
         if work["action"] == "revert-disk-snapshot":
             raise Failed(f"{machine['domain']} is running, so its disk cannot be reverted")

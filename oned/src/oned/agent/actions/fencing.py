@@ -31,7 +31,8 @@ async def power_off(attempt: Attempt, work: PowerOff) -> Result:
     await attempt.check()
     if attempt.system.now() > work["expires"]:
         raise Failed("The order has expired. If this recurs, check the clocks of hosts and servers")
-    agents, seconds = attempt.system.facet(FENCE_AGENTS), attempt.order["timeout_seconds"]
+    agents = attempt.system.facet(FENCE_AGENTS)
+    seconds = attempt.order["timeout_seconds"]
     await agents.power_off(work["agent"], work["options"], seconds, attempt.lock)
     return {"outcome": "done"}
 

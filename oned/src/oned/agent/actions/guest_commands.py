@@ -35,7 +35,8 @@ _LOST = (
 
 
 async def start(attempt: Attempt, work: StartCommand) -> Result:
-    system, machine = attempt.system, work["machine"]
+    system = attempt.system
+    machine = work["machine"]
     if attempt.noted("pid") is None:
         machines.require_not_issued(attempt)
         await _require_guest_agent(attempt)
@@ -74,7 +75,8 @@ async def status(mounts: Mounts, query: CommandStatus) -> Result:
 
     The guest agent gives a result only once, so its reply goes into a file for the next leader.
     """
-    system, machine = mounts.system, query["machine"]
+    system = mounts.system
+    machine = query["machine"]
     path = f"{machine['directory']}/{_RESULT_FILE}{query['token']}"
     await mounts.space(machine["directory"])
     lock = await system.try_lock(f"{journal.directory(system)}/locks/{machine['domain']}.exec")
@@ -133,7 +135,8 @@ async def _require_guest_agent(attempt: Attempt) -> None:
 
 
 async def _ask(attempt: Attempt, command: str, arguments: Mapping[str, object]) -> dict[str, Any]:
-    agent, uuid = attempt.system.facet(GUEST_AGENT), attempt.order["work"]["machine"]["uuid"]
+    agent = attempt.system.facet(GUEST_AGENT)
+    uuid = attempt.order["work"]["machine"]["uuid"]
     return _parse(await agent.ask(uuid, _request(command, arguments), attempt.lock))
 
 

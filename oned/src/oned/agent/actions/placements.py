@@ -43,7 +43,8 @@ async def take_over(attempt: Attempt, work: TakeOver) -> Result:
 
 async def _wait_for_locks(attempt: Attempt, machine: Machine) -> None:
     """Whatever step comes next would fail on a disk that the fenced host still has locked."""
-    system, directory = attempt.system, machine["directory"]
+    system = attempt.system
+    directory = machine["directory"]
     for name in await system.names(directory):
         if not re.fullmatch(r"disk\.\d+", name):
             continue

@@ -46,7 +46,9 @@ async def _copy(attempt: Attempt, work: Publish) -> None:
 
 
 async def _local_file(attempt: Attempt, work: Publish) -> str:
-    system, source, staged = attempt.system, work["source"], work["staged"]
+    system = attempt.system
+    source = work["source"]
+    staged = work["staged"]
     if not staged:
         return await system.real_path(source["path"])
     if not await disks.is_published(system, staged):
@@ -59,7 +61,9 @@ async def _local_file(attempt: Attempt, work: Publish) -> str:
 
 
 async def _copy_to_server(attempt: Attempt, path: str, file: Location) -> None:
-    system, host, directory = attempt.system, file["host"], dirname(file["path"])
+    system = attempt.system
+    host = file["host"]
+    directory = dirname(file["path"])
 
     async def write(temporary: str) -> None:
         target = Location(host=host, path=temporary)
@@ -85,7 +89,8 @@ async def unpublish(attempt: Attempt, work: Unpublish) -> Result:
         delete = system.facet(MARKETPLACES).delete
         await attempt.interruptible(delete(work["bucket"], work["key"], attempt.lock))
         return {"outcome": "done"}
-    host, path = work["file"]["host"], work["file"]["path"]
+    host = work["file"]["host"]
+    path = work["file"]["path"]
     if await system.names(path, host):
         raise Failed(f"{path} is a directory, not the file of an app")
     if await system.exists(dirname(path), host):

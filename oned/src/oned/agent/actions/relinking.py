@@ -11,7 +11,8 @@ from oned.agent.protocol.devices import Relink
 
 
 async def relink(attempt: Attempt, work: Relink) -> Result:
-    machine, nics = work["machine"], work["nics"]
+    machine = work["machine"]
+    nics = work["nics"]
     if not await machines.is_running(attempt.system, machine):
         return {"outcome": "done", "running": False}
     await attempt.say(f"Updating the network of {machine['domain']}")

@@ -24,7 +24,8 @@ async def create(attempt: Attempt, work: DiskWork) -> Result:
 
 
 async def save(attempt: Attempt, work: DiskWork) -> Result:
-    store, disk = storage.of(attempt, work["machine"]), work["disk"]
+    store = storage.of(attempt, work["machine"])
+    disk = work["disk"]
     assert disk["source"] is not None
     await store.require()
     await require_closed(attempt, store.path(disk["name"]))

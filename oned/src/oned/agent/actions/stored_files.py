@@ -51,7 +51,8 @@ async def store(attempt: Attempt, work: Transfer) -> Result:
 
 
 async def fetch(attempt: Attempt, work: Transfer) -> Result:
-    machine, stored = work["machine"], work["stored"]
+    machine = work["machine"]
+    stored = work["stored"]
     if not (stored or work["is_shared"]):
         await storage.of(attempt, machine).claim()
     arrival = Receive(

@@ -21,7 +21,9 @@ async def create(attempt: Attempt, work: SystemSnapshot) -> Result:
     if not attempt.noted("complete"):
         # An interrupted attempt, or an earlier VM of a persistent image, may have used the name.
         await delete(attempt, work)
-        libvirt, uuid, name = attempt.system.facet(SNAPSHOTS), work["machine"]["uuid"], work["name"]
+        libvirt = attempt.system.facet(SNAPSHOTS)
+        uuid = work["machine"]["uuid"]
+        name = work["name"]
         domain = await _definition(attempt, work)
         await attempt.say(f"Saving the memory and disks of {work['machine']['domain']}")
         await attempt.check()
@@ -38,7 +40,9 @@ async def create(attempt: Attempt, work: SystemSnapshot) -> Result:
 
 async def revert(attempt: Attempt, work: SystemSnapshot) -> Result:
     """All checks come first: libvirt destroys the guest before it reads the snapshot."""
-    system, machine, name = attempt.system, work["machine"], work["name"]
+    system = attempt.system
+    machine = work["machine"]
+    name = work["name"]
     if not attempt.noted("complete"):
         await _require_disks(attempt, work)
         # A second revert would discard what the guest has written since the first.
@@ -66,7 +70,9 @@ async def revert(attempt: Attempt, work: SystemSnapshot) -> Result:
 
 
 async def delete(attempt: Attempt, work: SystemSnapshot) -> Result:
-    system, machine, name = attempt.system, work["machine"], work["name"]
+    system = attempt.system
+    machine = work["machine"]
+    name = work["name"]
     await _require_disks(attempt, work)
     times = await _times(attempt, work)
     if times and await machines.is_running(system, machine):
@@ -87,7 +93,8 @@ async def delete(attempt: Attempt, work: SystemSnapshot) -> Result:
 
 async def settle(attempt: Attempt, work: SystemSnapshot) -> Result:
     """Clean up after an interrupted action, and report whether the snapshot ``exists``."""
-    system, machine = attempt.system, work["machine"]
+    system = attempt.system
+    machine = work["machine"]
     await storage.of(attempt, machine).require()
     if await machines.is_running(system, machine):
         await attempt.check()

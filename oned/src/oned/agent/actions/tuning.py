@@ -44,7 +44,8 @@ async def _unless_stopped(
 
 
 async def _resize(attempt: Attempt, work: Resize) -> None:
-    tuning, uuid = attempt.system.facet(TUNING), work["machine"]["uuid"]
+    tuning = attempt.system.facet(TUNING)
+    uuid = work["machine"]["uuid"]
     await attempt.say(f"Resizing {work['machine']['domain']}")
     domain = await _describe(attempt, uuid)
     if work["memory_mb"] and (work["plugs_memory"] or domain.find("maxMemory") is not None):
@@ -105,7 +106,8 @@ async def _set_dimms(attempt: Attempt, uuid: str, wanted_mb: int) -> None:
 
 async def _limit_nic(attempt: Attempt, work: LimitNic) -> None:
     await attempt.check()
-    tuning, uuid = attempt.system.facet(TUNING), work["machine"]["uuid"]
+    tuning = attempt.system.facet(TUNING)
+    uuid = work["machine"]["uuid"]
     await tuning.set_bandwidth(uuid, work["mac"], work["limits"], attempt.lock)
 
 

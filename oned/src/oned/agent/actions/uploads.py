@@ -24,7 +24,8 @@ _VERIFY_SECONDS = 3600
 
 
 async def await_upload(attempt: Attempt, work: AwaitUpload) -> Result:
-    system, path = attempt.system, work["staged"]
+    system = attempt.system
+    path = work["staged"]
     if not await system.exists(path):
         await attempt.check()
         await system.make_directory(dirname(path))
@@ -47,10 +48,13 @@ async def await_upload(attempt: Attempt, work: AwaitUpload) -> Result:
 
 
 async def _wait_until_complete(attempt: Attempt, work: AwaitUpload) -> None:
-    size, last, grown = attempt.system.facet(TRANSFERS).size, -1, clock()
+    size = attempt.system.facet(TRANSFERS).size
+    last = -1
+    grown = clock()
     while (received := await size(work["staged"])) < work["length"]:
         if received != last:
-            last, grown = received, clock()
+            last = received
+            grown = clock()
             await attempt.say(progress.line("Uploading", received, work["length"]))
         if attempt.is_overdue or clock() - grown >= work["idle_seconds"]:
             state = "too slow" if attempt.is_overdue else "abandoned"
@@ -65,7 +69,8 @@ async def end_upload(attempt: Attempt, work: EndUpload) -> Result:
     if result is None:
         result = await _outcome(attempt, work["work"])
         await attempt.note("upload result", result)
-    system, path = attempt.system, work["staged"]
+    system = attempt.system
+    path = work["staged"]
     if await system.exists(dirname(path)):
         await attempt.check()
         await system.remove(_progress_file(path))

@@ -63,8 +63,11 @@ async def wait(attempt: Attempt, work: Await) -> Result:
 
 class _Capture:
     def __init__(self, attempt: Attempt, work: Capture, *, is_live: bool) -> None:
-        self._attempt, self._work, self.is_live = attempt, work, is_live
-        self._system, self._qemu = attempt.system, attempt.system.facet(BACKUPS)
+        self._attempt = attempt
+        self._work = work
+        self.is_live = is_live
+        self._system = attempt.system
+        self._qemu = attempt.system.facet(BACKUPS)
         self._uuid = work["machine"]["uuid"]
         self._name, self._since = map(tracking.checkpoint, (work["label"], work["parent"]))
         self._directory = backups.staged(work["staging"], work["vm"])
@@ -91,7 +94,8 @@ class _Capture:
 
     async def prepare(self) -> bool:
         """Begin with an empty directory. Return whether all changes since the parent are known."""
-        found, staging = await self.sweep(keep=self._since), self._work["staging"]
+        found = await self.sweep(keep=self._since)
+        staging = self._work["staging"]
         if self._since and not all(each and each.get(self._since) for each in found):
             return False
         self._tracks &= None not in found
@@ -104,7 +108,8 @@ class _Capture:
         return True
 
     async def copy(self) -> None:
-        attempt, name = self._attempt, self._name if self._tracks else ""
+        attempt = self._attempt
+        name = self._name if self._tracks else ""
         open_files = {it.open_file: path for it, path in self._copies.items() if it.open_file}
         others = {it: path for it, path in self._copies.items() if not it.open_file}
         await attempt.check()
@@ -142,7 +147,8 @@ class _Capture:
 
     async def _complete(self) -> int:
         """Make the directory durable, and return its size in MB."""
-        texts, size = {f"{self._directory}/{DESCRIPTION}": self._work["description"]}, 0
+        texts = {f"{self._directory}/{DESCRIPTION}": self._work["description"]}
+        size = 0
         if record := self._attempt.order.get("record"):
             texts[f"{self._directory}/{RECORD}"] = record["sealed"]
         for path, text in texts.items():
@@ -163,7 +169,8 @@ class _Capture:
 
     @asynccontextmanager
     async def _frozen(self) -> AsyncIterator[None]:
-        how, lock = self._work["freeze"] if self.is_live else "", self._attempt.lock
+        how = self._work["freeze"] if self.is_live else ""
+        lock = self._attempt.lock
         try:
             if how == "SUSPEND":
                 await self._qemu.pause(self._uuid, lock)

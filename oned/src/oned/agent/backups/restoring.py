@@ -18,7 +18,8 @@ from oned.agent.storage.interface import Fetched, Replacement
 
 async def restore_disks(attempt: Attempt, work: RestoreDisks) -> Result:
     """Restore a VM's disks. None is replaced until the new content of all is complete."""
-    system, machine = attempt.system, work["machine"]
+    system = attempt.system
+    machine = work["machine"]
     if await machines.is_running(system, machine):
         raise Failed(f"{machine['domain']} is running, so its disks cannot be restored")
     replacements = await _open(attempt, work)
@@ -42,7 +43,8 @@ async def settle(attempt: Attempt, work: RestoreDisks) -> Result:
 
 
 async def restore_image(attempt: Attempt, work: RestoreImage) -> Result:
-    system, path = attempt.system, work["path"]
+    system = attempt.system
+    path = work["path"]
     archive = transfer.archive_of(attempt, work["repository"])
 
     async def fetch() -> Fetched:
@@ -86,7 +88,8 @@ async def _write(
     attempt: Attempt, work: RestoreDisks, replacements: dict[str, Replacement]
 ) -> dict[str, str]:
     """Write each disk's backup, and return the new files by disk."""
-    archive, written = transfer.archive_of(attempt, work["repository"]), {}
+    archive = transfer.archive_of(attempt, work["repository"])
+    written = {}
     for disk in work["disks"]:
         name = disk["name"]
         await attempt.say(f"Restoring {name}")

@@ -15,12 +15,14 @@ PAGE_ENTRIES = 2000
 
 async def answer(system: System, query: SurveyBackups) -> Result:
     """Return a page of directories or of backups, or the details of one backup."""
-    archive, name = system.facet(REPOSITORIES)(query["repository"], None), query["name"]
+    archive = system.facet(REPOSITORIES)(query["repository"], None)
+    name = query["name"]
     if query["about"] == "directories":
         return _page(dict.fromkeys(await archive.directories(), ""), after=name)
     if query["about"] == "labels":
         return _page(await archive.labels(), after=name)
-    files, room = await archive.stat(name), transfer.DESCRIPTION_MAX
+    files = await archive.stat(name)
+    room = transfer.DESCRIPTION_MAX
     texts = {DESCRIPTION: "", RECORD: ""}
     for file_name in texts:
         if file_name in files and files[file_name].size <= room:

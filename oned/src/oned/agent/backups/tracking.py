@@ -33,7 +33,8 @@ async def of(attempt: Attempt, machine: Machine, source: SourceDisk, *, is_live:
 
 async def remove_bitmaps(attempt: Attempt, machine: Machine, opened: Iterable[Disk]) -> None:
     """Remove all bitmaps from these qcow2 files of a running guest."""
-    system, uuid = attempt.system, machine["uuid"]
+    system = attempt.system
+    uuid = machine["uuid"]
     paths = {await system.real_path(data_path(machine, disk)) for disk in opened}
     for device, drive in (await system.facet(MIGRATIONS).drives(uuid)).items():
         if drive.path and await system.real_path(drive.path) in paths:

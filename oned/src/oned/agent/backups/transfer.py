@@ -32,7 +32,8 @@ def archive_of(attempt: Attempt, repository: Repository) -> Archive:
 
 
 async def store(attempt: Attempt, work: Store) -> Result:
-    archive, system = archive_of(attempt, work["repository"]), attempt.system
+    archive = archive_of(attempt, work["repository"])
+    system = attempt.system
     labels = await attempt.interruptible(archive.labels())
     if any(each["source"] not in labels for each in work["parents"]):
         return {"outcome": "done", "details": {"is_broken": True}}
@@ -60,12 +61,11 @@ async def discard(attempt: Attempt, work: Store) -> Result:
 
 
 async def merge(attempt: Attempt, work: Merge) -> Result:
-    archive, system, staging = (
-        archive_of(attempt, work["repository"]),
-        attempt.system,
-        work["staging"],
-    )
-    directory, last = backups.staged(staging, work["vm"]), work["chain"][-1]
+    archive = archive_of(attempt, work["repository"])
+    system = attempt.system
+    staging = work["staging"]
+    directory = backups.staged(staging, work["vm"])
+    last = work["chain"][-1]
 
     async def write() -> int:
         size = 0
@@ -112,7 +112,8 @@ async def delete(attempt: Attempt, work: Delete) -> Result:
 
 
 async def describe(system: System, query: Describe) -> Result:
-    archive, source = system.facet(REPOSITORIES)(query["repository"], None), query["source"]
+    archive = system.facet(REPOSITORIES)(query["repository"], None)
+    source = query["source"]
     if not source:
         return {"outcome": "done", "space": await archive.space()}
     names = await archive.names(source)
@@ -130,7 +131,8 @@ async def fetch(
 ) -> list[str]:
     """Return local qcow2 files with the layers of one disk, the full copy first."""
     await attempt.system.make_directory(directory)
-    first, paths = await archive.names(chain[0]["source"]), list[str]()
+    first = await archive.names(chain[0]["source"])
+    paths = list[str]()
     exports = next((it for it in _exports() if f"{disk}.{it.full}" in first), None)
     for link in chain:
         name = backups.file_name(disk, link["id"])

@@ -18,7 +18,9 @@ class ClosedOrders:
     """The closed orders of the leader's history. The token refuses those of earlier histories."""
 
     def __init__(self, system: System, leader: LeaderToken, directory: str) -> None:
-        self._system, self._leader, self._path = system, leader, f"{directory}/closed"
+        self._system = system
+        self._leader = leader
+        self._path = f"{directory}/closed"
 
     async def load(self) -> Closed:
         try:

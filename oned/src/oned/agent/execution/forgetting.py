@@ -37,7 +37,8 @@ async def _forget(system: System, leader: LeaderToken, name: str, closed: Closed
         is_closed = entry["history"] != leader.token["history"] or covers(closed, entry["sequence"])
         return is_closed and entry["events"][-1]["time"] <= system.now() - KEPT_SECONDS
 
-    locks, path = journal.lock_path(system, name), journal.orders_path(system, name)
+    locks = journal.lock_path(system, name)
+    path = journal.orders_path(system, name)
     if (work := await system.try_lock(f"{locks}.work")) is None:
         return
     try:

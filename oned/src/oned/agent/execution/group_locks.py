@@ -36,9 +36,12 @@ async def hold(attempt: Attempt, group: str) -> AsyncIterator[Lock]:
     Raises:
         Unavailable: the order's time is over.
     """
-    system, began = attempt.system, clock()
-    path, request = _path(system, group), Request(group)
-    in_queue, for_grant = iter(_IN_QUEUE), iter(_FOR_GRANT)
+    system = attempt.system
+    began = clock()
+    path = _path(system, group)
+    request = Request(group)
+    in_queue = iter(_IN_QUEUE)
+    for_grant = iter(_FOR_GRANT)
 
     async def pause(seconds: float) -> None:
         if attempt.is_overdue and clock() > began + LEAST_WAIT_SECONDS:
@@ -66,7 +69,8 @@ async def hold(attempt: Attempt, group: str) -> AsyncIterator[Lock]:
 
 async def answer(system: System, history: str, inquiry: Inquiry) -> Result:
     """Tell the leader of ``history`` whether a ticket is in use, and pass its grant on."""
-    path, ticket = _path(system, inquiry["group"]), _content(history, inquiry["ticket"])
+    path = _path(system, inquiry["group"])
+    ticket = _content(history, inquiry["ticket"])
     # Only the holder of the local lock writes a ticket, so a new one proves that the last is over.
     current = await system.read(f"{path}.ticket") or b""
     is_in_use = current == ticket if inquiry["ticket"] else not current.startswith(ticket)

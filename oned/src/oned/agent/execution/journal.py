@@ -192,7 +192,8 @@ class Journal:
 
     def _is_sequence_used(self, entries: list[Entry]) -> bool:
         """Each history counts for itself: a restored zone repeats sequence numbers."""
-        history, sequence = self._leader.token["history"], self._order["sequence"]
+        history = self._leader.token["history"]
+        sequence = self._order["sequence"]
         return any(one["history"] == history and one["sequence"] >= sequence for one in entries)
 
     def _find(self, entries: list[Entry]) -> Entry | None:

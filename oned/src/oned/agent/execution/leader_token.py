@@ -70,7 +70,8 @@ class LeaderToken:
         return stored
 
     def _admit(self, stored: _Stored) -> None:
-        history, term = self.token["history"], self.token["term"]
+        history = self.token["history"]
+        term = self.token["term"]
         if _zone(history) != _zone(stored["history"]):
             raise Stale(
                 "The host belongs to another zone. If that zone no longer uses it,"

@@ -53,7 +53,8 @@ class Mounts:
         self, function: Callable[[str], Awaitable[T]], directory: str, seconds: float = READ_SECONDS
     ) -> T:
         """Call ``function(directory)``, or join the call in progress; raises ``Stalled``."""
-        key, now = (function.__name__, directory), asyncio.get_running_loop().time()
+        key = (function.__name__, directory)
+        now = asyncio.get_running_loop().time()
 
         def forget(ended: asyncio.Future[T]) -> None:
             del self._reads[key]

@@ -54,7 +54,8 @@ async def from_file(attempt: Attempt, path: str) -> AsyncIterator[None]:
 
 def of_copy(attempt: Attempt, source: Location, path: str) -> AbstractAsyncContextManager[None]:
     """Report how much of a file has been copied to ``path``."""
-    size, total = attempt.system.facet(TRANSFERS).size, 0
+    size = attempt.system.facet(TRANSFERS).size
+    total = 0
 
     async def describe() -> str:
         nonlocal total

@@ -10,7 +10,8 @@ from oned.agent.formats.nft_listing import Packet, Table, dropping
 from oned.agent.protocol.links import Uplink
 
 _FIREWALLD = "inet firewalld"
-_CHANGE, _RELOAD = "sudo firewall-cmd --permanent", "sudo firewall-cmd --reload"
+_CHANGE = "sudo firewall-cmd --permanent"
+_RELOAD = "sudo firewall-cmd --reload"
 _ZONE = '--zone "$(sudo firewall-cmd --get-zone-of-interface {} 2>/dev/null)"'
 """An interface without a zone gives an empty name, which means the default zone."""
 _NO_RPFILTER = (
@@ -31,7 +32,8 @@ _GENERATED = "onebr"
 
 def without_br_netfilter(tables: Mapping[str, Table], bridges: Iterable[str]) -> str:
     """Say how to load it. It applies to all bridges, so the firewall has to be opened first."""
-    need, bridges = "Security groups need br_netfilter", [*bridges, f"{_GENERATED}0"]
+    need = "Security groups need br_netfilter"
+    bridges = [*bridges, f"{_GENERATED}0"]
     names = _dropping_bridged(tables, (4, 6), bridges)
     if not names:
         return f"{need}. Run on the host: {_LOAD}"
@@ -54,7 +56,8 @@ def bridge(firewall: Firewall, name: str) -> list[str]:
 
 def vxlan(firewall: Firewall, uplink: Uplink) -> list[str]:
     """Judge the way from other hosts to a VXLAN device."""
-    phydev, options = uplink["phydev"], uplink["options"]
+    phydev = uplink["phydev"]
+    options = uplink["options"]
     given = dict(zip(options, options[1:])).get("dstport", "")
     port = (int(given) if given.isdecimal() else 0) or _VXLAN_PORT
     names = list(dropping(firewall.tables, Packet(4, phydev, udp_port=port), "input"))

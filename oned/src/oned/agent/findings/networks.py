@@ -31,7 +31,8 @@ class Interfaces(NamedTuple):
 
 
 def named(ids: Sequence[int]) -> str:
-    listed, more = ", ".join(map(str, ids[:_NAMED_MAX])), len(ids) - _NAMED_MAX
+    listed = ", ".join(map(str, ids[:_NAMED_MAX]))
+    more = len(ids) - _NAMED_MAX
     text = f"Networks {listed}" if len(ids) > 1 else f"Network {listed}"
     return f"{text} and {more} more" if more > 0 else text
 
@@ -49,7 +50,8 @@ def existing_bridge(need: NetworkNeed, found: Interfaces) -> Iterator[str]:
 
 def managed_bridge(need: NetworkNeed, found: Interfaces, *, is_switch: bool) -> Iterator[str]:
     """Yield the problems of a bridge that the driver creates if it is missing."""
-    name, uplink = need["bridge"], need["uplink"]
+    name = need["bridge"]
+    uplink = need["uplink"]
     if found.bridge and (found.bridge.kind == "bridge") == is_switch:
         kind = "an Open vSwitch bridge" if is_switch else "a Linux bridge"
         yield f"{name} is not {kind}. Set another BRIDGE with `onevnet update`"
@@ -66,7 +68,8 @@ def managed_bridge(need: NetworkNeed, found: Interfaces, *, is_switch: bool) -> 
 
 def changes_links(need: NetworkNeed, found: Interfaces, *, is_switch: bool) -> bool:
     """Whether a boot runs ``ip link``. The bridge of a VLAN is deleted with its last guest."""
-    uplink, bridge = need["uplink"], found.bridge
+    uplink = need["uplink"]
+    bridge = found.bridge
     if (uplink and uplink["kind"]) or need["mtu"] > max(bridge.mtu if bridge else 0, ETHERNET_MTU):
         return True
     is_new_port = uplink is not None and uplink["name"] not in found.ports
@@ -76,7 +79,9 @@ def changes_links(need: NetworkNeed, found: Interfaces, *, is_switch: bool) -> b
 
 
 def _uplink(need: NetworkNeed, uplink: Uplink, found: Interfaces) -> Iterator[str]:
-    name, phydev, device = uplink["name"], uplink["phydev"], found.uplink
+    name = uplink["name"]
+    phydev = uplink["phydev"]
+    device = found.uplink
     if found.phydev is None:
         yield f"PHYDEV {phydev} is missing. {_LIST}"
         return

@@ -96,7 +96,8 @@ def _groups(account: Account, role: str) -> Iterator[str]:
 
 
 def _ownership(setup: Setup, libvirt: Libvirt) -> Iterator[str]:
-    account, restart = setup.account, f"sudo systemctl restart {libvirt.unit}"
+    account = setup.account
+    restart = f"sudo systemctl restart {libvirt.unit}"
     wanted = {
         "user": (f'"{account.name}"', account.name, f"+{account.uid}"),
         "group": (f'"{account.group}"', account.group, f"+{account.gid}"),

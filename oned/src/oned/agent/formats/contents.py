@@ -40,8 +40,10 @@ _MBR_PARTITION = struct.Struct("<B3xB3xII")
 _GPT_HEADER = struct.Struct("<72xQII")
 _GPT_PARTITION = struct.Struct("<16s24xQ")
 _GPT_PROTECTIVE = 0xEE
-_ISO_OFFSET, _ISO_VOLUME = 32768, struct.Struct("<80xI44xH")
-_EXT_OFFSET, _EXT_SUPERBLOCK = 1024, struct.Struct("<4xI16xI28x2s")
+_ISO_OFFSET = 32768
+_ISO_VOLUME = struct.Struct("<80xI44xH")
+_EXT_OFFSET = 1024
+_EXT_SUPERBLOCK = struct.Struct("<4xI16xI28x2s")
 
 
 def check_kind(start: bytes) -> None:

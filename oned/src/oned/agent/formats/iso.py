@@ -84,7 +84,8 @@ class _Tree:
     """The directories of the primary volume, with Rock Ridge, or those of Joliet."""
 
     def __init__(self, paths: Iterable[str], *, is_primary: bool) -> None:
-        self.is_primary, self.encoding = is_primary, "ascii" if is_primary else "utf-16-be"
+        self.is_primary = is_primary
+        self.encoding = "ascii" if is_primary else "utf-16-be"
         self._keys = {
             path: _short_name(path, number) if is_primary else _name(path).encode(self.encoding)
             for number, path in enumerate(paths)
@@ -98,9 +99,11 @@ class _Tree:
         self.table, self.places = Extent(), dict.fromkeys(["", *self._keys], Extent())
 
     def path_table(self, byte_order: str) -> bytes:
-        numbers, table = {path: number for number, path in enumerate(self.directories, 1)}, b""
+        numbers = {path: number for number, path in enumerate(self.directories, 1)}
+        table = b""
         for path in self.directories:
-            key, parent = self._keys.get(path, b"\0"), numbers[_parent(path)]
+            key = self._keys.get(path, b"\0")
+            parent = numbers[_parent(path)]
             table += struct.pack(f"{byte_order}BxIH", len(key), self.places[path].sector, parent)
             table += _padded(key, 2)
         return table
@@ -146,7 +149,8 @@ async def contents(read: Callable[[int, int], Awaitable[bytes]]) -> dict[str, Ex
 
     ``read`` takes an offset and a size. What is no such image has no contents.
     """
-    volume, found = await read(16 * _SECTOR, _SECTOR), dict[str, Extent]()
+    volume = await read(16 * _SECTOR, _SECTOR)
+    found = dict[str, Extent]()
     if len(volume) < _SECTOR or not volume.startswith(b"\x01CD001"):
         return found
     _, sector, size, *_ = _RECORD.unpack_from(volume, 156)
@@ -167,7 +171,8 @@ def _records(data: bytes) -> Iterator[tuple[str, int, Extent]]:
         rest = data[start : start + _SECTOR]
         while len(rest) >= _RECORD.size and rest[0]:
             length, sector, size, flags, key_length = _RECORD.unpack_from(rest)
-            extensions, rest = rest[_RECORD.size + (key_length | 1) : length], rest[length:]
+            extensions = rest[_RECORD.size + (key_length | 1) : length]
+            rest = rest[length:]
             fields = {}
             while extensions[2:3] > b"\3":
                 fields[extensions[:2]] = extensions[4 : extensions[2]]

@@ -55,7 +55,8 @@ def foreign_tables(listing: str) -> list[str]:
 def parse(listing: str) -> dict[str, Table]:
     """Read the output of ``list table``, for any number of tables."""
     tables: dict[str, Table] = {}
-    table, chain = Table("", {}, {}), ""
+    table = Table("", {}, {})
+    chain = ""
     for line in listing.splitlines():
         if found := re.match(r"table ((\w+) \S+) \{", line):
             table = tables[found[1]] = Table(found[2], {}, {})
@@ -86,7 +87,8 @@ def dropping(tables: Mapping[str, Table], packet: Packet, hook: str) -> Iterator
 class _Walk:
     def __init__(self, table: Table, packet: Packet) -> None:
         self._chains, self._known = table.chains, dict[str, set[str]]()
-        self._is_bridged, protocol = bool(packet.leaves), "udp" if packet.udp_port else "tcp"
+        self._is_bridged = bool(packet.leaves)
+        protocol = "udp" if packet.udp_port else "tcp"
         self._facts = {
             **dict.fromkeys(("iifname", "iif"), packet.arrives),
             **dict.fromkeys(("oifname", "oif"), packet.leaves),

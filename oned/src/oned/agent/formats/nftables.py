@@ -182,7 +182,8 @@ def _direction(ruleset: Ruleset, ports: Mapping[str, Port], way: str) -> Iterato
 
 def _rule(rule: Rule) -> Iterator[str]:
     versions, number, field = _PROTOCOLS[rule["protocol"]]
-    side, remotes = "saddr" if rule["is_inbound"] else "daddr", [""]
+    side = "saddr" if rule["is_inbound"] else "daddr"
+    remotes = [""]
     if rule["network"]:
         oid = int(rule["network"])
         remotes = [f"{_FAMILIES[it]} {side} @network_{oid}_v{it}" for it in versions]

@@ -39,7 +39,8 @@ _PROTOCOLS = {
     "ICMPV6": (("ipv6",), 58, "icmpv6_type[]", "ct_tp_src[0..7]"),
     "IPSEC": (_FAMILIES, 50, "", ""),
 }
-_QUERY, _REPORTS = 130, (131, 143)
+_QUERY = 130
+_REPORTS = (131, 143)
 _ROUTER_SOLICIT, _ROUTER_ADVERT, _SOLICIT, _ADVERT, _REDIRECT = range(133, 138)
 _DISCOVER = "udp,nw_dst=255.255.255.255,udp_src=68,udp_dst=67"
 _VXLAN_PORTS = (4789, 8472)

@@ -64,7 +64,8 @@ def for_revert(snapshot_xml: str, domain_xml: str, memory: str, memory_disk: str
     Raises:
         Failed: the guest would get resources that the VM no longer has, or lose new ones.
     """
-    snapshot, present = _parse(snapshot_xml), _parse(domain_xml)
+    snapshot = _parse(snapshot_xml)
+    present = _parse(domain_xml)
     (saved,) = snapshot.iterfind("domain")
     then = {"MEMORY": snapshot.findtext("description", memory), **_resources(saved)}
     now = {"MEMORY": memory, **_resources(present)}

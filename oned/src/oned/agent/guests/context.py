@@ -24,8 +24,10 @@ async def write_cd(
     """Replace a VM's CD atomically. ``vm_files.provide`` must have fetched its files."""
     variables = dict(variables)
     token = variables.pop(TOKEN_FILE, "")
-    system, script = attempt.system, _script(variables)
-    transfers, sizes = system.facet(TRANSFERS), {CONTEXT_SCRIPT: len(script)}
+    system = attempt.system
+    script = _script(variables)
+    transfers = system.facet(TRANSFERS)
+    sizes = {CONTEXT_SCRIPT: len(script)}
     if await transfers.read(path, _SIGNATURE_AT, len(_SIGNATURE)) not in (b"", _SIGNATURE):
         raise Failed(f"{path} should be the context CD, but is another disk. Move it away")
     parts: list[bytes | str] = [script, iso.padding(len(script))]

@@ -37,7 +37,9 @@ class Copies:
     """
 
     def __init__(self, attempt: Attempt, machine: Machine, cd: str) -> None:
-        self._attempt, self._machine, self._cd = attempt, machine, cd
+        self._attempt = attempt
+        self._machine = machine
+        self._cd = cd
         self._sources = attempt.system.facet(CONTEXT_SOURCES)
         self._transfers = attempt.system.facet(TRANSFERS)
         self._bytes = 0
@@ -67,7 +69,8 @@ class Copies:
         entries = await self._sources.walk(source, ENTRIES_MAX + 1)
         self._check_limits(entries)
         for entry in entries:
-            path, name = _join(source["path"], entry.name), _join(source["name"], entry.name)
+            path = _join(source["path"], entry.name)
+            name = _join(source["name"], entry.name)
             if reason := refusal(path, source, private) or _fault(entry, name):
                 raise Failed(f"{path}: {reason}")
         found = {f"{_join(source['name'], it.name)}/": "" for it in entries if it.kind == "d"}
@@ -79,7 +82,8 @@ class Copies:
 
     async def _resolve(self, source: ContextPath) -> tuple[ContextPath, list[str]]:
         """Resolve the links in a path and in the directories of its rules, on the storage host."""
-        system, host = self._attempt.system, source["host"]
+        system = self._attempt.system
+        host = source["host"]
         datastores = dirname(dirname(self._machine["directory"]))
         # Each datastore may be a link to another file system.
         stores = [f"{datastores}/{it}" for it in await system.names(datastores, host)]

@@ -72,7 +72,8 @@ class Resumer:
 
     def _paused(self, report: Report) -> list[tuple[str, str]]:
         """UUIDs and directories. A domain without a directory here is somebody else's."""
-        halted, domains = report.get("halted"), report["domains"]
+        halted = report.get("halted")
+        domains = report["domains"]
         if not halted or not domains:
             return []
         paths = [*report["directories"], *report.get("shared", ())]

@@ -49,8 +49,10 @@ async def prepare(attempt: Attempt, work: Prepare) -> Result:
 
 
 async def boot(attempt: Attempt, work: Boot) -> Result:
-    system, machine = attempt.system, work["machine"]
-    domains, nics = await system.domains(), _nics(work)
+    system = attempt.system
+    machine = work["machine"]
+    domains = await system.domains()
+    nics = _nics(work)
     if domains.get(machine["domain"]) == machine["uuid"]:
         await network.after(attempt, nics)
         return {"outcome": "done", "running": True}
@@ -108,12 +110,14 @@ def _nics(work: Boot) -> list[Nic]:
 
 
 async def shutdown(attempt: Attempt, work: Control) -> Result:
-    system, machine = attempt.system, work["machine"]
+    system = attempt.system
+    machine = work["machine"]
     # The guest's time does not start again with each new leader.
     if attempt.noted("deadline") is None:
         await attempt.note("deadline", system.now() + attempt.order["timeout_seconds"])
     await attempt.say(f"Waiting for {machine['domain']} to shut down")
-    watch, next_press = DomainWatch(system), clock()
+    watch = DomainWatch(system)
+    next_press = clock()
     while not await watch.may_have_changed() or await is_running(system, machine):
         if attempt.is_overdue or system.now() >= attempt.noted("deadline"):
             return await _force_off(attempt, work)
@@ -162,7 +166,8 @@ def _shut_down(attempt: Attempt) -> Result:
 
 
 async def destroy(attempt: Attempt, work: Control) -> Result:
-    system, machine = attempt.system, work["machine"]
+    system = attempt.system
+    machine = work["machine"]
     if await is_running(system, machine):
         await attempt.check()
         try:
@@ -176,7 +181,8 @@ async def destroy(attempt: Attempt, work: Control) -> Result:
 
 
 async def restart(attempt: Attempt, work: Control) -> Result:
-    system, machine = attempt.system, work["machine"]
+    system = attempt.system
+    machine = work["machine"]
     require_not_issued(attempt)
     if not await is_running(system, machine):
         raise Failed(f"{machine['domain']} is not running")

@@ -19,7 +19,8 @@ class DomainWatch:
         version = await self._system.domains_version()
         if version != self._version:
             # The version may be a moment ahead of libvirt's list: look now, and once more.
-            self._version, self._due = version, clock() + _SETTLE_SECONDS
+            self._version = version
+            self._due = clock() + _SETTLE_SECONDS
             return True
         if self._due is None or clock() < self._due:
             return False

@@ -23,7 +23,8 @@ class Linux:
     def __init__(self, home: str | None = None) -> None:
         self.home = home or os.path.expanduser("~")
         domains = Domains(Mounts(self))
-        self.domains, self.halted_domains = domains.active, domains.halted
+        self.domains = domains.active
+        self.halted_domains = domains.halted
         self.describe = probes.Probes(Meter(domains.statistics)).describe
         self.write = files.Reserve(f"{self.home}/.journal-reserve").write
 

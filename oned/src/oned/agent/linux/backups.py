@@ -20,10 +20,13 @@ from oned.agent.protocol import Location
 from oned.agent.system import Lock
 
 _ANSWER_SECONDS = 20
-_ABORT_POLLS, _ABORT_POLL_SECONDS = 300, 0.2
+_ABORT_POLLS = 300
+_ABORT_POLL_SECONDS = 0.2
 _STDIN = "/proc/self/fd/0"
 # virDomainJobType and virDomainJobOperation
-_NO_JOB, _COMPLETED, _BACKUP = "0", "3", "9"
+_NO_JOB = "0"
+_COMPLETED = "3"
+_BACKUP = "9"
 
 
 class _Backups:

@@ -29,7 +29,8 @@ async def names(store: ObjectStore, prefix: str) -> list[str]:
 
 async def directories(store: ObjectStore) -> list[str]:
     """List the top directories of a bucket."""
-    query, prefixes = {"delimiter": "/"}, list[str]()
+    query = {"delimiter": "/"}
+    prefixes = list[str]()
     for _ in range(_PAGES_MAX):
         answer = await _list(store, query)
         prefixes += filter(None, s3.values(answer, "Prefix"))
@@ -81,5 +82,6 @@ def _trust(store: ObjectStore) -> ssl.SSLContext:
     except OSError as error:
         raise Failed(f"Cannot read RESTIC_S3_CACERT {store['authority']}: {error}") from None
     if not store["verifies"]:
-        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        context.check_hostname = False
+        context.verify_mode = ssl.CERT_NONE
     return context

@@ -25,7 +25,8 @@ class _Checkpoints:
 
     async def restore(self, path: str, lock: Lock) -> None:
         await migrations.drop_missing_emulator(path)
-        command, saved = ["restore", "--paused", path], await definition(path)
+        command = ["restore", "--paused", path]
+        saved = await definition(path)
         xml = migrations.relocated(saved, {}, 0) if migrations.names_layers(saved) else saved
         if (xml := xml and await apparmor.name_backing_files(xml)) != saved:
             command.append("--xml=/proc/self/fd/0")

@@ -23,7 +23,8 @@ class _DiskFiles:
         return FileInfo(megabytes(info["virtual-size"]), backing, internal, with_memory)
 
     async def create_like(self, source: str, path: str, disk_format: str, lock: Lock) -> None:
-        info, options = await image_info(source, disk_format), ["-f", disk_format]
+        info = await image_info(source, disk_format)
+        options = ["-f", disk_format]
         if backing := info.get("full-backing-filename"):
             options += ["-u", "-F", "qcow2", "-b", backing]
         size = str(info["virtual-size"])

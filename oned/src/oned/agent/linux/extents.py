@@ -23,7 +23,8 @@ _POLL_SECONDS = 0.05
 async def dirty(path: str, bitmap: str, lock: Lock) -> list[Extent]:
     """List what a bitmap of a qcow2 file marks. Only an NBD server can read it."""
     with tempfile.TemporaryDirectory() as directory:
-        socket, pid_file = f"{directory}/socket", f"{directory}/pid"
+        socket = f"{directory}/socket"
+        pid_file = f"{directory}/pid"
         options = ("--read-only", "--format=qcow2", f"--bitmap={bitmap}", f"--socket={socket}")
         server = asyncio.ensure_future(
             programs.run("qemu-nbd", *options, f"--pid-file={pid_file}", path, lock=lock)

@@ -64,7 +64,8 @@ def _share_segment(device: str, bridge: str) -> bool:
     """Whether a random datagram from one arrives at the other. IPv6 needs no setup for that."""
     if device == bridge:
         return True
-    nonce, udp = os.urandom(16), partial(socket.socket, socket.AF_INET6, socket.SOCK_DGRAM)
+    nonce = os.urandom(16)
+    udp = partial(socket.socket, socket.AF_INET6, socket.SOCK_DGRAM)
     with suppress(OSError), udp() as sender, udp() as receiver:
         receiver.bind((_ALL_NODES, 0, 0, socket.if_nametoindex(bridge)))
         receiver.settimeout(_ECHO_SECONDS)

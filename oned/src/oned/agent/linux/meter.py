@@ -47,7 +47,8 @@ class Meter:
     def _collect(self) -> _Reading | None:
         if self._reading is None or not self._reading.done():
             return None
-        finished, self._reading = self._reading, None
+        finished = self._reading
+        self._reading = None
         return finished.result()
 
     async def _read_domains(self) -> _Reading:

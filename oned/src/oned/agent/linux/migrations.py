@@ -44,7 +44,8 @@ class _Shell:
     """virsh on the target, started in advance: a login would add to the guest's downtime."""
 
     def __init__(self, host: str, process: asyncio.subprocess.Process) -> None:
-        self._host, self._process = host, process
+        self._host = host
+        self._process = process
 
     async def has_arrived(self, uuid: str) -> bool:
         return ARRIVED in await self.ask(f"domstate --reason {quote(uuid)}")
@@ -53,7 +54,8 @@ class _Shell:
         await self.ask(f"resume {quote(uuid)}")
 
     async def ask(self, command: str) -> str:
-        reader, writer = self._process.stdout, self._process.stdin
+        reader = self._process.stdout
+        writer = self._process.stdin
         assert reader is not None
         assert writer is not None
         # virsh echoes its input, so only the output may contain the word.
@@ -144,13 +146,16 @@ class _Migrations:
         await programs.run("qemu-img", "create", "-f", disk_format, path, str(size), lock=lock)
 
     async def drives(self, uuid: str) -> dict[str, Drive]:
-        found, domain = {}, await _domain(uuid)
+        found = {}
+        domain = await _domain(uuid)
         for device, disk in _disks(domain).items():
-            mirror, source = disk.find("mirror"), disk.find("source")
+            mirror = disk.find("mirror")
+            source = disk.find("source")
             drive = Drive("" if source is None else source.get("file", ""))
             if mirror is not None:
                 job = await block_job(uuid, device)
-                done, total = job.get("cur", 0), job.get("end", 0)
+                done = job.get("cur", 0)
+                total = job.get("end", 0)
                 is_in_sync = mirror.get("ready") == "yes" and done == total
                 drive = Drive(drive.path, Progress(done, total - done, total), is_in_sync)
             ends_first = apparmor.is_confined(domain) and apparmor.reopens_mirror(disk)

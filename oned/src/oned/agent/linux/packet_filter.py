@@ -35,7 +35,8 @@ class _Nftables:
         if time.monotonic() - self._seen_at >= max_age_seconds or self._loaded != (ruleset, zones):
             self._loaded = None
             await self._replace(ruleset, zones, lock)
-            self._loaded, self._seen_at = (ruleset, zones), time.monotonic()
+            self._loaded = (ruleset, zones)
+            self._seen_at = time.monotonic()
 
     async def _replace(self, ruleset: Ruleset, zones: Mapping[str, int], lock: Lock) -> None:
         if not ruleset["ports"]:

@@ -41,8 +41,11 @@ class Probes:
         if is_first:
             self._domain_types = set()
         if (emulators := programs.stamps(*_emulators())) != self._emulators:
-            self._emulators, self._machine_types = emulators, {}
-        memory, cpu, machine = _fields("/proc/meminfo"), _fields("/proc/cpuinfo"), os.uname()
+            self._emulators = emulators
+            self._machine_types = {}
+        memory = _fields("/proc/meminfo")
+        cpu = _fields("/proc/cpuinfo")
+        machine = os.uname()
         total_kb, free_kb = (int(memory[key].split()[0]) for key in ("MemTotal", "MemAvailable"))
         total_cpu = 100 * (os.cpu_count() or 1)
         report = Report(
@@ -79,7 +82,8 @@ class Probes:
         """Return the CPU's busy share since the last report, or at first since boot."""
         with open("/proc/stat") as file:
             ticks = [int(field) for field in file.readline().split()[1:9]]
-        total, idle = sum(ticks), ticks[3] + ticks[4]
+        total = sum(ticks)
+        idle = ticks[3] + ticks[4]
         (last_total, last_idle), self._ticks = self._ticks, (total, idle)
         elapsed = total - last_total
         return (elapsed - max(idle - last_idle, 0)) / elapsed if elapsed > 0 else 0

@@ -79,7 +79,8 @@ def _has_own_address(host: str) -> bool:
 
 def _explain(host: str, message: str) -> AgentError:
     here = socket.gethostname()
-    problem, fix = f"{here} cannot log in to {host}", f"Run as oneadmin on {here}:"
+    problem = f"{here} cannot log in to {host}"
+    fix = f"Run as oneadmin on {here}:"
     if "Host key verification failed" in message:
         return Failed(
             f"{problem}: its host key is unknown or has changed. {fix}"

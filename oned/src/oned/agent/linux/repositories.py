@@ -148,7 +148,8 @@ class _Restic(_Server):
         if not await self._exists():
             await self._create()
         paths = [f"{directory}/{name}" for name in await files.names(directory)]
-        tags, self._snapshots = (f"--tag=one-{vm}", f"--tag={_TAG}{label}"), None
+        tags = (f"--tag=one-{vm}", f"--tag={_TAG}{label}")
+        self._snapshots = None
         output = await self._restic("backup", "--json", "--force", *tags, "--", *paths)
         if not (found := re.search(r'"snapshot_id": ?"([0-9a-f]{8})', output)):
             raise Failed("restic has not named the new snapshot")
@@ -172,7 +173,8 @@ class _Restic(_Server):
         return await self._restic("dump", "--no-lock", source, (await self._paths(source))[name])
 
     async def fetch(self, source: str, name: str, path: str) -> str:
-        stored, flags = (await self._paths(source))[name], os.O_WRONLY | os.O_CREAT | os.O_TRUNC
+        stored = (await self._paths(source))[name]
+        flags = os.O_WRONLY | os.O_CREAT | os.O_TRUNC
         descriptor = await files.in_thread(os.open, path, flags, 0o600)
         try:
             await self._restic("dump", source, stored, stdout=descriptor)

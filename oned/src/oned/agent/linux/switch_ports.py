@@ -62,7 +62,8 @@ class Ports:
     def numbers(self, taps: Iterable[str]) -> dict[str, int]:
         """Number those of the taps that the bridge has. A tap keeps its number and connections."""
         taken = {self._number(it, key) for it in self._rows for key in ("ofport", "ofport_request")}
-        free, patched = (it for it in _NUMBERS if not {it, it + 1} & taken), self.patched()
+        free = (it for it in _NUMBERS if not {it, it + 1} & taken)
+        patched = self.patched()
         return {
             tap: self._number(filter_port(tap), "ofport_request") - 1
             if tap in patched

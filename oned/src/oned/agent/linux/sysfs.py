@@ -78,7 +78,8 @@ def _device(directory: Path, root: Path) -> Device:
     vendor, device, kind = (
         (directory / it).read_text()[2:6] for it in ("vendor", "device", "class")
     )
-    node, group = _optional(directory / "numa_node"), directory / "iommu_group"
+    node = _optional(directory / "numa_node")
+    group = directory / "iommu_group"
     has_functions = _optional(directory / "sriov_totalvfs") not in ("", "0")
     return Device(
         address=directory.name,

@@ -21,7 +21,8 @@ _CMD_INIT = (2).to_bytes(4, "big") + bytes(4)
 _SUCCESS = bytes(4)
 _TRIAL_SECONDS = 30
 _CMD_SHUTDOWN = (3).to_bytes(4, "big")
-_POLL_SECONDS, _POLLS_MAX = 0.1, 100
+_POLL_SECONDS = 0.1
+_POLLS_MAX = 100
 _NO_LATE_WRITE = "disable-auto-shutdown"
 """From 0.8, swtpm saves its state when it ends. After a migration that state is outdated."""
 
@@ -79,7 +80,8 @@ class _Tpms:
     async def _try_in(self, parent: str) -> str:
         """Two agents may try at once, and so may hosts that share the directory."""
         name = f"trial-{secrets.token_hex(4)}"
-        socket, directory = f"{tpm_setup.SOCKETS}/{name}", f"{parent}/.tpm-{name}"
+        socket = f"{tpm_setup.SOCKETS}/{name}"
+        directory = f"{parent}/.tpm-{name}"
         await files.make_directory(tpm_setup.SOCKETS)
         await files.make_directory(directory)
         try:

@@ -21,13 +21,15 @@ class Convergence:
     def __init__(self, now: float, timeout_seconds: float, factor: float = 1) -> None:
         self._silence_seconds = round(SILENCE_SECONDS * factor)
         self._start_seconds = max(self._silence_seconds, round(timeout_seconds * START_SHARE))
-        self._sent, self._sent_at = 0, now
+        self._sent = 0
+        self._sent_at = now
         self._limit: tuple[int, float] | None = None
 
     def check(self, progress: Progress | None, now: float) -> None:
         """Take a sample, and raise ``Failed`` if the migration is hopeless."""
         if progress and progress.sent != self._sent:
-            self._sent, self._sent_at = progress.sent, now
+            self._sent = progress.sent
+            self._sent_at = now
         seconds = self._silence_seconds if self._sent else self._start_seconds
         if now - self._sent_at >= seconds:
             raise Failed(

@@ -17,7 +17,8 @@ class Handover:
     """Records the move of a whole VM, or of one ``device``."""
 
     def __init__(self, attempt: Attempt, work: Send, device: str = "vm") -> None:
-        self._attempt, self._system = attempt, attempt.system
+        self._attempt = attempt
+        self._system = attempt.system
         self._directory = work["machine"]["directory"]
         self._own = f"{_PREFIX}{work['migration']}."
         self.marker = f"{self._directory}/{self._own}{device}.begun"

@@ -24,7 +24,8 @@ from oned.agent.storage import disks
 
 class DiskMove:
     def __init__(self, attempt: Attempt, work: Send) -> None:
-        self._attempt, self._work = attempt, work
+        self._attempt = attempt
+        self._work = work
         self._libvirt = attempt.system.facet(MIGRATIONS)
         self._uuid, self._directory = work["machine"]["uuid"], work["target"]["path"]
         self._handover = Handover(attempt, work)
@@ -43,7 +44,8 @@ class DiskMove:
 
     async def settle(self) -> bool:
         """Complete the move or undo it, and return whether the VM has moved."""
-        attempt, has_moved = self._attempt, await self._handover.is_committed()
+        attempt = self._attempt
+        has_moved = await self._handover.is_committed()
         together, single = await self._order()
         for device in (*together, *single):
             if await self._is_running():
@@ -70,7 +72,8 @@ class DiskMove:
     async def _mirror(self, devices: list[str]) -> None:
         for device, drive in zip(devices, await self._drives(devices)):
             if not drive.mirror:
-                path, disk_format = self._path(device), self._work["mirrors"][device]["format"]
+                path = self._path(device)
+                disk_format = self._work["mirrors"][device]["format"]
                 lock = self._attempt.lock
                 await self._libvirt.start_mirror(self._uuid, device, path, disk_format, lock)
         await self._attempt.interruptible(self._wait_until_in_sync(devices))
@@ -115,7 +118,8 @@ class DiskMove:
 
     async def _copy(self, device: str, temporary: str) -> None:
         source = f"{self._work['machine']['directory']}/{self._work['mirrors'][device]['name']}"
-        system, lock = self._attempt.system, self._attempt.lock
+        system = self._attempt.system
+        lock = self._attempt.lock
         await system.copy(disks.local(source), disks.local(temporary), lock)
 
     async def _drives(self, devices: list[str]) -> list[Drive]:

@@ -20,7 +20,8 @@ from oned.agent.system import Lock
 
 class DomainMove:
     def __init__(self, attempt: Attempt, work: Send) -> None:
-        self._attempt, self._work = attempt, work
+        self._attempt = attempt
+        self._work = work
         self._libvirt = attempt.system.facet(MIGRATIONS)
         self._uuid, self._host = work["machine"]["uuid"], work["target"]["host"]
         self._handover = Handover(attempt, work)
@@ -57,7 +58,8 @@ class DomainMove:
 
     async def _transfer(self, peer: Peer, lock: Lock) -> None:
         files = self._handover.marker, self._handover.receipt
-        devices, port = list(self._work["mirrors"]), self._work["port"]
+        devices = list(self._work["mirrors"])
+        port = self._work["port"]
         transfer = Transfer(self._uuid, self._host, devices, port, *files)
         sending = asyncio.ensure_future(self._libvirt.migrate(transfer, lock))
         resuming = asyncio.ensure_future(self._resume_target(peer, sending))

@@ -20,7 +20,8 @@ INCOMING = ".incoming-"
 
 
 async def receive(attempt: Attempt, work: Receive) -> Result:
-    machine, source = work["machine"], work["source"]
+    machine = work["machine"]
+    source = work["source"]
     await network.before(attempt, machine.get("nics", ()))
     await storage.prepare_arrival(attempt, machine)
     if source is None:
@@ -53,7 +54,9 @@ async def _receive_files(attempt: Attempt, work: Receive, source: Location) -> N
 
 
 async def adopt(attempt: Attempt, work: Adopt) -> Result:
-    system, machine, former = attempt.system, work["machine"], work["former_directory"]
+    system = attempt.system
+    machine = work["machine"]
+    former = work["former_directory"]
     store = storage.of(attempt, machine)
     await store.activate()
     if state := await _state(attempt, machine):
@@ -88,7 +91,8 @@ async def discard(attempt: Attempt, work: Arrival) -> Result:
 
 
 async def _claim(attempt: Attempt, work: Receive, source: Location) -> None:
-    system, directory = attempt.system, work["machine"]["directory"]
+    system = attempt.system
+    directory = work["machine"]["directory"]
     if not await system.exists(f"{source['path']}/{directories.OWNER}", source["host"]):
         raise Failed(f"{disks.display(source)} is missing. Check that its datastore is mounted")
     if not await _is_ours(attempt, work):
@@ -122,7 +126,8 @@ async def _copy(attempt: Attempt, source: Location, path: str) -> None:
 
 
 async def _create_blank(attempt: Attempt, machine: Machine, source: Location, disk: Disk) -> None:
-    store, create = storage.of(attempt, machine), attempt.system.facet(MIGRATIONS).create_blank
+    store = storage.of(attempt, machine)
+    create = attempt.system.facet(MIGRATIONS).create_blank
     if disk.get("kind", "copy") != "copy":
         await store.create(disk)
     elif not await disks.is_published(attempt.system, path := store.path(disk["name"])):

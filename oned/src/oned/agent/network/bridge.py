@@ -19,7 +19,9 @@ class LinuxBridge:
     """The program that applies security groups."""
 
     def __init__(self, attempt: Attempt, name: str, lock: Lock) -> None:
-        self.attempt, self.name, self.lock = attempt, name, lock
+        self.attempt = attempt
+        self.name = name
+        self.lock = lock
         self.host = attempt.system.facet(BRIDGES)
 
     async def create(self, _options: Sequence[str], /) -> None:

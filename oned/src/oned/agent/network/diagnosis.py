@@ -20,7 +20,8 @@ class Survey:
     """Serves one check, and runs each program once, however many networks need it."""
 
     def __init__(self, system: System) -> None:
-        self._host, self._health = system.facet(BRIDGES), system.facet(HEALTH)
+        self._host = system.facet(BRIDGES)
+        self._health = system.facet(HEALTH)
         self._tools: dict[str, list[str]] = {}
         self._addressed: dict[str, bool] = {}
         self._switches: dict[str, list[str]] = {}
@@ -49,7 +50,8 @@ class Survey:
         return found
 
     async def interfaces(self, need: NetworkNeed, *, is_switch: bool = False) -> Interfaces:
-        inspect, uplink = self._host.inspect, need["uplink"]
+        inspect = self._host.inspect
+        uplink = need["uplink"]
         bridge = await inspect(need["bridge"])
         names = await self._ports(need["bridge"], is_switch=is_switch) if bridge else []
         ports = {
@@ -57,7 +59,8 @@ class Survey:
         }
         if uplink is None:
             return Interfaces(bridge, None, None, ports, frozenset())
-        phydev, device = await inspect(uplink["phydev"]), await inspect(uplink["name"])
+        phydev = await inspect(uplink["phydev"])
+        device = await inspect(uplink["name"])
         if is_switch and uplink["name"] in names and bridge:  # A bond has no interface.
             ports.setdefault(uplink["name"], bridge)
         asked = [uplink["phydev"]] if phydev and uplink["is_routed"] else []

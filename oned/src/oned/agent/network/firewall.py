@@ -49,7 +49,8 @@ async def enforce(system: System, leader: LeaderToken, query: Enforce) -> Result
     """Store a rule set and load it. A filter that fails to load keeps its former rules."""
     async with files.locked(system, _path(system, "lock")) as lock:
         await leader.check()
-        old, ruleset = await _read(system), query["ruleset"]
+        old = await _read(system)
+        ruleset = query["ruleset"]
         if old and old["token"] == leader.token and old["serial"] > query["serial"]:
             return {"outcome": "cancelled"}
         if old:
@@ -87,7 +88,8 @@ async def require(system: System, nics: Sequence[Nic]) -> None:
             raise AgentError(f"Waiting for the firewall rules of {min(missing)}")
         # An unfiltered NIC may get the tap name of a filtered one, or have been one itself.
         reused = ({nic["tap"] for nic in nics} - filtered) & ports.keys()
-        needed, tidied = {_filter_name(ports[tap]) for tap in filtered}, set()
+        needed = {_filter_name(ports[tap]) for tap in filtered}
+        tidied = set()
         for tap in sorted(reused):
             if (name := _filter_name(ports.pop(tap))) == _LINUX:
                 needed.add(name)
@@ -114,7 +116,8 @@ class Restorer:
 
     def poll(self) -> None:
         if self._task is None or self._task.done():
-            seen, self._starts = self._starts, self._system.facet(SWITCH_FILTERS).starts()
+            seen = self._starts
+            self._starts = self._system.facet(SWITCH_FILTERS).starts()
             if self._starts - seen:
                 self._task = asyncio.create_task(self._restore())
 
@@ -162,7 +165,9 @@ def _filter(system: System, name: str) -> PacketFilter:
 
 def _with_strays(system: System, new: Ruleset, old: Ruleset) -> Ruleset:
     """Keep the rules of guests that the zone no longer has here, as after fencing or a restore."""
-    ports, groups, networks = dict(new["ports"]), dict(new["groups"]), dict(new["networks"])
+    ports = dict(new["ports"])
+    groups = dict(new["groups"])
+    networks = dict(new["networks"])
     for tap, port in old["ports"].items():
         if tap not in ports and _filter(system, _filter_name(port)).has_tap(tap):
             ports[tap] = port

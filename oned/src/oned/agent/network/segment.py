@@ -34,7 +34,9 @@ class Segment:
     """The caller holds the lock of all bridges."""
 
     def __init__(self, bridge: LinuxBridge, path: str, stored: bytes | None) -> None:
-        self._bridge, self._path, self._stored = bridge, path, stored
+        self._bridge = bridge
+        self._path = path
+        self._stored = stored
         self._history = bridge.attempt.entry["history"]
         record: _Record = json.loads(stored or '{"history": "", "links": {}, "expected": []}')
         self._links, self._expected = record["links"], set(record["expected"])
@@ -49,7 +51,8 @@ class Segment:
 
     async def connect(self, link: Link, tap: str, former: Uplink | None) -> None:
         """Create the bridge and its uplink. A failed check leaves the old uplink in place."""
-        bridge, network = self._bridge, link["network"]
+        bridge = self._bridge
+        network = link["network"]
         if former and network not in self._links:  # no order named it, or the record is lost
             self._links[network] = {**link, "uplink": former, "version": -1}
             await self._save()
@@ -136,7 +139,8 @@ class Segment:
 
     async def _release_phydev(self, old: Link, new: Link) -> None:
         """Two physical ports would be a loop, but the host must keep its own connection."""
-        bridge, uplink = self._bridge, old["uplink"]
+        bridge = self._bridge
+        uplink = old["uplink"]
         if not uplink or uplink["name"] not in await bridge.ports():
             return
         if await bridge.host.addresses(bridge.name):
@@ -160,7 +164,8 @@ class Segment:
 
     async def _set_mtu(self, link: Link, name: str) -> None:
         """Without a VLAN device, the bridge may be the host's own, so its MTU is only raised."""
-        bridge, uplink = self._bridge, link["uplink"]
+        bridge = self._bridge
+        uplink = link["uplink"]
         if uplink and uplink["kind"]:
             wanted = max(it["mtu"] for it in self._links.values())
             mtu = await uplinks.usable_mtu(bridge, uplink, wanted)

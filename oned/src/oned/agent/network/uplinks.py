@@ -36,8 +36,10 @@ async def usable_mtu(bridge: LinuxBridge, uplink: Uplink | None, wanted: int) ->
 
 async def check(bridge: LinuxBridge, uplink: Uplink) -> None:
     """Fail unless the uplink can be attached."""
-    name, advice = uplink["name"], "To see the interfaces, run on the host: ip link"
-    found, is_port = await bridge.host.inspect(name), name in await bridge.ports()
+    name = uplink["name"]
+    advice = "To see the interfaces, run on the host: ip link"
+    found = await bridge.host.inspect(name)
+    is_port = name in await bridge.ports()
     if is_port and not uplink["kind"]:
         return
     if not await bridge.host.inspect(uplink["phydev"]):

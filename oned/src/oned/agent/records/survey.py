@@ -33,7 +33,8 @@ _NESTED = {"stored": re.compile(r"[0-9][-0-9]*"), records.DETACHED: re.compile(r
 
 async def answer(mounts: Mounts, query: Survey) -> Result:
     """Return the page after ``query["after"]``. Raises ``Unavailable`` if libvirt is down."""
-    system, deadline = mounts.system, clock() + PAGE_SECONDS
+    system = mounts.system
+    deadline = clock() + PAGE_SECONDS
     page = Page(directories=[], domains=[], unlisted=[], errors={}, next="")
     uuids = await system.domains() if query["with_domains"] else {}
     uuids = {name: uuid for name, uuid in uuids.items() if _DOMAIN.fullmatch(name)}

@@ -91,7 +91,8 @@ class Writer:
         return ""
 
     async def _write(self, deposit: Deposit) -> None:
-        system, directory = self._system, deposit["directory"]
+        system = self._system
+        directory = deposit["directory"]
         header = records.header_of(deposit["sealed"])
         assert header is not None
         # A write to a full disk would use up the space that is reserved for the journal.

@@ -100,12 +100,17 @@ class VmStorage:
     """
 
     def __init__(self, attempt: Attempt, machine: Machine, directory: Store) -> None:
-        self._attempt, self._machine, self._directory = attempt, machine, directory
-        self.path, self.claim, self.require = directory.path, directory.claim, directory.require
+        self._attempt = attempt
+        self._machine = machine
+        self._directory = directory
+        self.path = directory.path
+        self.claim = directory.claim
+        self.require = directory.require
         self.delete = directory.delete
 
     async def activate(self) -> None:
-        attempt, machine = self._attempt, self._machine
+        attempt = self._attempt
+        machine = self._machine
         await self._directory.activate()
         is_open = machine["uuid"] in (await attempt.system.domains()).values()
         if not is_open:

@@ -42,7 +42,8 @@ async def mark(attempt: Attempt, directory: str) -> None:
 
 async def claim(attempt: Attempt, directory: str, suffix: str = "") -> None:
     """Create the VM's directory unless it exists. That of another VM is moved aside."""
-    system, scratch = attempt.system, scratch_path(attempt, directory, suffix)
+    system = attempt.system
+    scratch = scratch_path(attempt, directory, suffix)
     async with _locked(system, directory):
         if await is_owned(attempt, directory):
             await system.sync(split(directory)[0])
@@ -69,7 +70,8 @@ async def delete(
     Files that the order does not expect are kept, in a directory that hosts report as an orphan.
     """
     await attempt.mounts.space(split(directory)[0])
-    system, scratch = attempt.system, scratch_path(attempt, directory, suffix)
+    system = attempt.system
+    scratch = scratch_path(attempt, directory, suffix)
     # Such files never get the scratch name, which any later order may delete.
     aside = f"{directory}.aside-{attempt.order['id']}"
     new_name = aside if await system.exists(aside) else scratch

@@ -35,7 +35,9 @@ async def publish(
     attempt: Attempt, target: Location, write: Callable[[str], Awaitable[None]]
 ) -> None:
     """Have ``write`` fill a temporary file, and make that the target."""
-    system, host, path = attempt.system, target["host"], target["path"]
+    system = attempt.system
+    host = target["host"]
+    path = target["path"]
     try:
         # An agent whose leader was replaced leaves its finished copy to the next one.
         temporary = attempt.noted(f"complete {path}")
@@ -91,7 +93,9 @@ async def is_published(system: System, path: str) -> bool:
 
 async def create(attempt: Attempt, directory: str, disk: Disk) -> None:
     """Create a disk unless it exists: a guest may have written to that one."""
-    system, lock, source = attempt.system, attempt.lock, disk["source"]
+    system = attempt.system
+    lock = attempt.lock
+    source = disk["source"]
     path = f"{directory}/{disk['name']}"
 
     async def write(temporary: str) -> None:

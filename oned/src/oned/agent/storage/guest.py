@@ -38,7 +38,8 @@ class Guest:
 
     async def copy_to(self, path: str, disk_format: str) -> None:
         """Fill a file of the same size and backing file with the disk as it is when this ends."""
-        attempt, libvirt = self.attempt, self.attempt.system.facet(MIGRATIONS)
+        attempt = self.attempt
+        libvirt = self.attempt.system.facet(MIGRATIONS)
         await attempt.check()
         await libvirt.start_mirror(self.uuid, self.device, path, disk_format, attempt.lock)
         delay = POLL_SECONDS

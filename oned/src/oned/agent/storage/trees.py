@@ -19,7 +19,8 @@ async def copy_directory(
 
     ``skipped`` are further files or folders to leave out, relative to the source.
     """
-    system, trees = attempt.system, attempt.system.facet(TREES)
+    system = attempt.system
+    trees = attempt.system.facet(TREES)
     names = list(filter(_is_content, await trees.files(source["path"], source["host"])))
     prefixes = tuple(f"{path}/" for path in skipped)
     names = [name for name in names if not f"{name}/".startswith(prefixes)]

@@ -63,7 +63,8 @@ async def files(attempt: Attempt, directory: str) -> list[str]:
 
 async def delete_the_rest(attempt: Attempt, directory: str) -> None:
     """Delete all but the unexpected files of a former directory of a VM, and report those."""
-    system, kept = attempt.system, await files(attempt, directory)
+    system = attempt.system
+    kept = await files(attempt, directory)
     # A system snapshot's data is inside the disks.
     keeps_disks = any(map(_SYSTEM_SNAPSHOT.fullmatch, kept))
     for name in await system.names(directory):

@@ -127,7 +127,8 @@ def _examine(source: _Source) -> ImageInfo:
 
 
 def _fetch(source: _Source, target: str, limit_mb: int) -> ImageInfo:
-    limit, size = limit_mb * MB, 0
+    limit = limit_mb * MB
+    size = 0
     with source.open(is_read_whole=True) as disk, open(target, "xb") as file:
         start = disk.stream.peek()
         if info := _identify(source, disk):

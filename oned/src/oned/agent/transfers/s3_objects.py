@@ -61,7 +61,8 @@ def main() -> None:
 
 class _Object:
     def __init__(self, bucket: Bucket, key: str) -> None:
-        self._bucket, self._key = bucket, key
+        self._bucket = bucket
+        self._key = key
 
     def abort_uploads(self) -> None:
         """Keys that may not list uploads leave the parts to the bucket's lifecycle rules."""
@@ -93,7 +94,8 @@ class _Object:
             raise
 
     def _send_parts(self, path: str, upload: Mapping[str, str]) -> list[str]:
-        size, parts = os.path.getsize(path), []
+        size = os.path.getsize(path)
+        parts = []
         length = max(self._bucket["part_mb"] * MB, -(-size // _PARTS_MAX))
         with open(path, "rb") as file:
             for number in range(1, max(-(-size // length), 1) + 1):

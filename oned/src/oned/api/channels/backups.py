@@ -120,7 +120,8 @@ class Backups:
     async def _export_and_send(
         self, request: web.BaseRequest, *, is_current: bool
     ) -> web.StreamResponse:
-        started, size = self._now(), 0
+        started = self._now()
+        size = 0
         try:
             async with self._take(request.headers.get(FORM_HEADER, "")) as (path, export, headers):
                 headers += [

@@ -40,7 +40,9 @@ class Budget:
     """
 
     def __init__(self, bytes_max: int, members_max: int, evicted: Callable[[str], object]) -> None:
-        self._bytes_max, self._members_max, self._evicted = bytes_max, members_max, evicted
+        self._bytes_max = bytes_max
+        self._members_max = members_max
+        self._evicted = evicted
         self.used = 0
         self._address_of: dict[Member, str] = {}
         self._members: dict[str, dict[Member, int]] = {}
@@ -77,7 +79,8 @@ class Budget:
     def _add(self, member: Member, size: int, message: bytes | None, sign: int) -> None:
         self.used += sign * size
         if message is not None:
-            size, before = size + len(message), self._holders.pop(id(message), 0)
+            size = size + len(message)
+            before = self._holders.pop(id(message), 0)
             if after := before + sign:
                 self._holders[id(message)] = after
             if not (before and after):

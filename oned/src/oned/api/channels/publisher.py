@@ -43,7 +43,9 @@ class Publisher:
     """The event port of one server."""
 
     def __init__(self, changes: Changes, feed: Feed) -> None:
-        self._services, self._outbox, self._feed = changes.services, changes.outbox, feed
+        self._services = changes.services
+        self._outbox = changes.outbox
+        self._feed = feed
         self._options = changes.services.config.events.options
         self._prefixes: dict[str, set[zmtp.Subscriber]] = {}
         self._connections: set[asyncio.Task[None]] = set()
@@ -73,7 +75,8 @@ class Publisher:
     def _applied(self, changes: Sequence[RowChange]) -> None:
         is_follower = not self._services.database.leads()
         for change in changes:
-            source, oid = SOURCES[change.table], int(change.key or 0)
+            source = SOURCES[change.table]
+            oid = int(change.key or 0)
             before, after = (str(it["body"]) if it else "" for it in (change.before, change.after))
             if event := state_events.detect(source, oid, before, after):
                 self._enqueue(event, len(event.body))
@@ -111,7 +114,8 @@ class Publisher:
             )
             family, address = min((each[0], str(each[4][0])) for each in found)  # IPv4 first
             if address == "::" and not socket.has_dualstack_ipv6():
-                family, address = socket.AF_INET, ""
+                family = socket.AF_INET
+                address = ""
             listening = socket.create_server(
                 (address, self._options.port), family=family, dualstack_ipv6=address == "::"
             )
@@ -154,7 +158,8 @@ class Publisher:
             self._outbox.listener = self if self._prefixes else None
 
     async def _send_all(self) -> None:
-        now, deadline = self._services.sources.now, 0.0
+        now = self._services.sources.now
+        deadline = 0.0
         while True:
             event, size = await self._waiting.get()
             self._waiting_size -= size

@@ -115,7 +115,8 @@ def _part(request: web.BaseRequest, row: OpenOrder) -> Part:
     work = row.order["work"]
     if request.method == "GET":
         return Part(staged=work["staged"], offset=0, length=0)
-    offset, length = _number(request.query.get("offset", "0")), request.content_length
+    offset = _number(request.query.get("offset", "0"))
+    length = request.content_length
     if length is None:
         raise Refusal(411, "An upload needs Content-Length")
     if offset + length > work["length"]:

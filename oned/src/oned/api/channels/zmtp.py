@@ -29,12 +29,15 @@ BUFFER_BYTES = 16 * 1024
 _SUBSCRIPTION_BYTES, _QUEUED_BYTES = 450, 48
 """What the bookkeeping for a subscription and for a waiting message takes."""
 
-_MORE, _LONG, _COMMAND = 1, 2, 4
+_MORE = 1
+_LONG = 2
+_COMMAND = 4
 _SHORT_MAX = 255
 _VERSION_2 = 1
 _SIGNATURE = b"\xff" + bytes(7) + b"\x01\x7f"
 _SECURITY = b"NULL".ljust(20, b"\0")
-_SUBSCRIBE, _CANCEL = b"\x01", b"\x00"
+_SUBSCRIBE = b"\x01"
+_CANCEL = b"\x00"
 
 
 class ProtocolError(Exception):
@@ -76,9 +79,12 @@ class Subscriber:
         subscribed: Callable[[Subscriber, str, bool], None],
         budget: Budget,
     ) -> None:
-        self._reader, self._writer = reader, writer
-        self._high_water_mark, self._subscribed = high_water_mark, subscribed
-        self._budget, self._is_closed = budget, False
+        self._reader = reader
+        self._writer = writer
+        self._high_water_mark = high_water_mark
+        self._subscribed = subscribed
+        self._budget = budget
+        self._is_closed = False
         self._prefixes: set[str] = set()
         self._waiting: deque[bytes] = deque()
         self._has_message = asyncio.Event()
@@ -121,7 +127,8 @@ class Subscriber:
 
     async def _greet(self) -> bool:
         """Exchange greetings, and return whether the peer speaks ZMTP 3.1, which has PING."""
-        read, write = self._reader.readexactly, self._write
+        read = self._reader.readexactly
+        write = self._write
         write(_SIGNATURE + b"\x03")
         signature = await read(len(_SIGNATURE))
         if signature[0] != _SIGNATURE[0] or not signature[-1] & 1:
@@ -158,9 +165,11 @@ class Subscriber:
         while True:
             flags, body = await self._read_frame()
             if flags & _COMMAND and body:
-                kind, data = body[1 : 1 + body[0]], body[1 + body[0] :]
+                kind = body[1 : 1 + body[0]]
+                data = body[1 + body[0] :]
             else:
-                kind, data = body[:1], body[1:]
+                kind = body[:1]
+                data = body[1:]
             if kind in (b"SUBSCRIBE", _SUBSCRIBE, b"CANCEL", _CANCEL):
                 self._change(data.decode("latin-1"), is_added=kind in (b"SUBSCRIBE", _SUBSCRIBE))
             elif kind == b"PING":
@@ -192,7 +201,8 @@ class Subscriber:
 
     async def _send_first(self, ping: bytes) -> None:
         """Send the oldest message, if any. It stays in the budget until its last piece."""
-        message, start = self._waiting[0] if self._waiting else b"", 0
+        message = self._waiting[0] if self._waiting else b""
+        start = 0
         while len(message) - start > BUFFER_BYTES:
             self._write(message[start : (start := start + BUFFER_BYTES)])
             await self._writer.drain()

@@ -143,12 +143,15 @@ class Authenticator:
         self._verdicts = Verdicts()
         self._default_umask = default_umask
         self._expiration = expiration
-        self._wall, self._latest = sources.expiry_time, 0.0
+        self._wall = sources.expiry_time
+        self._latest = 0.0
         self._offsets = sources.offsets
         self._keyed_hash = hashlib.blake2b(digest_size=32, key=bytes.fromhex(sources.token(32)))
         self._sessions: OrderedDict[bytes, _Session] = OrderedDict()
         self._refused = refused
-        self._guesses, self._suspects, self._room = Guesses(), Suspects(), WaitingRoom(seats)
+        self._guesses = Guesses()
+        self._suspects = Suspects()
+        self._room = WaitingRoom(seats)
         self._users: OrderedDict[str, tuple[str, User, list[Denial]]] = OrderedDict()
 
     def caller(
@@ -171,7 +174,8 @@ class Authenticator:
             return None
         if ":" not in session and session.startswith(PREFIX):
             return self._ticket_caller(session, reader, address)
-        key, now = self._hash(session), self._clock()
+        key = self._hash(session)
+        now = self._clock()
         if self._guesses:
             # Before the cache lookup, since a hit would reveal that the guess is right.
             self._check_throttle(session, address, now)
@@ -234,7 +238,8 @@ class Authenticator:
         """
         if not address:  # The call did not come over the network.
             return
-        network, now = network_of(address), self._clock()
+        network = network_of(address)
+        now = self._clock()
         if not self._suspects.is_suspect(network, now) or not self._is_guess(session, reader):
             return
         who, attempt = self._throttle_keys(session[:_SESSION_LENGTH_MAX], address)
@@ -276,7 +281,8 @@ class Authenticator:
             is_candidate = _uses_directory(user) and all(it.token != secret for it in user.tokens)
         if not is_candidate:
             return None
-        now, verdict = self._clock(), self._verdicts.get(self._hash(session))
+        now = self._clock()
+        verdict = self._verdicts.get(self._hash(session))
         if verdict and user and verdict.is_for(user) and now < verdict.expires and not again:
             return None
         return None if self._guesses.pause(*self._throttle_keys(session, address), now) else name
@@ -345,7 +351,8 @@ class Authenticator:
         """Count a wrong password, for its name and for its address."""
         if not self._is_guess(session, reader):
             return
-        name, who = session.partition(":")[0], self._throttle_keys(session, address)[0]
+        name = session.partition(":")[0]
+        who = self._throttle_keys(session, address)[0]
         user = self._user(name, reader)
         if count := self._suspects.wrong(network_of(address), who, now):
             self._count_refusal()
@@ -400,7 +407,8 @@ class Authenticator:
         self, session: str, reader: Reader, now: float
     ) -> tuple[list[User], Accepted | None]:
         if self._verdicts and (verdict := self._verdicts.get(self._hash(session))):
-            user, expires = self._user(verdict.name, reader), verdict.expires + GRACE_SECONDS
+            user = self._user(verdict.name, reader)
+            expires = verdict.expires + GRACE_SECONDS
             if user and verdict.is_for(user) and _uses_directory(user) and now < expires:
                 return [user], Accepted(user, users.NO_EGID, expires, is_password=True)
         name, separator, secret = session.partition(":")

@@ -49,7 +49,8 @@ def seconds_left(expires: int, now: float, offsets: ClockOffsets) -> float:
 
 def seal_cipher_token(stored: str, prefix: str, expires: int) -> str:
     """Create a token as a service does: see ``open_cipher_token``."""
-    encryptor, padder = _cipher(stored).encryptor(), _PADDING.padder()
+    encryptor = _cipher(stored).encryptor()
+    padder = _PADDING.padder()
     padded = padder.update(f"{prefix}:{expires}".encode()) + padder.finalize()
     return base64.b64encode(encryptor.update(padded) + encryptor.finalize()).decode()
 

@@ -78,7 +78,8 @@ class Tickets:
     """Issues and checks tickets. One for each server."""
 
     def __init__(self, vault: Vault, sources: Sources) -> None:
-        self._vault, self._sources = vault, sources
+        self._vault = vault
+        self._sources = sources
         self._ended: OrderedDict[str, None] = OrderedDict()
 
     def issue(self, holder: Holder, seconds: int) -> Ticket:
@@ -90,7 +91,8 @@ class Tickets:
         if (cipher := self._vault.cipher()) is None:
             raise internal_error(NO_KEY)
         now = int(self._sources.expiry_time())
-        expires, token = now + seconds, holder.token
+        expires = now + seconds
+        token = holder.token
         if token and token.expires != users.NEVER:
             expires = min(expires, token.expires)
         ticket = Ticket(holder.user.oid, f"{now:010}-{self._sources.token(8)}", expires)
@@ -98,7 +100,9 @@ class Tickets:
 
     def check(self, text: str, reader: Reader, *, is_pending: bool = False) -> Holder | None:
         """Return the holder of a ticket, or None if it is forged, expired or ended."""
-        ticket, cipher, now = Ticket.parse(text), self._vault.cipher(), self._sources.expiry_time()
+        ticket = Ticket.parse(text)
+        cipher = self._vault.cipher()
+        now = self._sources.expiry_time()
         if ticket is None or cipher is None or not self.is_current(ticket):
             return None
         user = denials.load(reader, ticket.uid)

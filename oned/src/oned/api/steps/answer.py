@@ -44,8 +44,10 @@ class Answering:
     """
 
     def __init__(self, services: Services) -> None:
-        self._metrics, self._now = services.metrics, services.sources.now
-        self._logs_calls, self._audit = services.logs_calls, services.audit
+        self._metrics = services.metrics
+        self._now = services.sources.now
+        self._logs_calls = services.logs_calls
+        self._audit = services.audit
         self.is_stopping = False
 
     def success(
@@ -71,7 +73,8 @@ class Answering:
             caller: None unless the call was authenticated.
         """
         if isinstance(error, Fault):
-            response, outcome = failed(write_fault(error), FailureKind.REFUSED), "fault"
+            response = failed(write_fault(error), FailureKind.REFUSED)
+            outcome = "fault"
             failure = wrong_parameter(str(error))
         elif isinstance(request, Request):
             failure = self._as_failure(error, request.method)

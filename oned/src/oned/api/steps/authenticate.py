@@ -40,12 +40,16 @@ class Authentication:
     """
 
     def __init__(self, services: Services) -> None:
-        self._services, self._database = services, services.database
+        self._services = services
+        self._database = services.database
 
     async def authenticate(self, request: Request) -> tuple[Caller, Tables]:
         """Return the caller, and how recent this server's tables are."""
-        services, database, method = self._services, self._database, request.method
-        tables, known = Tables.LEADING, None
+        services = self._services
+        database = self._database
+        method = request.method
+        tables = Tables.LEADING
+        known = None
         try:
             if not database.leads(is_confirmed=method.linearizable):
                 version = database.table_version(*LOGIN_TABLES)
@@ -82,8 +86,11 @@ class Authentication:
 
         ``known`` is its caller when the call arrived, if no user has changed since.
         """
-        services, database = self._services, self._database
-        method, session, work = request.method, request.session, request.envelope.work
+        services = self._services
+        database = self._database
+        method = request.method
+        session = request.session
+        work = request.envelope.work
         if session is None:
             raise Fault(FaultCode.TYPE, f"Parameter 0 of {method.name}, the session, is a string")
         if database.is_removed:
@@ -103,12 +110,14 @@ class Authentication:
             _log.debug("call", method=method.name, uid=uid, parameters=parameters)
         if caller is None:
             raise Failure(Code.AUTHENTICATION, failures.UNAUTHENTICATED)
-        work.account, work.is_authenticated = services.turns.account(caller.uid), True
+        work.account = services.turns.account(caller.uid)
+        work.is_authenticated = True
         return caller
 
     async def _catch_up(self, request: Request) -> Tables:
         """Wait until this server's tables are as recent as the call needs them."""
-        method, freshness = request.method, self._services.freshness
+        method = request.method
+        freshness = self._services.freshness
         if self._database.is_removed:
             return Tables.UNCONFIRMED
         if method.where is Where.LEADER:
@@ -126,13 +135,15 @@ class Authentication:
 
     def _charge_known_user(self, request: Request, version: int) -> Caller | None:
         """Charge a cached session's user before the call waits: anonymous work is throttled."""
-        services, work = self._services, request.envelope.work
+        services = self._services
+        work = request.envelope.work
         if (session := request.session) is None:
             return None
         if caller := services.authenticator.known(
             session, reader=self._database.reader, version=version, address=work.address
         ):
-            work.account, work.is_authenticated = services.turns.account(caller.uid), True
+            work.account = services.turns.account(caller.uid)
+            work.is_authenticated = True
         return caller
 
     async def _catch_up_for_new_session(self, request: Request) -> Tables:
@@ -145,7 +156,8 @@ class Authentication:
 
     async def _prepare_check(self, request: Request) -> None:
         """Wait while guesses from the client's address are slowed down, and then for LDAP."""
-        services, address = self._services, request.envelope.work.address
+        services = self._services
+        address = request.envelope.work.address
         if (session := request.session) is None:
             return
         try:

@@ -33,8 +33,10 @@ class Execution:
     def __init__(
         self, services: Services, changes: Changes, authentication: Authentication, routing: Routing
     ) -> None:
-        self._services, self._changes = services, changes
-        self._authentication, self._routing = authentication, routing
+        self._services = services
+        self._changes = changes
+        self._authentication = authentication
+        self._routing = routing
         self._long_answers = LongAnswers()
 
     def execute(self, request: Request, caller: Caller) -> Awaitable[Response]:
@@ -45,7 +47,8 @@ class Execution:
             Failure, TemplateError, ProposalError: see ``Changes.carry_out``.
             NotLeader, PassToNewLeader: nothing was changed, and the next leader may run the call.
         """
-        services, method = self._services, request.method
+        services = self._services
+        method = request.method
         services.check_level(method)
         arguments = method.bind(request.parameters)
         if method.writes and request.receipt:
@@ -67,7 +70,8 @@ class Execution:
             return write_success(done.answer)
 
     async def _read(self, request: Request, arguments: list[Any], call: Call) -> Response:
-        method, is_recorded = request.method, False
+        method = request.method
+        is_recorded = False
 
         def reveal() -> None:
             nonlocal is_recorded

@@ -29,7 +29,9 @@ class Routing:
     """
 
     def __init__(self, services: Services, leader: Leader, forwarder: Forwarder) -> None:
-        self._database, self._leader, self._forwarder = services.database, leader, forwarder
+        self._database = services.database
+        self._leader = leader
+        self._forwarder = forwarder
         self._heavy_seconds = services.config.raft.election_timeout_ms / 2000
 
     async def route(self, request: Request, caller: Caller, tables: Tables) -> bytes | None:
@@ -66,7 +68,8 @@ class Routing:
 
     async def forward(self, request: Request, *, wait: float) -> bytes:
         """Forward the call, waiting up to ``wait`` seconds for a leader to be known."""
-        method, envelope = request.method, request.envelope
+        method = request.method
+        envelope = request.envelope
         if envelope.hops >= HOPS_MAX or (endpoint := await self._leader.endpoint(wait)) is None:
             raise transient(failures.NO_LEADER)
         return await self._leader.forward(

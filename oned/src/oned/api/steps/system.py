@@ -56,7 +56,9 @@ class _Multicall:
         anonymous = self.system.turns.account(work.address)
         await send([xmlrpc.RESULTS_START])
         for call in self.request.calls:
-            work.account, work.is_authenticated, work.seconds = anonymous, False, 0.0
+            work.account = anonymous
+            work.is_authenticated = False
+            work.seconds = 0.0
             await pause()
             response = await self._run(call)
             if isinstance(response, bytes):

@@ -19,14 +19,16 @@ REPEATS = (
     Option("", "--hourly", "hours", "Repeat at this interval, 1 to 168"),
 )
 """In the order of their values of REPEAT."""
-END_AFTER_COUNT, END_AT_DATE = "1", "2"
+END_AFTER_COUNT = "1"
+END_AT_DATE = "2"
 
 _COUNT = re.compile("[0-9]{1,7}")
 
 
 def _date(word: str) -> str:
     """Convert a date or a time of today to seconds since 1970. It is local unless it has a zone."""
-    text, today = word.strip().replace("/", "-"), time.strftime("%Y-%m-%d")
+    text = word.strip().replace("/", "-")
+    today = time.strftime("%Y-%m-%d")
     if re.fullmatch("[0-9]{9,10}", text):
         return text
     text = re.sub(r"(^| )(?=[0-9]:)", r"\g<1>0", text)

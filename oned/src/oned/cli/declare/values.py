@@ -92,7 +92,8 @@ def share(used: str, total: str, show: Callable[[int], str] = str) -> Value:
     """``100 / 800 (12%)``; ``-`` when nothing is known."""
 
     def value(element: _Element) -> str:
-        part, whole = number(element, used), number(element, total)
+        part = number(element, used)
+        whole = number(element, total)
         if whole:
             return f"{show(part)} / {show(whole)} ({part * 100 // whole}%)"
         return f"{show(part)} / -" if part else "-"
@@ -116,5 +117,6 @@ def in_units(amount: float, unit: str = "K") -> str:
     """With one decimal, in a larger unit when it is above 1024."""
     at = _UNITS.index(unit)
     while amount > _UNIT_STEP and at < len(_UNITS) - 1:
-        amount, at = amount / _UNIT_STEP, at + 1
+        amount = amount / _UNIT_STEP
+        at = at + 1
     return f"{round(amount, 1):g}{_UNITS[at]}" if amount < 1e5 else f"{amount:.0f}{_UNITS[at]}"  # noqa: PLR2004

@@ -26,7 +26,8 @@ if TYPE_CHECKING:
     from lxml.etree import _Element
 
 _MEMBERS = (("HOSTS", "hosts"), ("VNETS", "networks"), ("DATASTORES", "datastores"))
-_CORE, _GIB = 100, 2**20
+_CORE = 100
+_GIB = 2**20
 _PLAN_STATE = numbered("STATE", "READY APPLYING DONE ERROR")
 _ACTION = (
     Column("VM", "", 6, text("VM_ID")),

@@ -31,7 +31,8 @@ def drain(config: Config, environment: Environment, seconds: float) -> bool:
             member["voter"] and member["id"] != status["server_id"] for member in status["members"]
         ):
             return True
-        client, zone = _client(config, environment), status.get("zone_id") or LOCAL_ZONE
+        client = _client(config, environment)
+        zone = status.get("zone_id") or LOCAL_ZONE
         try:
             client.call("one.zone.restartserver", zone, status["server_id"])
         except ClientError as error:

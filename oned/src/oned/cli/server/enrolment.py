@@ -55,7 +55,8 @@ def address(text: str) -> Address:
     """
     host, colon, port = text.rpartition(":")
     if not colon or (":" in host and not host.endswith("]")):
-        host, port = text, str(CA_PORT)
+        host = text
+        port = str(CA_PORT)
     if not host or not re.fullmatch(r"[0-9]{1,5}", port) or int(port) > _PORT_MAX:
         raise JoinError(f'"{text}": must be the address of the server with the CA')
     return Address(host.strip("[]"), int(port))

@@ -47,7 +47,8 @@ def run_while_leading(admin: AdminSettings, command: Sequence[str]) -> int:
 
     signal.signal(signal.SIGTERM, lambda *_: _exit())
     while True:
-        led, since = term(), time.monotonic()
+        led = term()
+        since = time.monotonic()
         while led is not None and time.monotonic() - since < START_SECONDS:
             led = led if term() == led else None
         if led is None:

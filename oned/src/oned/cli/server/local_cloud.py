@@ -113,7 +113,8 @@ class DemoCloud:
         ]
         if not members:
             return
-        call, existing = self.client.call, self.find("cluster")
+        call = self.client.call
+        existing = self.find("cluster")
         cluster = call("one.cluster.allocate", NAME) if existing is None else id_of(existing)
         call("one.cluster.adddatastore", cluster, _SYSTEM_DATASTORE)
         for member, found in members:

@@ -75,7 +75,8 @@ def _add_slave(master: LocalZone, directory: Path) -> None:
 def _join(master: LocalZone, zone: LocalZone) -> None:
     if zone_id(zone.wait_for_leader()[1]) != ZONE_ID:  # The answer of the last attempt was lost.
         return
-    inviter, client = _leader(master), _leader(zone)
+    inviter = _leader(master)
+    client = _leader(zone)
     token = inviter.call("one.federation.invite", zone.directory.name, int(WAIT_SECONDS))
     client.call("one.federation.join", token, inviter.session.partition(":")[2])
     zone.wait(zone.wait_for_leader()[0], "a slave", lambda it: not it["federation"]["is_copying"])

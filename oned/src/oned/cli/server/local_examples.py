@@ -70,7 +70,8 @@ class DemoExamples(DemoCloud):
         closed = f"{_NETWORK.format(2)}EXPLICIT_ACCESS = YES"
         self.ensure("vn", closed, _DEFAULT_CLUSTER, self._id("group", "dev"), name=PRIVATE)
         self.separate()
-        store, image = self._id("datastore", NAME), self._id("image", NAME)
+        store = self._id("datastore", NAME)
+        image = self._id("image", NAME)
         text = _TEMPLATE.format(image=image, network=id_of(public))
         for kind, found in (
             ("image", self.ensure("image", _ISO, store, name="installer-iso")),

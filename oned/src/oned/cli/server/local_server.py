@@ -162,7 +162,8 @@ class LocalServer:
             threads = [*(process / "task").iterdir()]
         except OSError:
             return False
-        state, flags = stat[0], int(stat[6])
+        state = stat[0]
+        flags = int(stat[6])
         if flags & _KERNEL_THREAD or (state in _ENDED and len(threads) <= 1):
             return False
         # Between exec and its first instruction a process has no command line yet, nor has one that

@@ -212,7 +212,8 @@ class LocalZone:
 
     def start(self, name: str, *, bootstrap: bool = False) -> None:
         """Start a stopped server, and record its process in zone.json immediately."""
-        server, entry = self.servers[name], self.entries.get(name)
+        server = self.servers[name]
+        entry = self.entries.get(name)
         if entry and server.is_running(entry.pid):
             return
         seed = next(iter(self.servers.values()))
@@ -233,7 +234,8 @@ class LocalZone:
         Raises:
             ServerFailed: its process ended, or the time is up.
         """
-        server, pid = self.servers[name], self.entries[name].pid
+        server = self.servers[name]
+        pid = self.entries[name].pid
         deadline = time.monotonic() + WAIT_SECONDS
         while True:
             status = server.status()
@@ -293,7 +295,8 @@ class LocalZone:
                 }
             ),
         )
-        deadline, is_unsure = time.monotonic() + WAIT_SECONDS, False
+        deadline = time.monotonic() + WAIT_SECONDS
+        is_unsure = False
         while True:
             leader, status = self.wait_for_leader()
             if name in members(status):
@@ -315,7 +318,8 @@ class LocalZone:
         Raises:
             ServerFailed: not in time.
         """
-        server, pid = self.servers[name], self.entries[name].pid
+        server = self.servers[name]
+        pid = self.entries[name].pid
         deadline = time.monotonic() + WAIT_SECONDS
         while True:
             _, status = self.wait_for_leader()

@@ -31,7 +31,8 @@ def move(
         raise ConfigError("a pod keeps its DNS name, and needs no move when its address changes")
     if not addresses and not peers:
         raise ConfigError("name the servers that move, such as: oned move server-0=192.0.2.1")
-    name, owner = environment.server_name, identity.read(environment.var / "one.db")
+    name = environment.server_name
+    owner = identity.read(environment.var / "one.db")
     if owner is None or config.federation.solo:
         raise ConfigError(
             "this machine has no database of a zone with servers, and needs no move. If it is to"

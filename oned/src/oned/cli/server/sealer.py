@@ -33,7 +33,8 @@ def seal(config_path: Path, plain: Path, target: Path, *, start: bool) -> export
     manifest = deposits.build_manifest(Layout(*settings(config_path)))
 
     def describe(store: Store) -> None:
-        manifest.zone_uuid, manifest.index = store.state.zone_uuid, store.state.applied
+        manifest.zone_uuid = store.state.zone_uuid
+        manifest.index = store.state.applied
         manifest.origin = Name.of(manifest.zone_uuid, zone_history.read(store)).origin
 
     with scratch_directory(target.parent) as made:

@@ -55,7 +55,8 @@ def as_data(element: etree._Element, *, lists: frozenset[str] = frozenset()) -> 
         return {} if element.text is None else element.text
     data: dict[str, Any] = {}
     for child in element:
-        name, value = str(child.tag), as_data(child, lists=lists)
+        name = str(child.tag)
+        value = as_data(child, lists=lists)
         if name not in data:
             is_list = name in lists or f"{element.tag}/{name}" in lists
             data[name] = [value] if is_list else value

@@ -28,7 +28,8 @@ def through_outages(step: Callable[[], T]) -> T:
     It is also repeated after an unknown outcome. So it must only read, have the same effect when
     it runs twice, or first check what its last attempt did.
     """
-    deadline, has_said = time.monotonic() + OUTAGE_SECONDS, False
+    deadline = time.monotonic() + OUTAGE_SECONDS
+    has_said = False
     while True:
         try:
             return step()

@@ -127,7 +127,8 @@ def local_status(admin: AdminSettings, *, seconds: float = 5) -> dict[str, Any]:
 
 def local_client(config: Config, session: str) -> Client:
     """Return a client for the server on this machine."""
-    scheme, context = config.api_scheme, None
+    scheme = config.api_scheme
+    context = None
     if (tls := config.api_tls) is not None:
         if tls.allows_http and "api" in local_status(config.admin).get("certificates", ()):
             scheme = "https"  # it may have started before oned.conf allowed HTTP

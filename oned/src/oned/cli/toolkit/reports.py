@@ -17,7 +17,8 @@ if TYPE_CHECKING:
 NO_LIMIT = -1
 
 _ALL = -2
-_DAYS, _HOURS = ("%m/%d/%Y", "%Y/%m/%d", "%Y-%m-%d"), ("", " %H:%M", " %H:%M:%S")
+_DAYS = ("%m/%d/%Y", "%Y/%m/%d", "%Y-%m-%d")
+_HOURS = ("", " %H:%M", " %H:%M:%S")
 TIME = click.DateTime([day + hour for day in _DAYS for hour in _HOURS])
 
 user_option = click.option("-u", "--userfilter", "user", metavar="user", help="Only this owner")

@@ -126,7 +126,8 @@ class Session:
         for item in filter(None, (part.strip() for part in text.split(","))):
             span = RANGE.fullmatch(item)
             if span:
-                first, last = int(span[1]), int(span[2])
+                first = int(span[1])
+                last = int(span[2])
                 if last < first:
                     raise CommandError(
                         f"The range {item} names no {resource.word}: it is reversed."

@@ -101,7 +101,9 @@ async def relay_stdio(socket: Socket, escape: bytes = b"") -> None:
 
 
 async def _read_stdin() -> bytes:
-    loop, descriptor, readable = asyncio.get_running_loop(), sys.stdin.fileno(), asyncio.Event()
+    loop = asyncio.get_running_loop()
+    descriptor = sys.stdin.fileno()
+    readable = asyncio.Event()
     with suppress(PermissionError):  # a regular file cannot be polled, and never blocks
         loop.add_reader(descriptor, readable.set)
         try:

@@ -75,7 +75,8 @@ def enter(session: Session, zone: Listed) -> Session:
         CommandError: another zone answers there, as happens with an ENDPOINT on localhost.
     """
     client = client_from_environment(os.environ, zone.endpoint, session.client.session)
-    there, found = Session(lambda: client, verbose=session.verbose), None
+    there = Session(lambda: client, verbose=session.verbose)
+    found = None
     with suppress(ClientError):  # Commands that show a zone's trouble must still reach it.
         found = answering(there.within(ANSWER_SECONDS))
     if found not in (None, zone.oid):

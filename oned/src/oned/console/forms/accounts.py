@@ -28,14 +28,16 @@ from oned.resources.usage.accounting import showback
 from oned.template import Template, Vector, types
 
 _KEY = "SSH_PUBLIC_KEY"
-_MANAGED, _BACKUPS = "VM_MANAGE_OPERATIONS", ("backup", "restore")
+_MANAGED = "VM_MANAGE_OPERATIONS"
+_BACKUPS = ("backup", "restore")
 _MONTHS_OFFERED = 24
 _UNLIMITED = "unlimited"
 _BASIC = ("VMS", "CPU", "MEMORY", "SYSTEM_DISK_SIZE")
 
 
 class SshKey(Form):
-    NAME, TITLE = "user-ssh-key", "Set SSH key"
+    NAME = "user-ssh-key"
+    TITLE = "Set SSH key"
 
     def fields(self) -> Iterator[Field]:
         now = self.viewer.document("one.user.info", self.id).findtext(f"TEMPLATE/{_KEY}") or ""
@@ -62,7 +64,8 @@ class _WithPassword(Form):
 
 
 class Password(_WithPassword):
-    NAME, TITLE = "user-password", "Change password"
+    NAME = "user-password"
+    TITLE = "Change password"
 
     def fields(self) -> Iterator[Field]:
         driver = self.viewer.document("one.user.info", self.id).findtext("AUTH_DRIVER")
@@ -95,12 +98,14 @@ class Password(_WithPassword):
 
 
 class NewUser(_WithPassword):
-    NAME, TITLE = "user-create", "Add user"
+    NAME = "user-create"
+    TITLE = "Add user"
 
     def fields(self) -> Iterator[Field]:
         yield replace(name_field(), supplies=("username",))
         yield from self.password_fields("Password")
-        caller, groups = self.viewer.caller, options_of(self.viewer, "one.grouppool.info")
+        caller = self.viewer.caller
+        groups = options_of(self.viewer, "one.grouppool.info")
         default = str(USERS_GROUP if caller.is_admin else caller.gid)
         hint = "The members of oneadmin may do everything." if caller.is_admin else ""
         yield Field(
@@ -114,19 +119,22 @@ class NewUser(_WithPassword):
         )
 
     def call(self) -> ApiCall:
-        name, groups = self.values["NAME"], (self.number("GROUP"),)
+        name = self.values["NAME"]
+        groups = (self.number("GROUP"),)
         return ApiCall("one.user.allocate", name, self.password(), CORE_DRIVER, groups)
 
 
 class EnableUser(Form):
-    NAME, TITLE = "user-enable", "Enable"
+    NAME = "user-enable"
+    TITLE = "Enable"
 
     def call(self) -> ApiCall:
         return ApiCall("one.user.enable", self.id, self.NAME == EnableUser.NAME)
 
 
 class DisableUser(EnableUser):
-    NAME, TITLE = "user-disable", "Disable"
+    NAME = "user-disable"
+    TITLE = "Disable"
     WARNING = (
         "The user is logged out, and can no longer log in. Their VMs keep running. Their backup"
         " jobs stop, and so do the backups and other actions that they have scheduled, on any VM."
@@ -134,7 +142,8 @@ class DisableUser(EnableUser):
 
 
 class DeleteUser(Form):
-    NAME, TITLE = "user-delete", "Delete"
+    NAME = "user-delete"
+    TITLE = "Delete"
 
     async def load(self) -> None:
         user = self.viewer.call().load_authorized(User, self.id, Right.ADMIN)
@@ -153,7 +162,8 @@ class DeleteUser(Form):
 
 
 class NewGroup(Form):
-    NAME, TITLE = "group-create", "Add group"
+    NAME = "group-create"
+    TITLE = "Add group"
 
     def fields(self) -> Iterator[Field]:
         yield name_field()
@@ -164,7 +174,8 @@ class NewGroup(Form):
     async def follow_up(self, answer: int, send: Send) -> list[str]:
         """Add the rule and the views if a leader or master of an older release left them out."""
         await catch_up(self.viewer.api)
-        call, rule = self.viewer.call(), creation_rule(answer)
+        call = self.viewer.call()
+        rule = creation_rule(answer)
         if (group := call.peek(Group, answer)) and group.template.count():
             return []
         if not call.rules.equal_to(rule):
@@ -184,16 +195,21 @@ class _OfMember(Form):
 
 
 class Appoint(_OfMember):
-    NAME, TITLE, METHOD = "group-appoint", "Make administrator", "one.group.addadmin"
+    NAME = "group-appoint"
+    TITLE = "Make administrator"
+    METHOD = "one.group.addadmin"
     WARNING = "They can then add, change and delete the group's users, and manage their objects."
 
 
 class Dismiss(_OfMember):
-    NAME, TITLE, METHOD = "group-dismiss", "Make ordinary member", "one.group.deladmin"
+    NAME = "group-dismiss"
+    TITLE = "Make ordinary member"
+    METHOD = "one.group.deladmin"
 
 
 class RemoveMember(_OfMember):
-    NAME, TITLE = "group-remove-member", "Remove from group"
+    NAME = "group-remove-member"
+    TITLE = "Remove from group"
     WARNING = "The user loses access to what is shared with this group."
 
     def call(self) -> ApiCall:
@@ -201,7 +217,8 @@ class RemoveMember(_OfMember):
 
 
 class BackupRights(Form):
-    NAME, TITLE = "group-backups", "Set backup rights"
+    NAME = "group-backups"
+    TITLE = "Set backup rights"
 
     def _named(self) -> list[str]:
         group = self.viewer.document("one.group.info", self.id)
@@ -214,7 +231,8 @@ class BackupRights(Form):
         yield Field("ALLOWED", label, types.BOOLEAN, default, hint)
 
     def call(self) -> ApiCall:
-        names, template = [it for it in self._named() if it not in _BACKUPS], Template()
+        names = [it for it in self._named() if it not in _BACKUPS]
+        template = Template()
         if self.flag("ALLOWED"):
             names += _BACKUPS
         template.set(_MANAGED, ", ".join(names))
@@ -245,7 +263,8 @@ class _Quota(Form):
     TITLE = "Set quota"
 
     def fields(self) -> Iterator[Field]:
-        holder, section = self.viewer.document(f"one.{self.NOUN}.info", self.id), self.SECTION
+        holder = self.viewer.document(f"one.{self.NOUN}.info", self.id)
+        section = self.SECTION
         key = ""
         if self.POOL:
             options = options_of(self.viewer, self.POOL)
@@ -286,10 +305,12 @@ for _noun in ("user", "group"):
 
 
 class Calculate(Form):
-    NAME, TITLE = "cost-calculate", "Calculate"
+    NAME = "cost-calculate"
+    TITLE = "Calculate"
 
     def fields(self) -> Iterator[Field]:
-        today, done = time.gmtime(self.viewer.services.now()), showback.months(self.viewer.call())
+        today = time.gmtime(self.viewer.services.now())
+        done = showback.months(self.viewer.call())
         last = 12 * today.tm_year + today.tm_mon - 1
         options = [
             Option(

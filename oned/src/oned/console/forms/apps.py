@@ -36,7 +36,8 @@ class _Content(NamedTuple):
 
 
 class Import(Form):
-    NAME, TITLE = "app-import", "Import app"
+    NAME = "app-import"
+    TITLE = "Import app"
     EDITS = False
 
     @cached_property
@@ -51,10 +52,12 @@ class Import(Form):
 
     @cached_property
     def _content(self) -> _Content:
-        app, kind = self._app, int(self._app.findtext("TYPE", ""))
+        app = self._app
+        kind = int(self._app.findtext("TYPE", ""))
         try:
             if kind == AppType.IMAGE:
-                parts, disks = {"": app}, [{"APP": "", apps.POSITION: "0"}]
+                parts = {"": app}
+                disks = [{"APP": "", apps.POSITION: "0"}]
                 path = "TEMPLATE/VMTEMPLATE64"
                 template = apps.parsed(app, path) if app.findtext(path) else None
             elif kind == AppType.VMTEMPLATE:
@@ -122,7 +125,8 @@ class Import(Form):
 
     def _template_call(self, ids: dict[str, int]) -> tuple[ApiCall, list[str]]:
         assert self._content.template is not None
-        template, images = self._content.template.copy(), self._images()
+        template = self._content.template.copy()
+        images = self._images()
         for disk in self._content.disks:
             called = disk.get("APP", "")
             apps.attach(template, ids[called], images[called], disk)
@@ -149,7 +153,8 @@ class Import(Form):
 
         ids: dict[str, int] = {}
         for called, image in self._images().items():
-            name, call = image.get("NAME"), self._allocation(image)
+            name = image.get("NAME")
+            call = self._allocation(image)
             ids[called] = await ensure(Image.KIND, name, call) if ids else answer
         self.page = f"images/{answer}"
         if self._content.template is None:

@@ -21,7 +21,8 @@ class ApiCall:
     """A write method, and its parameters after the session."""
 
     def __init__(self, method: str, *parameters: str | int | tuple[int, ...]) -> None:
-        self.method, self.parameters = method, parameters
+        self.method = method
+        self.parameters = parameters
 
 
 Send: TypeAlias = Callable[[ApiCall], Awaitable[int]]
@@ -71,7 +72,10 @@ class Form:
         typed: Mapping[str, str],
         seen: Mapping[str, str] | None = None,
     ) -> None:
-        self.viewer, self.id, self.item, self.typed = viewer, oid, item, typed
+        self.viewer = viewer
+        self.id = oid
+        self.item = item
+        self.typed = typed
         self._seen = seen or {}
 
     async def load(self) -> None:

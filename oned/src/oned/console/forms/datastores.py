@@ -148,7 +148,8 @@ class _WithStorage(Form):
 
 
 class NewDatastore(_WithStorage):
-    NAME, TITLE = "datastore-create", "Add datastore"
+    NAME = "datastore-create"
+    TITLE = "Add datastore"
 
     def fields(self) -> Iterator[Field]:
         yield name_field()
@@ -170,7 +171,8 @@ class NewDatastore(_WithStorage):
 class SetStorage(_WithStorage):
     """Asks for secrets only if the storage changes: a new password would not open old backups."""
 
-    NAME, TITLE = "datastore-storage", "Set storage"
+    NAME = "datastore-storage"
+    TITLE = "Set storage"
 
     @cached_property
     def _found(self) -> Datastore:

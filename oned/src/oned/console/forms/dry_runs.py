@@ -46,13 +46,16 @@ class _WithoutHosts(Current):
 
 
 async def decide(viewer: Viewer, wanted: ApiCall) -> Verdict:
-    services, method = viewer.services, viewer.api.registry.get(wanted.method)
+    services = viewer.services
+    method = viewer.api.registry.get(wanted.method)
     arguments = method.bind(wanted.parameters)
     for position in templates.parse_short(method, arguments):
         arguments[position] = await templates.parse_long(arguments[position])
 
     async def attempt(call: Call) -> Verdict:
-        call.reader, call.charges, failure = _WithoutHosts(services), [], None
+        call.reader = _WithoutHosts(services)
+        call.charges = []
+        failure = None
         try:
             services.check_level(method)
             check_zone(services, method, services.zone.value)

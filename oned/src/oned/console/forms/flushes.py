@@ -24,7 +24,9 @@ _SHOWN = 5
 
 async def obstacles(viewer: Viewer, host_id: int) -> dict[int, str]:
     """Return why each VM would stay. Those that move take room from the ones after them."""
-    call, offers, found = viewer.call(), Offers(), {}
+    call = viewer.call()
+    offers = Offers()
+    found = {}
     for store in Datastore.load_all(call.reader, stored_ids(call, Datastore.KIND)):
         offers.put_datastore(store.oid, store)
     for oid in stored_ids(call, Host.KIND):
@@ -45,7 +47,8 @@ async def _rehearse(viewer: Viewer, oid: int, offers: Offers) -> None:
     for _ in screening.slices:
         await pause()
     call = viewer.call()
-    vm, target = call.load(Vm, oid), rescheduling.choose_host(call, oid, offers, screening)
+    vm = call.load(Vm, oid)
+    target = rescheduling.choose_host(call, oid, offers, screening)
     if not evacuation.has_fenced_home(call, vm):
         settings = call.config.migration
         how = bool(settings.live_rescheds), True, -1, settings.cold_mode

@@ -11,28 +11,33 @@ from oned.model.calls.failures import Code, Failure, FailureKind
 from oned.resources.hosts.model import DRIVERS
 from oned.template import types
 
-_ENABLE, _DISABLE = 0, 1
+_ENABLE = 0
+_DISABLE = 1
 
 
 class NewHost(Form):
-    NAME, TITLE = "host-create", "Add host"
+    NAME = "host-create"
+    TITLE = "Add host"
 
     def fields(self) -> Iterator[Field]:
         hint = "A name or address at which the machine has libvirt and accepts the zone's SSH key."
         yield Field("NAME", "Name", hint=hint, is_required=True)
         hint = "qemu works without hardware virtualization, and dummy only simulates a host."
-        kind, both = types.Choice(*DRIVERS), ("im_mad", "vmm_mad")
+        kind = types.Choice(*DRIVERS)
+        both = ("im_mad", "vmm_mad")
         yield Field("DRIVER", "Hypervisor", kind, hint=hint, is_required=True, supplies=both)
         yield cluster_field(self)
 
     def call(self) -> ApiCall:
-        name, driver = self.values["NAME"], self.values["DRIVER"]
+        name = self.values["NAME"]
+        driver = self.values["DRIVER"]
         return ApiCall("one.host.allocate", name, driver, driver, self.number("CLUSTER"))
 
 
 def cluster_field(form: Form) -> Field:
     """Without an answer, the API takes the default cluster, which needs no right on it."""
-    options, is_admin = options_of(form.viewer, "one.clusterpool.info"), form.viewer.caller.is_admin
+    options = options_of(form.viewer, "one.clusterpool.info")
+    is_admin = form.viewer.caller.is_admin
     return Field(
         "CLUSTER",
         "Cluster",
@@ -44,28 +49,32 @@ def cluster_field(form: Form) -> Field:
 
 
 class Enable(Form):
-    NAME, TITLE = "host-enable", "Enable"
+    NAME = "host-enable"
+    TITLE = "Enable"
 
     def call(self) -> ApiCall:
         return ApiCall("one.host.status", self.id, _ENABLE)
 
 
 class Disable(Form):
-    NAME, TITLE = "host-disable", "Disable"
+    NAME = "host-disable"
+    TITLE = "Disable"
 
     def call(self) -> ApiCall:
         return ApiCall("one.host.status", self.id, _DISABLE)
 
 
 class Check(Form):
-    NAME, TITLE = "host-check", "Check"
+    NAME = "host-check"
+    TITLE = "Check"
 
     def call(self) -> ApiCall:
         return ApiCall("one.host.check", self.id)
 
 
 class Flush(Disable):
-    NAME, TITLE = "host-flush", "Flush"
+    NAME = "host-flush"
+    TITLE = "Flush"
     WARNING = "This disables the host, and lets the scheduler move its VMs to other hosts."
 
     async def forecast(self, call: ApiCall) -> list[str]:  # noqa: ARG002
@@ -86,7 +95,8 @@ class Flush(Disable):
 
 
 class Fenced(Form):
-    NAME, TITLE = "host-fenced", "Confirm fencing"
+    NAME = "host-fenced"
+    TITLE = "Confirm fencing"
     WARNING = (
         "Confirm only if you know that this host is powered off. Its VMs may restart elsewhere: if"
         " it still runs, both copies write to the same disks."
@@ -97,7 +107,9 @@ class Fenced(Form):
 
 
 class Transfer(Form):
-    NAME, TITLE, REHEARSES = "zone-transfer", "Make leader", False
+    NAME = "zone-transfer"
+    TITLE = "Make leader"
+    REHEARSES = False
     ID_OF = "server"
 
     def call(self) -> ApiCall:
@@ -115,7 +127,9 @@ class Transfer(Form):
 
 
 class Release(Form):
-    NAME, TITLE, REHEARSES = "zone-release", "Release", False
+    NAME = "zone-release"
+    TITLE = "Release"
+    REHEARSES = False
     ID_OF = "server"
 
     def call(self) -> ApiCall:

@@ -67,7 +67,8 @@ class _NewImage(Form):
 class Upload(_NewImage):
     """The page describes the file, and sends it to ``/console/upload/ID`` afterwards."""
 
-    NAME, TITLE = "image-upload", "Upload"
+    NAME = "image-upload"
+    TITLE = "Upload"
 
     def fields(self) -> Iterator[Field]:
         yield from super().fields()
@@ -84,7 +85,8 @@ class Upload(_NewImage):
 
 
 class Download(_NewImage):
-    NAME, TITLE = "image-download", "Download"
+    NAME = "image-download"
+    TITLE = "Download"
 
     def fields(self) -> Iterator[Field]:
         hint = "The datastore's host downloads it, and converts it if needed."
@@ -94,7 +96,8 @@ class Download(_NewImage):
 
 
 class Empty(_NewImage):
-    NAME, TITLE = "image-create", "Add empty image"
+    NAME = "image-create"
+    TITLE = "Add empty image"
 
     def fields(self) -> Iterator[Field]:
         yield name_field()
@@ -114,7 +117,8 @@ def _persistence(default: str) -> Field:
 
 
 class Persistence(Form):
-    NAME, TITLE = "image-persistent", "Set persistence"
+    NAME = "image-persistent"
+    TITLE = "Set persistence"
 
     def fields(self) -> Iterator[Field]:
         is_on = self.viewer.document("one.image.info", self.id).findtext("PERSISTENT") == "1"
@@ -127,7 +131,8 @@ class Persistence(Form):
 class Restore(Form):
     """``item`` is an increment, or -1 for the last."""
 
-    NAME, TITLE = "image-restore", "Restore as template"
+    NAME = "image-restore"
+    TITLE = "Restore as template"
     EDITS = False
 
     def fields(self) -> Iterator[Field]:

@@ -29,9 +29,11 @@ from oned.resources.networks.model import CLOSED, Network
 from oned.template import Template, Vector, types
 
 _GROUPS = "SECURITY_GROUPS"
-_ADDRESS, _MASK = "NETWORK_ADDRESS", "NETWORK_MASK"
+_ADDRESS = "NETWORK_ADDRESS"
+_MASK = "NETWORK_MASK"
 _OF_GUESTS = {_MASK: "Network mask", "GATEWAY": "Gateway", "GATEWAY6": "IPv6 gateway"}
-_START, _COUNT = subnets.Start(), types.Integer(1)
+_START = subnets.Start()
+_COUNT = types.Integer(1)
 _DNS = Field("DNS", "DNS servers", declared(NETWORK, "DNS"))
 _DRIVERS = {
     "fw": "Linux bridge with security groups",
@@ -173,7 +175,8 @@ class _WithRange(Form):
 
 
 class NewNetwork(_WithRange):
-    NAME, TITLE = "vn-create", "Add network"
+    NAME = "vn-create"
+    TITLE = "Add network"
 
     def fields(self) -> Iterator[Field]:
         yield name_field()
@@ -182,7 +185,8 @@ class NewNetwork(_WithRange):
         yield Field("VN_MAD", "Driver", drivers.VN_MAD, is_required=True, options=options)
         driver = drivers.DRIVERS.get(self.typed.get("VN_MAD", ""), drivers.Driver())
         yield Field("BRIDGE", "Bridge", declared(NETWORK, "BRIDGE"), hint="Empty: a new one.")
-        kind, hint = declared(NETWORK, "PHYDEV"), "The interface that connects the hosts."
+        kind = declared(NETWORK, "PHYDEV")
+        hint = "The interface that connects the hosts."
         yield Field("PHYDEV", "Uplink", kind, hint=hint, is_required=bool(driver.uplink))
         if driver.uplink:
             label = f"{driver.uplink.upper()} ID"
@@ -203,7 +207,8 @@ class NewNetwork(_WithRange):
             if name in self.asked and not self.values[name]:
                 template.set(f"AUTOMATIC_{name}", "YES")
         template.add("AR", Vector(self.range()))
-        cluster, gid = self.number("CLUSTER"), self.number("GROUP")
+        cluster = self.number("CLUSTER")
+        gid = self.number("GROUP")
         return ApiCall("one.vn.allocate", template.to_text(), cluster, gid)
 
 
@@ -216,7 +221,8 @@ def _group_field(viewer: Viewer) -> Field:
 
 
 class EditNetwork(Form):
-    NAME, TITLE = "vn-edit", "Save network"
+    NAME = "vn-edit"
+    TITLE = "Save network"
 
     @cached_property
     def network(self) -> Network:
@@ -304,7 +310,8 @@ class EditNetwork(Form):
 
 
 class AddRange(_WithRange):
-    NAME, TITLE = "vn-add-range", "Add range"
+    NAME = "vn-add-range"
+    TITLE = "Add range"
 
     @cached_property
     def _shown(self) -> etree._Element:
@@ -329,7 +336,8 @@ class AddRange(_WithRange):
 
 
 class RemoveRange(Form):
-    NAME, TITLE = "vn-remove-range", "Remove range"
+    NAME = "vn-remove-range"
+    TITLE = "Remove range"
     WARNING = "No VM gets an address from this range any more."
 
     def call(self) -> ApiCall:
@@ -337,8 +345,10 @@ class RemoveRange(Form):
 
 
 class HoldAddress(Form):
-    NAME, TITLE = "vn-hold", "Hold address"
-    VECTOR, METHOD = "LEASES", "one.vn.hold"
+    NAME = "vn-hold"
+    TITLE = "Hold address"
+    VECTOR = "LEASES"
+    METHOD = "one.vn.hold"
 
     def fields(self) -> Iterator[Field]:
         hint = "No VM gets it until you release it."
@@ -351,7 +361,9 @@ class HoldAddress(Form):
 
 
 class ReleaseAddress(HoldAddress):
-    NAME, TITLE, METHOD = "vn-release", "Release address", "one.vn.release"
+    NAME = "vn-release"
+    TITLE = "Release address"
+    METHOD = "one.vn.release"
     WARNING = "A VM may get this address."
 
     def fields(self) -> Iterator[Field]:

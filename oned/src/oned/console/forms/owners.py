@@ -24,7 +24,9 @@ from oned.model.pools.objects import NO_OID, PoolObject
 from oned.resources import handover
 
 _AS_IT_IS = "same"
-_ALONG, _STAY, _COLLEAGUE = "along", "stay", "colleague"
+_ALONG = "along"
+_STAY = "stay"
+_COLLEAGUE = "colleague"
 _SHARING = "The new group can use what was shared with the former one."
 _KEPT = {
     "vm": "Its images and backups keep their owner, and it stays in its networks.",
@@ -60,7 +62,8 @@ class _NewOwner(Form):
         users = _with(_users(self), uid, name)
         owner = Field("OWNER", "Owner", default=str(uid), is_required=True, options=users)
         yield replace(owner, supplies=("user_id",))
-        default, groups = _AS_IT_IS, _groups(self)
+        default = _AS_IT_IS
+        groups = _groups(self)
         with suppress(Failure, ValueError):
             chosen = int(owner.read(self.typed.get("OWNER", owner.preset)))
             heir = self.viewer.call().load_authorized(User, chosen, Right.USE)
@@ -132,7 +135,8 @@ class _OfUser(Form):
 
 
 class TransferOwnership(_OfUser, _NewOwner):
-    NAME, TITLE = "user-transfer", "Transfer ownership"
+    NAME = "user-transfer"
+    TITLE = "Transfer ownership"
 
     def fields(self) -> Iterator[Field]:
         if not self.objects:
@@ -168,14 +172,16 @@ class TransferOwnership(_OfUser, _NewOwner):
 
 
 class Move(_OfUser):
-    NAME, TITLE = "user-move", "Change group"
+    NAME = "user-move"
+    TITLE = "Change group"
 
     @cached_property
     def _in_group(self) -> list[handover.Owned]:
         return [it for it in self.objects if it.gid == self.user.gid]
 
     def fields(self) -> Iterator[Field]:
-        user, viewer = self.user, self.viewer
+        user = self.user
+        viewer = self.viewer
         yield Field(
             "GROUP",
             "Group",
@@ -211,7 +217,9 @@ class Move(_OfUser):
         return "The members of oneadmin may do everything." if is_promoted else ""
 
     def notes(self) -> list[str]:
-        user, gid, notes = self.user, self.number("GROUP"), []
+        user = self.user
+        gid = self.number("GROUP")
+        notes = []
         if gid == user.gid:
             return []
         if gid in user.groups:

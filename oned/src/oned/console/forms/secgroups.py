@@ -54,7 +54,8 @@ class _Addresses(types.Type[dict[str, str]]):
 
 
 class NewGroup(Form):
-    NAME, TITLE = "secgroup-create", "Add security group"
+    NAME = "secgroup-create"
+    TITLE = "Add security group"
 
     def fields(self) -> Iterator[Field]:
         yield name_field()
@@ -92,7 +93,8 @@ class _OfRule(Form):
         return rule
 
     def replaced_by(self, *new: Vector) -> ApiCall:
-        group, old = self._group.copy(), self.rule
+        group = self._group.copy()
+        old = self.rule
         found = group.vectors("RULE")
         at = found.index(old) if self.item >= 0 else len(found)
         found[at : at + 1] = new
@@ -103,7 +105,8 @@ class _OfRule(Form):
 
 
 class Rule(_OfRule):
-    NAME, TITLE = "secgroup-rule", "Save rule"
+    NAME = "secgroup-rule"
+    TITLE = "Save rule"
     VECTOR = "RULE"
 
     def fields(self) -> Iterator[Field]:
@@ -140,7 +143,8 @@ class Rule(_OfRule):
 
 
 class DeleteRule(_OfRule):
-    NAME, TITLE = "secgroup-delete-rule", "Delete rule"
+    NAME = "secgroup-delete-rule"
+    TITLE = "Delete rule"
     WARNING = "The VMs of this group lose the traffic that only this rule allows."
 
     def call(self) -> ApiCall:

@@ -12,7 +12,8 @@ from oned.template import types
 
 
 class Reset(Form):
-    NAME, TITLE = "user-factor-reset", "Reset second factor"
+    NAME = "user-factor-reset"
+    TITLE = "Reset second factor"
     WARNING = (
         "This ends the user's console logins. Their password is enough for the next one, also in"
         " Sunstone. If a group requires a second factor, they then set up a new one."
@@ -23,7 +24,8 @@ class Reset(Form):
 
 
 class Requirement(Form):
-    NAME, TITLE = "group-factor", "Set login rule"
+    NAME = "group-factor"
+    TITLE = "Set login rule"
 
     def fields(self) -> Iterator[Field]:
         now = self.viewer.document("one.group.info", self.id).findtext(f"TEMPLATE/{REQUIRED}", "")

@@ -26,7 +26,10 @@ from oned.resources.vmgroups.model import VmGroup
 from oned.template import types
 from oned.transactions.fair_scheduling import pause
 
-NOBODY, OWN_GROUP, VDCS, EVERYBODY = "nobody", "group", "vdcs", "everybody"
+NOBODY = "nobody"
+OWN_GROUP = "group"
+VDCS = "vdcs"
+EVERYBODY = "everybody"
 _NOUNS: dict[type[PoolObject], str] = {
     Image: "image",
     VmTemplate: "template",
@@ -86,7 +89,8 @@ class _Share(Form):
         return ALL in users or by - {GROUP | ONEADMIN} <= users.keys()
 
     async def load(self) -> None:
-        self._needs, self._audiences = await dependencies.of(self.viewer.call(), self._found), {}
+        self._needs = await dependencies.of(self.viewer.call(), self._found)
+        self._audiences = {}
         for each in self._needs.objects:  # Each takes a pass over all rules.
             self._audiences[_key(each)] = audience.of(self.viewer.call(), each)
             await pause()
@@ -146,7 +150,8 @@ class _Share(Form):
 
     @cached_property
     def _wanted(self) -> Access:
-        now, choice = Access.of(self._found), self.values["USERS"]
+        now = Access.of(self._found)
+        choice = self.values["USERS"]
         if "USERS" not in self.changed:
             return now
         if choice == VDCS:
@@ -188,7 +193,8 @@ class _Share(Form):
 
     def _still_shared(self) -> Iterator[str]:
         """Name the user's images that stay open to more users than the object will be."""
-        call, wanted = self.viewer.call(), self._wanted
+        call = self.viewer.call()
+        wanted = self._wanted
         for it in () if wanted.everybody else self._needs.objects:
             now = Access.of(it)
             is_wider = now.everybody or (now.group and not wanted.group)
@@ -212,7 +218,8 @@ class _Share(Form):
         return [*notes, *self._still_shared(), *self._obstacles()]
 
     def call(self) -> ApiCall:
-        now, wanted = Access.of(self._found), self._wanted
+        now = Access.of(self._found)
+        wanted = self._wanted
         group = None if wanted.group == now.group else wanted.group
         others = None if wanted.everybody == now.everybody else wanted.everybody
         return chmod(self.MODEL, self.id, group=group, others=others)
@@ -220,7 +227,8 @@ class _Share(Form):
     async def follow_up(self, answer: int, send: Send) -> list[str]:
         if not hasattr(self, "_needs"):  # A repeated submit that found its receipt has not loaded.
             await self.load()
-        notes, is_for_group = list(self._obstacles()), self.values["USERS"] == OWN_GROUP
+        notes = list(self._obstacles())
+        is_for_group = self.values["USERS"] == OWN_GROUP
         if self._can_close and self._wanted.is_private != self._found.is_private:
             text = f"{EXPLICIT_ACCESS} = {types.BOOLEAN.format(self._wanted.is_private)}"
             await send(ApiCall("one.vn.update", answer, text, APPEND))

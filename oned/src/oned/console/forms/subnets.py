@@ -43,7 +43,8 @@ def subnet_of(address: Address, mask: str) -> Subnet | None:
 
 def _hosts(subnet: Subnet) -> range:
     """The addresses that a guest can have: not the subnet's own, nor its broadcast address."""
-    first, end = int(subnet.network_address), int(subnet.broadcast_address) + 1
+    first = int(subnet.network_address)
+    end = int(subnet.broadcast_address) + 1
     if subnet.prefixlen >= subnet.max_prefixlen - 1:
         return range(first, end)
     return range(first + 1, end - 1 if isinstance(subnet, IPv4Network) else end)
@@ -64,9 +65,11 @@ class Span:
         With a ``size`` below 1, take all.
         """
         hosts = _hosts(subnet)
-        first, end = max(int(start), hosts.start), hosts.stop
+        first = max(int(start), hosts.start)
+        end = hosts.stop
         if gateway and gateway.version == subnet.version and end - first > 1:
-            first, end = first + (int(gateway) == first), end - (int(gateway) == end - 1)
+            first = first + (int(gateway) == first)
+            end = end - (int(gateway) == end - 1)
         size = size if size > 0 else min(max(end - first, 1), IP6_SIZE_MAX)
         return cls(type(start)(first), size, subnet)
 
@@ -78,7 +81,8 @@ class Span:
         """Refuse addresses that a guest in the subnet cannot have."""
         if self.subnet is None:
             return
-        hosts, first = _hosts(self.subnet), int(self.first)
+        hosts = _hosts(self.subnet)
+        first = int(self.first)
         if first not in hosts:
             raise Refused(first_field, f"A VM in {self.subnet} cannot have {self.first}")
         if self.size > (most := hosts.stop - first):

@@ -19,7 +19,8 @@ _CONTEXT = Vector({"NETWORK": "YES", "SSH_PUBLIC_KEY": "$USER[SSH_PUBLIC_KEY]"})
 
 
 class NewTemplate(Form):
-    NAME, TITLE = "template-create", "Add template"
+    NAME = "template-create"
+    TITLE = "Add template"
 
     def fields(self) -> Iterator[Field]:
         yield name_field()
@@ -50,7 +51,8 @@ class NewTemplate(Form):
 
 
 class EditTemplate(Form):
-    NAME, TITLE = "template-edit", "Save template"
+    NAME = "template-edit"
+    TITLE = "Save template"
 
     def fields(self) -> Iterator[Field]:
         text = template_of(self.viewer.document("one.template.info", self.id)).to_text()

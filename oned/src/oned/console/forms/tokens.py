@@ -24,7 +24,8 @@ _TOKEN = types.Pattern("[0-9a-f]{64}", "64 hexadecimal digits")
 class NewToken(Form):
     """The page makes the token up, so it knows it even if the answer is lost."""
 
-    NAME, TITLE = "user-token", "Create token"
+    NAME = "user-token"
+    TITLE = "Create token"
     REHEARSES = False
 
     def fields(self) -> Iterator[Field]:
@@ -44,7 +45,8 @@ class NewToken(Form):
 
 
 class DeleteTokens(Form):
-    NAME, TITLE = "user-tokens-delete", "Delete all tokens"
+    NAME = "user-tokens-delete"
+    TITLE = "Delete all tokens"
     WARNING = "Programs that use one of your tokens can no longer log in."
 
     def call(self) -> ApiCall:

@@ -25,7 +25,8 @@ _ALL = "-1"
 class BackUp(VmForm):
     """By default, only administrators may start a backup, but owners may schedule one."""
 
-    NAME, TITLE = "vm-backup", "Back up"
+    NAME = "vm-backup"
+    TITLE = "Back up"
     EDITS = False
 
     def fields(self) -> Iterator[Field]:
@@ -43,18 +44,21 @@ class BackUp(VmForm):
         return notes
 
     def call(self) -> ApiCall:
-        datastore, reset = self.number("DATASTORE_ID"), self.flag("RESET")
+        datastore = self.number("DATASTORE_ID")
+        reset = self.flag("RESET")
         if self.may("backup"):
             return ApiCall("one.vm.backup", self.id, datastore, reset)
         if self.vm.lifecycle_state not in backup.BackUp.KIND.begins_in:
             raise engine.wrong_state("backup", self.vm)
-        now, arguments = self.viewer.services.now(), f"{datastore},{reset:d}"
+        now = self.viewer.services.now()
+        arguments = f"{datastore},{reset:d}"
         action = {"ACTION": schedules.BACKUP, "ARGS": arguments, "TIME": str(now)}
         return ApiCall("one.vm.schedadd", self.id, as_vector(schedules.NAME, action))
 
 
 class ChangeSettings(VmForm):
-    NAME, TITLE = "vm-backup-settings", "Change backup settings"
+    NAME = "vm-backup-settings"
+    TITLE = "Change backup settings"
     VECTOR = "BACKUP_CONFIG"
 
     def fields(self) -> Iterator[Field]:
@@ -85,7 +89,8 @@ class ChangeSettings(VmForm):
 class Restore(VmForm):
     """``item`` is the backup's image."""
 
-    NAME, TITLE = "vm-restore", "Restore"
+    NAME = "vm-restore"
+    TITLE = "Restore"
     EDITS = False
 
     @cached_property
@@ -123,5 +128,6 @@ class Restore(VmForm):
         return f"This overwrites {', '.join(names)}. All changes since the backup are lost."
 
     def call(self) -> ApiCall:
-        increment, disk = self.number("INCREMENT_ID"), self.number("DISK_ID")
+        increment = self.number("INCREMENT_ID")
+        disk = self.number("DISK_ID")
         return ApiCall("one.vm.restore", self.id, self.item, increment, disk)

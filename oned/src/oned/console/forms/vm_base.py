@@ -73,7 +73,8 @@ def exclusions(placement: Json) -> str:
     """Say why the hosts that the user may know of cannot take a VM."""
     reasons = []
     for each in placement["excluded"]:
-        first, others = each["hosts"][0]["name"], each["count"] - 1
+        first = each["hosts"][0]["name"]
+        others = each["count"] - 1
         reasons.append(f"{first}{f' and {others} more' if others else ''}: {each['reason']}.")
     if more := reasons[_REASONS_SHOWN:]:
         reasons[_REASONS_SHOWN:] = [f"Other hosts have {len(more)} other reasons."]

@@ -42,7 +42,8 @@ class _CopyOfVm(_Copy):
 
 
 class Clone(_CopyOfVm):
-    NAME, TITLE = "vm-clone", "Clone"
+    NAME = "vm-clone"
+    TITLE = "Clone"
 
     def fields(self) -> Iterator[Field]:
         yield name_field(f"{self.vm.name}-copy")
@@ -58,7 +59,8 @@ class Clone(_CopyOfVm):
 
 
 class SaveAsTemplate(_CopyOfVm):
-    NAME, TITLE = "vm-save", "Save as template"
+    NAME = "vm-save"
+    TITLE = "Save as template"
 
     def fields(self) -> Iterator[Field]:
         yield name_field(free_name(self.viewer, VmTemplate.KIND, self.vm.name))
@@ -72,7 +74,8 @@ class SaveAsTemplate(_CopyOfVm):
 
 
 class SaveDisk(_Copy):
-    NAME, TITLE = "vm-disk-save", "Save as image"
+    NAME = "vm-disk-save"
+    TITLE = "Save as image"
 
     def fields(self) -> Iterator[Field]:
         name = f"{self.vm.name}-{self.device('DISK')['TARGET']}"

@@ -35,7 +35,8 @@ from oned.template.user_inputs import UserInput
 
 _KEY = "SSH_PUBLIC_KEY"
 _OWNERS_KEY = f"$USER[{_KEY}]"
-_NONE, _UNCHANGED = vm_new.NO_NETWORK.value, "template"
+_NONE = vm_new.NO_NETWORK.value
+_UNCHANGED = "template"
 _DISK_SIZE = declared(attributes.DISK, "SIZE")
 _OF_FORMER_NETWORK = (
     *("NETWORK", "NETWORK_ID", "NETWORK_UID", "NETWORK_UNAME", "NETWORK_MODE", "AR_ID"),
@@ -44,8 +45,10 @@ _OF_FORMER_NETWORK = (
 
 
 class CreateVm(Form):
-    NAME, TITLE = "vm-create", "Create VM"
-    EDITS, ID_OF = False, "template"
+    NAME = "vm-create"
+    TITLE = "Create VM"
+    EDITS = False
+    ID_OF = "template"
 
     @cached_property
     def source(self) -> VmTemplate:
@@ -147,9 +150,11 @@ class CreateVm(Form):
         return [Vector({"IMAGE_ID": image_id})] if image_id.isdecimal() else []
 
     def _network_fields(self) -> Iterator[Field]:
-        nics, networks = self._devices("NIC"), network_options(self.viewer)
+        nics = self._devices("NIC")
+        networks = network_options(self.viewer)
         for number, nic in enumerate(nics[: attributes.NICS_MAX] or [Vector()]):
-            options, default = type(networks)(networks), ""
+            options = type(networks)(networks)
+            default = ""
             if own := _network_of(nic, Names(self.viewer)):
                 options.insert(0, Option(_UNCHANGED, "As in the template", own))
             if len(nics) <= 1:  # Without one of several, the boot order could mean another.
@@ -196,7 +201,8 @@ class CreateVm(Form):
         if self.flag("SCREEN"):
             extra.add("GRAPHICS", Vector({**self._graphics, **vm_new.SCREEN}))
         self._add_context(extra)
-        name, hold = self.values["NAME"], self.flag("HOLD")
+        name = self.values["NAME"]
+        hold = self.flag("HOLD")
         return ApiCall("one.template.instantiate", self.id, name, hold, extra.to_text())
 
     def _replace(self, extra: Template, name: str, vectors: list[Vector]) -> None:
@@ -231,7 +237,8 @@ class CreateVm(Form):
         if not (stored and self._devices("NIC")):
             context.setdefault("NETWORK", "YES")
         if _KEY in self.values:
-            present, keys = context.get(_KEY, ""), self.values[_KEY]
+            present = context.get(_KEY, "")
+            keys = self.values[_KEY]
             variable = _OWNERS_KEY
             if keys != self.asked[_KEY].kind.canonical(self._own_key):
                 # Through a variable, since one within the keys' own text would be replaced.

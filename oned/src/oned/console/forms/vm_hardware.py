@@ -32,7 +32,8 @@ _NIC = attributes.VECTORS["NIC"]
 
 
 class Resize(VmForm):
-    NAME, TITLE = "vm-resize", "Resize"
+    NAME = "vm-resize"
+    TITLE = "Resize"
 
     def fields(self) -> Iterator[Field]:
         size = sizing.size_of(self.vm)
@@ -44,12 +45,14 @@ class Resize(VmForm):
 
 
 def _bus(default: str, *options: Option) -> Field:
-    kind, choices = declared(attributes.DISK, "DEV_PREFIX"), [Option("", "Default"), *options]
+    kind = declared(attributes.DISK, "DEV_PREFIX")
+    choices = [Option("", "Default"), *options]
     return Field("DEV_PREFIX", "Bus", kind, default, options=choices, supplies=("DISK/TARGET",))
 
 
 class AttachDisk(VmForm):
-    NAME, TITLE = "vm-disk-attach", "Attach disk"
+    NAME = "vm-disk-attach"
+    TITLE = "Attach disk"
     VECTOR = "DISK"
 
     @property
@@ -83,7 +86,8 @@ class AttachDisk(VmForm):
 
 
 class AttachIso(VmForm):
-    NAME, TITLE = "vm-iso-attach", "Attach ISO"
+    NAME = "vm-iso-attach"
+    TITLE = "Attach ISO"
     EDITS = False
     VECTOR = "DISK"
 
@@ -101,14 +105,16 @@ class AttachIso(VmForm):
 
 
 class ResizeDisk(VmForm):
-    NAME, TITLE = "vm-disk-resize", "Resize disk"
+    NAME = "vm-disk-resize"
+    TITLE = "Resize disk"
     EDITS = False
 
     def fields(self) -> Iterator[Field]:
         present = int(self.device("DISK")["SIZE"])
         hint = f"It has {wording.size(present)}, and can only grow."
         hint += " Extend the guest's file system too."
-        kind, proposed = declared(attributes.DISK, "SIZE"), str((present // 1024 + 1) * 1024)
+        kind = declared(attributes.DISK, "SIZE")
+        proposed = str((present // 1024 + 1) * 1024)
         yield Field("SIZE", "New size", kind, proposed, hint, is_required=True)
 
     def call(self) -> ApiCall:
@@ -116,7 +122,8 @@ class ResizeDisk(VmForm):
 
 
 class DetachDisk(VmForm):
-    NAME, TITLE = "vm-disk-detach", "Detach disk"
+    NAME = "vm-disk-detach"
+    TITLE = "Detach disk"
 
     def warning(self) -> str:
         disk = self.device("DISK")
@@ -129,7 +136,8 @@ class DetachDisk(VmForm):
 
 
 class EjectIso(VmForm):
-    NAME, TITLE = "vm-iso-eject", "Eject"
+    NAME = "vm-iso-eject"
+    TITLE = "Eject"
 
     def warning(self) -> str:
         return f"This removes {disk_name(self.device('DISK'))} and its drive. The image is kept."
@@ -141,7 +149,8 @@ class EjectIso(VmForm):
 
 
 class AttachNic(VmForm):
-    NAME, TITLE = "vm-nic-attach", "Attach NIC"
+    NAME = "vm-nic-attach"
+    TITLE = "Attach NIC"
     VECTOR = "NIC"
 
     def fields(self) -> Iterator[Field]:
@@ -156,7 +165,8 @@ class AttachNic(VmForm):
 
 
 class DetachNic(VmForm):
-    NAME, TITLE = "vm-nic-detach", "Detach NIC"
+    NAME = "vm-nic-detach"
+    TITLE = "Detach NIC"
 
     def warning(self) -> str:
         nic = self.device("NIC", "NIC_ALIAS")
@@ -173,7 +183,8 @@ def _group(options: list[Option]) -> Field:
 
 
 class AttachGroup(VmForm):
-    NAME, TITLE = "vm-sg-attach", "Add security group"
+    NAME = "vm-sg-attach"
+    TITLE = "Add security group"
 
     def fields(self) -> Iterator[Field]:
         present = set(map(str, filtering.group_ids(self.device("NIC"))))
@@ -194,7 +205,8 @@ class AttachGroup(VmForm):
 
 
 class DetachGroup(VmForm):
-    NAME, TITLE = "vm-sg-detach", "Remove security group"
+    NAME = "vm-sg-detach"
+    TITLE = "Remove security group"
     WARNING = "The NIC no longer follows the rules of this group. That may lock you out."
 
     def fields(self) -> Iterator[Field]:

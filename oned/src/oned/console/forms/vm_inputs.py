@@ -33,7 +33,8 @@ class _Answer(types.Type[str]):
     def parse(self, text: str) -> str:
         if self.question.accepts(text):
             return text
-        kind, choices = self.question.kind, self.question.choices
+        kind = self.question.kind
+        choices = self.question.choices
         if not kind.startswith(("number", "range")):
             raise types.BadValue(f"one of {choices or 'YES, NO'}")
         number = "a number" if kind.endswith("float") else "a whole number"
@@ -50,10 +51,12 @@ def _bounds(question: UserInput) -> str:
 
 def field(name: str, question: UserInput, section: str, most: int = CHOICES_MAX) -> Field:
     """Its name has a blank, so that it is not that of another field."""
-    options, default = None, question.default
+    options = None
+    default = question.default
     is_typed = question.kind.startswith("list") and question.choices.count(",") >= most
     if question.kind == "boolean":
-        options, default = [Option("YES", "Yes"), Option("NO", "No")], default.upper()
+        options = [Option("YES", "Yes"), Option("NO", "No")]
+        default = default.upper()
     elif question.kind.startswith("list") and not is_typed:
         options = [Option(it.strip(), it.strip()) for it in question.choices.split(",")]
         known = {it.value for it in options}

@@ -18,7 +18,8 @@ _DEVICES = {"virtio": ("vd", "sd", "virtio"), "emulated": ("hd", "hd", "e1000")}
 class InstallVm(Form):
     """The empty disk is first in the boot order, so the ISO boots only until there is a system."""
 
-    NAME, TITLE = "vm-install", "Create VM"
+    NAME = "vm-install"
+    TITLE = "Create VM"
     EDITS = False
 
     def fields(self) -> Iterator[Field]:

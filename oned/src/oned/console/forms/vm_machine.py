@@ -27,7 +27,8 @@ class _Change(VmForm):
 class BootOrder(_Change):
     """Moves one device to the front, so that no answer can leave the system's disk out."""
 
-    NAME, TITLE = "vm-boot-order", "Set boot order"
+    NAME = "vm-boot-order"
+    TITLE = "Set boot order"
 
     @cached_property
     def _devices(self) -> dict[str, str]:
@@ -59,7 +60,8 @@ class BootOrder(_Change):
 
 
 class AddScreen(_Change):
-    NAME, TITLE = "vm-screen", "Add screen"
+    NAME = "vm-screen"
+    TITLE = "Add screen"
 
     def notes(self) -> list[str]:
         kind = hardware.section(self.vm, "GRAPHICS").get("TYPE", "VNC").upper()

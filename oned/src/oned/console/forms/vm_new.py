@@ -83,7 +83,8 @@ def unfiltered(form: Form, nics: Iterable[Mapping[str, str]]) -> str:
     for nic in nics if form.values[_GROUP] else ():
         if not nic.get("NETWORK_ID", "").isdecimal():
             return "The group has no effect if the VM gets a network that does not filter traffic."
-        oid, call = int(nic["NETWORK_ID"]), form.viewer.call()
+        oid = int(nic["NETWORK_ID"])
+        call = form.viewer.call()
         network = call.load_authorized(Network, oid, Right.USE, lock=False)
         if not filtering.is_filtered(links.of(network, -1)):
             return f"The network {network.name} ignores security groups, so the VM will be open."

@@ -51,7 +51,8 @@ for _name in actions.names():
 
 
 class Retry(Form):
-    NAME, TITLE = "vm-retry", "Retry"
+    NAME = "vm-retry"
+    TITLE = "Retry"
 
     def call(self) -> ApiCall:
         return ApiCall("one.vm.recover", self.id, _RETRY)

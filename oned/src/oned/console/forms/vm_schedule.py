@@ -25,7 +25,8 @@ _REPEATS = {
 
 
 class Schedule(VmForm):
-    NAME, TITLE = "vm-schedule", "Schedule action"
+    NAME = "vm-schedule"
+    TITLE = "Schedule action"
     EDITS = False
     VECTOR = "SCHED_ACTION"
 
@@ -34,7 +35,8 @@ class Schedule(VmForm):
         return self.typed.get("ACTION", _FIRST)
 
     def fields(self) -> Iterator[Field]:
-        kind, now = declared(SCHEMA, "ACTION"), self.viewer.services.now()
+        kind = declared(SCHEMA, "ACTION")
+        now = self.viewer.services.now()
         assert isinstance(kind, types.Choice)
         offered = [it for it in kind.words if "snapshot_id" not in SNAPSHOT_ACTIONS.get(it, ())]
         options = [Option(it, FORMS[f"vm-{it}"].TITLE) for it in offered]
@@ -78,7 +80,8 @@ class Schedule(VmForm):
 
 
 class Unschedule(VmForm):
-    NAME, TITLE = "vm-unschedule", "Delete"
+    NAME = "vm-unschedule"
+    TITLE = "Delete"
     WARNING = "The action will not run again."
 
     def call(self) -> ApiCall:

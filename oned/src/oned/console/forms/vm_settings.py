@@ -16,7 +16,8 @@ from oned.template import Template, types
 
 
 class Rename(VmForm):
-    NAME, TITLE = "vm-rename", "Rename"
+    NAME = "vm-rename"
+    TITLE = "Rename"
 
     def fields(self) -> Iterator[Field]:
         yield Field("NAME", "Name", default=self.vm.name, is_required=True)
@@ -26,7 +27,8 @@ class Rename(VmForm):
 
 
 class Describe(VmForm):
-    NAME, TITLE = "vm-describe", "Edit description"
+    NAME = "vm-describe"
+    TITLE = "Edit description"
 
     def fields(self) -> Iterator[Field]:
         shown = self.viewer.vm(self.id)
@@ -44,7 +46,8 @@ class Describe(VmForm):
 
 
 class Lock(VmForm):
-    NAME, TITLE = "vm-lock", "Lock"
+    NAME = "vm-lock"
+    TITLE = "Lock"
 
     def fields(self) -> Iterator[Field]:
         options = [
@@ -59,14 +62,16 @@ class Lock(VmForm):
 
 
 class Unlock(VmForm):
-    NAME, TITLE = "vm-unlock", "Unlock"
+    NAME = "vm-unlock"
+    TITLE = "Unlock"
 
     def call(self) -> ApiCall:
         return ApiCall("one.vm.unlock", self.id)
 
 
 class Migrate(VmForm):
-    NAME, TITLE = "vm-migrate", "Migrate"
+    NAME = "vm-migrate"
+    TITLE = "Migrate"
     EDITS = False
 
     _hosts: list[Option]
@@ -94,10 +99,8 @@ class Migrate(VmForm):
         hint = "Those that can take it, the scheduler's choice first"
         yield Field("HOST_ID", "Host", hint=hint, is_required=True, options=self._hosts)
         if self._runs:
-            default, label = (
-                "NO" if self._not_live else "YES",
-                "Live, while the guest keeps running",
-            )
+            default = "NO" if self._not_live else "YES"
+            label = "Live, while the guest keeps running"
             yield Field("LIVE", label, types.BOOLEAN, default, self._not_live)
 
     def warning(self) -> str:

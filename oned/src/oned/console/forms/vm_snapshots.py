@@ -28,7 +28,8 @@ def disk_field(form: VmForm) -> Field:
 
 
 class TakeSystemSnapshot(VmForm):
-    NAME, TITLE = "vm-snapshot-create", "Take system snapshot"
+    NAME = "vm-snapshot-create"
+    TITLE = "Take system snapshot"
 
     def fields(self) -> Iterator[Field]:
         yield _NAME
@@ -52,7 +53,8 @@ class TakeSystemSnapshot(VmForm):
 
 
 class RevertSystemSnapshot(VmForm):
-    NAME, TITLE = "vm-snapshot-revert", "Revert"
+    NAME = "vm-snapshot-revert"
+    TITLE = "Revert"
     WARNING = "The VM loses all changes to its memory and disks since this snapshot."
 
     def call(self) -> ApiCall:
@@ -60,7 +62,8 @@ class RevertSystemSnapshot(VmForm):
 
 
 class DeleteSystemSnapshot(VmForm):
-    NAME, TITLE = "vm-snapshot-delete", "Delete"
+    NAME = "vm-snapshot-delete"
+    TITLE = "Delete"
     WARNING = "The VM can no longer be reverted to this snapshot."
 
     def call(self) -> ApiCall:
@@ -68,14 +71,16 @@ class DeleteSystemSnapshot(VmForm):
 
 
 class TakeDiskSnapshot(VmForm):
-    NAME, TITLE = "vm-disk-snapshot-create", "Take disk snapshot"
+    NAME = "vm-disk-snapshot-create"
+    TITLE = "Take disk snapshot"
 
     def fields(self) -> Iterator[Field]:
         yield disk_field(self)
         yield _NAME
 
     def call(self) -> ApiCall:
-        disk, name = self.number("DISK_ID"), self.values["NAME"]
+        disk = self.number("DISK_ID")
+        name = self.values["NAME"]
         return ApiCall("one.vm.disksnapshotcreate", self.id, disk, name)
 
 
@@ -90,10 +95,14 @@ class _OfDiskSnapshot(VmForm):
 
 
 class RevertDiskSnapshot(_OfDiskSnapshot):
-    NAME, TITLE, METHOD = "vm-disk-snapshot-revert", "Revert", "one.vm.disksnapshotrevert"
+    NAME = "vm-disk-snapshot-revert"
+    TITLE = "Revert"
+    METHOD = "one.vm.disksnapshotrevert"
     WARNING = "The disk loses all changes since this snapshot. Other disks stay as they are."
 
 
 class DeleteDiskSnapshot(_OfDiskSnapshot):
-    NAME, TITLE, METHOD = "vm-disk-snapshot-delete", "Delete", "one.vm.disksnapshotdelete"
+    NAME = "vm-disk-snapshot-delete"
+    TITLE = "Delete"
+    METHOD = "one.vm.disksnapshotdelete"
     WARNING = "The disk can no longer be reverted to this snapshot."

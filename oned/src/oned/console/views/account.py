@@ -61,8 +61,10 @@ class AccountView(View):
         return self.viewer.versions("zone_pool")
 
     async def read(self) -> Json:
-        viewer, caller = self.viewer, self.viewer.caller
-        call, zone = viewer.call(), ""
+        viewer = self.viewer
+        caller = self.viewer.caller
+        call = viewer.call()
+        zone = ""
         with suppress(Failure):
             found = viewer.document("one.zone.info", viewer.services.zone_id)
             zone = found.findtext("NAME", "")
@@ -95,7 +97,8 @@ class QuotasView(View):
         return self.viewer.versions(*QUOTA_TABLES)
 
     async def read(self) -> Json:
-        holders, hidden = [self._holder("one.user.info", _SELF)], 0
+        holders = [self._holder("one.user.info", _SELF)]
+        hidden = 0
         for gid in sorted(self.viewer.caller.groups):
             await pause()
             try:
@@ -113,7 +116,8 @@ class QuotasView(View):
 class UserView(ObjectView):
     """A user, without password and tokens. The ID -1 stands for the viewer."""
 
-    KIND, RIGHT = User.KIND, Right.ADMIN
+    KIND = User.KIND
+    RIGHT = Right.ADMIN
 
     def stamp(self) -> Hashable:
         owned = _OWNED_TABLES if self.query.id != _SELF else ()
@@ -155,7 +159,9 @@ class UserView(ObjectView):
 
 
 class GroupView(ObjectView):
-    KIND, RIGHT, JOINED = Group.KIND, Right.ADMIN, QUOTA_TABLES
+    KIND = Group.KIND
+    RIGHT = Right.ADMIN
+    JOINED = QUOTA_TABLES
 
     async def details(self) -> Json:
         group = self.viewer.document("one.group.info", self.query.id)

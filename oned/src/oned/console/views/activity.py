@@ -108,18 +108,26 @@ class ActivityView(View):
         return _LastLoggedError(self.viewer.services.database)
 
     def stamp(self) -> Hashable:
-        journal, table, oid = self.shared.journal, Vm.KIND.table, self.query.id
+        journal = self.shared.journal
+        table = Vm.KIND.table
+        oid = self.query.id
         vms = journal.of(table, oid) if oid >= 0 else journal.latest(table)
         return self.viewer.versions(RECORDS.name), vms
 
     async def read(self) -> Json:
-        query, viewer, names = self.query, self.viewer, Names(self.viewer)
+        query = self.query
+        viewer = self.viewer
+        names = Names(self.viewer)
         if query.group not in _GROUPS:
             raise wrong_parameter(f'This list has no filter "{query.group[:40]}"')
         if (basis := viewer.rights()) != self._basis:
             self._sought = await self._subjects(names)
-            self._basis, self._seen, self._records, self._errors = basis, 0, [], {}
-        subjects, end = self._sought, min(query.offset + query.limit, ROWS_MAX)
+            self._basis = basis
+            self._seen = 0
+            self._records = []
+            self._errors = {}
+        subjects = self._sought
+        end = min(query.offset + query.limit, ROWS_MAX)
         await self._read_records(subjects, end + 1)
         self._failures = await self._read_failures(names, subjects, end + 1)
         # A failure follows the call that it belongs to, also within the same second.
@@ -146,7 +154,8 @@ class ActivityView(View):
         return None
 
     async def _read_records(self, subjects: list[tuple[str, int]] | None, most: int) -> None:
-        query, call = self.query, self.viewer.call()
+        query = self.query
+        call = self.viewer.call()
         if not (_GROUPS[query.group] and call.has(RECORDS.level)):
             return
         conditions: dict[str, tuple[Value, ...]] = {_GROUPS[query.group]: ()}
@@ -156,7 +165,8 @@ class ActivityView(View):
         if subjects is not None and query.id < 0:
             uid = objects.named(call.reader, users.KIND, query.search.strip())
         last = records.last_id(call.reader)
-        found, before = list[tuple[int, Json]](), last + 1
+        found = list[tuple[int, Json]]()
+        before = last + 1
         for _ in range(self.STEPS_MAX if subjects != [] or uid is not None else 0):
             wanted = audit.Search(conditions, subjects, uid, most - len(found))
             step, before = audit.newest(self.viewer.call(), wanted, self._seen, before)
@@ -165,13 +175,15 @@ class ActivityView(View):
             if not before or len(found) >= most or has_beginning:
                 break
             await pause()
-        self._records, self._seen = (found + self._records)[:most], last
+        self._records = (found + self._records)[:most]
+        self._seen = last
 
     async def _read_failures(
         self, names: Names, subjects: list[tuple[str, int]] | None, most: int
     ) -> list[Json]:
         """The newest errors are in the logs of the VMs whose last errors are the newest."""
-        until, journal = self.query.until, self.shared.journal
+        until = self.query.until
+        journal = self.shared.journal
         if self.query.group == "refused":
             return []
         if subjects is None:
@@ -179,7 +191,8 @@ class ActivityView(View):
             vms = self._failed_vms.ids("", 0, ROWS_MAX if until else most)
         else:
             vms = [oid for noun, oid in subjects if noun == "vm" and names.of(noun, oid)]
-        known, self._errors = self._errors, {}
+        known = self._errors
+        self._errors = {}
         for oid in vms:
             version = journal.of(Vm.KIND.table, oid)
             if oid not in known or known[oid][0] != version:
@@ -209,7 +222,8 @@ class RecentActivityView(Paced, ActivityView):
         return columns.vm_error_time
 
     async def read(self) -> Json:
-        shown, names = await super().read(), Names(self.viewer)
+        shown = await super().read()
+        names = Names(self.viewer)
         since = self.viewer.services.now() - RECENT_SECONDS
         last: dict[int, Json] = {}
         for each in self._failures:
@@ -238,7 +252,8 @@ def _refusal(method: str, error: str) -> str:
 
 def _of_record(names: Names, time: int, record: Json) -> Json:
     """The call's own object is shown, and beside it those that its parameters name."""
-    method, parameters = record["call"], record["parameters"]
+    method = record["call"]
+    parameters = record["parameters"]
     listed = list(dict.fromkeys((it["type"], it["id"]) for it in record["objects"]))
     noun = _CREATED.get(method) or describing.type_in(method)
     own = next((it for it in listed if it[0] == noun), None)

@@ -62,7 +62,9 @@ class View:
     """The data of one part of a page."""
 
     def __init__(self, viewer: Viewer, shared: Shared, query: Query) -> None:
-        self.viewer, self.shared, self.query = viewer, shared, query
+        self.viewer = viewer
+        self.shared = shared
+        self.query = query
 
     def stamp(self) -> Hashable:
         """Return, cheaply, a value that differs whenever ``read`` may return something new."""

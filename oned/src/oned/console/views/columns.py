@@ -20,7 +20,8 @@ _SEARCHED = BodyPath(None, f"**/{_NAMES}|HOSTNAME|LABELS|MAC|{_ADDRESSES}")
 _OWN_NAMES = BodyPath(None, _NAMES)
 _STATE = BodyFields(Vm.KIND, "STATE", "LCM_STATE")
 _IMAGE_IDS = BodyPath(Vm.KIND, "TEMPLATE/DISK/IMAGE_ID")
-_GID, _GROUPS = BodyPath(None, "GID"), BodyPath(None, "GROUPS/ID")
+_GID = BodyPath(None, "GID")
+_GROUPS = BodyPath(None, "GROUPS/ID")
 _STATES = {it.value: it for it in State}
 
 

@@ -45,7 +45,8 @@ class CostView(View):
         return self.viewer.versions(showback.CALCULATED.name, showback.IMPORTED.name)
 
     async def read(self) -> Json:
-        query, months = self.query, showback.months(self.viewer.call())
+        query = self.query
+        months = showback.months(self.viewer.call())
         month = query.id if query.id in months else max(months, default=None)
         sort = query.sort or "-cost"
         if (field := sort.removeprefix("-")) not in _Bill._fields[:-1]:
@@ -63,7 +64,8 @@ class CostView(View):
 
     async def _bills(self, month: int) -> tuple[list[_Bill], Json]:
         """The API works them out from all records of the month, so they are kept for a while."""
-        viewer, cache = self.viewer, self.shared.cache
+        viewer = self.viewer
+        cache = self.shared.cache
         visible = viewer.caller.is_admin or viewer.versions("vm_pool")
         key = "bills", month, self.stamp(), viewer.rights(), visible, viewer.every(IDLE_SECONDS)
         if (found := cache.result(key)) is None:
@@ -72,14 +74,16 @@ class CostView(View):
 
     async def _read_bills(self, month: int) -> tuple[list[_Bill], Json]:
         period = (month % 12 + 1, month // 12) * 2
-        bills, sums = [], dict.fromkeys(_AMOUNTS, Decimal())
+        bills = []
+        sums = dict.fromkeys(_AMOUNTS, Decimal())
         for part in self.viewer.read("one.vmpool.showback", lists.ALL, *period).parts():
             for element in parse(f"<BILLS>{part}</BILLS>"):
                 bill = {each.tag: each.text or "" for each in element}
                 amounts = {name: Decimal(bill.get(tag) or 0) for name, tag in _AMOUNTS.items()}
                 sums = {name: sums[name] + amount for name, amount in amounts.items()}
                 shown = {name: float(amount) for name, amount in amounts.items()}
-                name, owner = bill.get("VMNAME", ""), bill.get("UNAME", "")
+                name = bill.get("VMNAME", "")
+                owner = bill.get("UNAME", "")
                 row = {"id": int(bill["VMID"]), "name": name, "owner": owner, **shown}
                 bills.append(_Bill(sort_key(name), sort_key(owner), **shown, row=row))
             await pause()

@@ -93,7 +93,8 @@ class GraphsView(View):
 
     def _capacity(self) -> Json:
         """Return the most that can be used, in the units of the samples."""
-        call, oid = self.viewer.call(), self.query.id
+        call = self.viewer.call()
+        oid = self.query.id
         if self.query.view == "host-graphs":
             host = self.viewer.document("one.host.info", oid)
             return numbers(host, cpu="HOST_SHARE/TOTAL_CPU", memory_kb="HOST_SHARE/TOTAL_MEM")

@@ -20,7 +20,8 @@ _REPORTED = ("WARNING", "FENCE_ERROR", "ZOMBIES", "ORPHANS", "HYPERVISOR", "ARCH
 
 
 class HostView(ObjectView):
-    KIND, RIGHT = Host.KIND, Right.ADMIN
+    KIND = Host.KIND
+    RIGHT = Right.ADMIN
 
     async def details(self) -> Json:
         host = self.viewer.document("one.host.info", self.query.id)
@@ -31,10 +32,12 @@ class HostView(ObjectView):
 class NetworkView(ObjectView):
     """What ``one.vn.info`` shows to the user, without rendering the leases of other pages."""
 
-    KIND, JOINED = Network.KIND, ("leases", "shared_leases")
+    KIND = Network.KIND
+    JOINED = ("leases", "shared_leases")
 
     async def details(self) -> Json:
-        query, call = self.query, self.viewer.call()
+        query = self.query
+        call = self.viewer.call()
         found = call.load_authorized(Network, query.id, Right.USE, lock=False)
         if query.sort.removeprefix("-") not in {"", "address", "mac", "holder"}:
             raise wrong_parameter(f'This list cannot be sorted by "{query.sort}"')

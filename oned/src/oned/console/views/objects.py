@@ -39,7 +39,8 @@ class ObjectView(View):
         return changed, self.viewer.versions(*self.JOINED)
 
     async def read(self) -> Json:
-        shown, call = await self.details(), self.viewer.call()
+        shown = await self.details()
+        call = self.viewer.call()
         found = call.load(MODELS[self.KIND.type], shown["id"])
         needed = access.needs(self.RIGHT, found, self.KIND, lock=False)
         may_manage = call.may(needed)
@@ -66,10 +67,12 @@ def template_of(element: etree._Element) -> Template:
 class ImageView(ObjectView):
     """Also of a backup."""
 
-    KIND, JOINED = Image.KIND, ("object_references", orders.TABLE)
+    KIND = Image.KIND
+    JOINED = ("object_references", orders.TABLE)
 
     async def details(self) -> Json:
-        image, call = self.viewer.document("one.image.info", self.query.id), self.viewer.call()
+        image = self.viewer.document("one.image.info", self.query.id)
+        call = self.viewer.call()
         row = summaries.image_row(image)
         Names(self.viewer).add([row], vm="vm")
         return row | {
@@ -90,7 +93,8 @@ class ImageView(ObjectView):
 
 
 class DatastoreView(ObjectView):
-    KIND, JOINED = Datastore.KIND, ("image_pool",)
+    KIND = Datastore.KIND
+    JOINED = ("image_pool",)
 
     async def details(self) -> Json:
         store = self.viewer.document("one.datastore.info", self.query.id)
@@ -116,7 +120,8 @@ class AppView(ObjectView):
 
 
 class SecurityGroupView(ObjectView):
-    KIND, JOINED = SecurityGroup.KIND, (MEMBERS.name,)
+    KIND = SecurityGroup.KIND
+    JOINED = (MEMBERS.name,)
 
     async def details(self) -> Json:
         group = self.viewer.security_group(self.query.id)

@@ -33,7 +33,8 @@ class LocalOperationsView(View):
     _is_busy = False
 
     def stamp(self) -> Hashable:
-        viewer, oid = self.viewer, self.query.id
+        viewer = self.viewer
+        oid = self.query.id
         progress = self._is_busy and viewer.every(PROGRESS_SECONDS)
         if oid >= 0:
             return self.shared.journal.of("vm_pool", oid), progress
@@ -104,7 +105,8 @@ class OperationsView(LocalOperationsView):
     """The operations as the leader sees them, if it answers."""
 
     async def read(self) -> Json:
-        subjects, viewer = self._subjects(), self.viewer
+        subjects = self._subjects()
+        viewer = self.viewer
         if self._is_busy and (leader := await viewer.api.dispatcher.leader.endpoint(0)):
             query = self.query
             if answer := await peers.ask(viewer, leader, "operations", query.id, query.image):

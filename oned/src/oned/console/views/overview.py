@@ -82,7 +82,8 @@ class OverviewView(Paced):
 
     async def _shared_hardware(self) -> Json:
         """All administrators see the same. With 1,250 hosts, it is most of a read's cost."""
-        viewer, cache = self.viewer, self.shared.cache
+        viewer = self.viewer
+        cache = self.shared.cache
         if not viewer.caller.is_admin:
             return await self._hardware()
         if (found := cache.result("hardware")) is None or found[0] != self._basis:

@@ -33,7 +33,8 @@ _BY_NAME = {"name": by_text("NAME"), "owner": by_text("UNAME")}
 _BY_SIZE_AND_AGE = {"size_mb": by_number("SIZE"), "created": by_number("REGTIME")}
 QUOTA_TABLES = ("user_quotas", "group_quotas", "quota_usage", "system_attributes")
 
-_DATASTORE_ID, _TYPE = by_number("DATASTORE_ID"), by_number("TYPE")
+_DATASTORE_ID = by_number("DATASTORE_ID")
+_TYPE = by_number("TYPE")
 _VROUTER = columns.text_of("TEMPLATE/VROUTER", VmTemplate.KIND)
 _IMAGE_GROUP = grouped("STATE", summaries.IMAGE_GROUPS, "busy")
 
@@ -173,7 +174,8 @@ class ListView(View):
 
     @cached_property
     def _selection(self) -> Selection:
-        pool, filters = POOLS[self.query.view], list(self._filters())
+        pool = POOLS[self.query.view]
+        filters = list(self._filters())
         return Selection(self.viewer, self.shared.cache, pool, filters, self.query.sort)
 
     def _filters(self) -> Iterator[tuple[Column, Classifier]]:
@@ -193,7 +195,8 @@ class ListView(View):
         return self._selection.stamp(), self.viewer.versions("cluster_pool")
 
     async def read(self) -> Json:
-        query, selection = self.query, self._selection
+        query = self.query
+        selection = self._selection
         await selection.refresh()
         counts = selection.counts()
         rows = await selection.page(query.group, query.offset, query.limit)

@@ -68,7 +68,8 @@ def nics(vm: etree._Element) -> list[etree._Element]:
 
 
 def vm_row(vm: etree._Element) -> Json:
-    state, record = vm_state(vm), "HISTORY_RECORDS/HISTORY[last()]"
+    state = vm_state(vm)
+    record = "HISTORY_RECORDS/HISTORY[last()]"
     row = identity(vm) | numbers(
         vm, cpu="TEMPLATE/CPU", vcpu="TEMPLATE/VCPU", memory_mb="TEMPLATE/MEMORY", created="STIME"
     )

@@ -87,7 +87,8 @@ def guest_settings(vm: Vm) -> list[Json]:
 
 def security_groups(viewer: Viewer, nic: Mapping[str, str]) -> list[Json]:
     """Name a NIC's groups. One that the user may not see has only its number."""
-    call, groups = viewer.call(), []
+    call = viewer.call()
+    groups = []
     for oid in sorted(filtering.group_ids(nic)):
         name = f"#{oid}"
         with suppress(Failure):
@@ -176,9 +177,11 @@ class BackupsView(View):
         return own, self.viewer.versions(Image.KIND.table, BACKUPS.name)
 
     async def read(self) -> Json:
-        call, query = self.viewer.call(), self.query
+        call = self.viewer.call()
+        query = self.query
         vm = call.load_authorized(Vm, query.id, Right.USE, lock=False)
-        config, rows = vm.backups, []
+        config = vm.backups
+        rows = []
         ids = sorted(config.images, reverse=True)
         wanted = slice(query.offset, query.offset + query.limit)
         if (field := query.sort.removeprefix("-")) not in _BACKUP_SORTS:

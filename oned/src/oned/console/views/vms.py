@@ -46,7 +46,8 @@ def log_entries(log: etree._Element) -> list[Json]:
 
 def _offered(call: Call, vm: Vm) -> Iterator[str]:
     """Yield the actions that the VM's state and the user's rights allow, to show their buttons."""
-    run, possible = store.load(Draft(call), vm), {}
+    run = store.load(Draft(call), vm)
+    possible = {}
     for operation in lifecycle.KINDS.values():
         kind = operation.KIND
         for name, arguments in kind.actions.items():
@@ -73,9 +74,12 @@ class VmView(_OfVm):
         return super().stamp(), self.viewer.versions(SCHEDULES.name)
 
     async def read(self) -> Json:
-        viewer, oid = self.viewer, self.query.id
-        shown, call = viewer.vm(oid), viewer.call()
-        vm, log = call.load(Vm, oid), viewer.document("one.vm.log", oid)
+        viewer = self.viewer
+        oid = self.query.id
+        shown = viewer.vm(oid)
+        call = viewer.call()
+        vm = call.load(Vm, oid)
+        log = viewer.document("one.vm.log", oid)
         own = {name: f"USER_TEMPLATE/{name.upper()}" for name in ("description", "labels")}
         bootable = vm_parts.boot_devices(vm)
         return summaries.vm_row(shown) | {

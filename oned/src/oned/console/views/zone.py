@@ -35,7 +35,8 @@ class ServerView(View):
 
 class ZoneView(ServerView):
     async def read(self) -> Json:
-        own, services = await super().read(), self.viewer.services
+        own = await super().read()
+        services = self.viewer.services
         others = {it["endpoint"]: it["id"] for it in own["members"] if it["id"] != own["server_id"]}
         found = await self.shared.survey.reports(self.viewer, list(others))
         reports = {oid: found[url] for url, oid in others.items() if url in found}
@@ -46,7 +47,8 @@ class ZoneView(ServerView):
 
     def _member(self, member: overview.ZoneLag) -> Json:
         """Describe a zone of the federation, with the URL of its console."""
-        name, console = f"Zone {member.id}", None
+        name = f"Zone {member.id}"
+        console = None
         with suppress(Failure, ValueError):
             found = self.viewer.document("one.zone.info", member.id)
             name, endpoint = found.findtext("NAME", name), found.findtext("TEMPLATE/ENDPOINT", "")

@@ -27,7 +27,8 @@ class HookExecutor:
     """Runs hook commands. Relative program names are looked up in ``directory``."""
 
     def __init__(self, directory: Path, streams: Streams) -> None:
-        self._directory, self._streams = directory, streams
+        self._directory = directory
+        self._streams = streams
         self._slots = asyncio.Semaphore(CONCURRENCY)
         self._threads = ThreadPoolExecutor(CONCURRENCY, "hook")
 
@@ -53,7 +54,8 @@ class HookExecutor:
 
     async def _run_on(self, target: Target, command: Invocation) -> Outcome:
         script = await asyncio.to_thread(self._read_script, command.program)
-        request, reply = {"invocation": command, "script": script}, b""
+        request = {"invocation": command, "script": script}
+        reply = b""
         async with self._streams.open(target, "hook", request) as stream:
             while len(reply) < _REPLY_BYTES_MAX and (block := await stream.read()):
                 reply += block

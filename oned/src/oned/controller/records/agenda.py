@@ -113,7 +113,8 @@ class Agenda:
         # Writes that keep failing get only half of the rate, so that they starve no others.
         others = list(islice(ripe, limit // 2))
         others += islice(self._backlog, limit - len(others))
-        due, self._urgent = self._urgent | dict.fromkeys(others), {}
+        due = self._urgent | dict.fromkeys(others)
+        self._urgent = {}
         for oid in due:
             self._backlog.pop(oid, None)
             self._delayed.pop(oid, None)

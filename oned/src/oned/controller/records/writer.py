@@ -63,7 +63,10 @@ class RecordWriter:
     """Writes records during one term of an active zone."""
 
     def __init__(self, changes: Changes, links: Links, tasks: Tasks, agenda: Agenda) -> None:
-        self._changes, self._links, self._tasks, self._agenda = changes, links, tasks, agenda
+        self._changes = changes
+        self._links = links
+        self._tasks = tasks
+        self._agenda = agenda
         self._unwritten = changes.services.observed.unwritten_records
         self._queues: dict[str, _Queue] = {}
         self._detached: dict[int, set[Site]] = {}
@@ -87,7 +90,8 @@ class RecordWriter:
         """Count a first boot, or return False if there were too many. Other orders always pass."""
         if row.purpose != Deploy.KIND.name:
             return True
-        now, times = self._changes.services.sources.now(), self._first_boots
+        now = self._changes.services.sources.now()
+        times = self._first_boots
         if len(times) == times.maxlen and now - times[0] < FIRST_BOOTS_SECONDS:
             return False
         times.append(now)
@@ -178,7 +182,8 @@ class RecordWriter:
         self._listed.add(host)
         for path in written.get("detached", ()):
             if (oid := self._changes.read(sites.vm_of_detached, path)) is not None:
-                known, site = self._detached.setdefault(oid, set()), Site(host, path, True)
+                known = self._detached.setdefault(oid, set())
+                site = Site(host, path, True)
                 if site not in known:
                     known.add(site)
                     self._agenda.add([oid])
@@ -191,7 +196,8 @@ class RecordWriter:
 
     def _build_batch(self, host: str, queue: _Queue) -> tuple[WriteRecords, dict[int, Site]]:
         """Take the next batch from a queue. Return its query, and the site of each VM in it."""
-        call, sent = self._call(), {}
+        call = self._call()
+        sent = {}
         self._builder.advance(call)
         unlisted = [] if host in self._listed else sites.detaching_datastores(call)
         query = WriteRecords(query="write-records", deposits=[], obsolete=[], datastores=unlisted)

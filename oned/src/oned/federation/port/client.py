@@ -90,7 +90,8 @@ class ZoneLink:
         self, session: aiohttp.ClientSession, zone: MemberZone, chain: bytes, fingerprint: str
     ) -> None:
         self._addresses = zone.addresses.split()
-        self._session, self._hello = session, wire.HELLO + fingerprint
+        self._session = session
+        self._hello = wire.HELLO + fingerprint
         self._anonymous = wire.client_context(None, zone.certificate)
         self._mutual = wire.client_context(chain, zone.certificate)
         self._unchecked = wire.client_context(None, None)
@@ -110,7 +111,8 @@ class ZoneLink:
 
     async def introduce(self, known: Successions) -> list[Successions]:
         """Ask every address: a zone that was replaced may still listen at one of them."""
-        body, context = msgspec.msgpack.encode(known), self._unchecked
+        body = msgspec.msgpack.encode(known)
+        context = self._unchecked
         answers: list[Successions] = []
 
         async def ask(address: str) -> None:
@@ -231,7 +233,8 @@ async def _exchange(
     body: bytes | None,
 ) -> bytearray:
     """Send one request. aiohttp never repeats a POST."""
-    method, url = "GET" if body is None else "POST", f"https://{address}{path}"
+    method = "GET" if body is None else "POST"
+    url = f"https://{address}{path}"
     try:
         async with session.request(
             method, url, data=body and io.BytesIO(body), ssl=context, allow_redirects=False

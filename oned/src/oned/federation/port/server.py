@@ -22,7 +22,8 @@ from oned.net import tls
 from oned.net.http import continuing
 from oned.net.listener import Listener
 
-CONNECTIONS, CONNECTIONS_BY_ADDRESS = 512, 256
+CONNECTIONS = 512
+CONNECTIONS_BY_ADDRESS = 256
 BACKLOG = 128
 
 READ_SECONDS = 20.0
@@ -54,7 +55,9 @@ class Server:
         admit: Callable[[Question], Awaitable[Answer]],
         introduce: Callable[[Successions], Awaitable[Successions]] | None = None,
     ) -> None:
-        self._handle, self._admit, self._introduce = handle, admit, introduce
+        self._handle = handle
+        self._admit = admit
+        self._introduce = introduce
         self._chain = b""
         self._context = tls.Renewable(ssl.PROTOCOL_TLS_SERVER)
         self._zones: dict[str, int] = {}
@@ -66,7 +69,8 @@ class Server:
 
         A new certificate ends all connections, so that each peer learns of it.
         """
-        is_new, self._chain = chain != self._chain, chain
+        is_new = chain != self._chain
+        self._chain = chain
         self._context.current = wire.server_context(chain, [it.certificate for it in members])
         self._zones = {
             wire.fingerprint(ssl.PEM_cert_to_DER_cert(it.certificate)): it.zone_id for it in members

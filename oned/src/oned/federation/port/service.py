@@ -48,7 +48,8 @@ class Port:
 
     def __init__(self, changes: Changes, *, is_readable: Callable[[], bool]) -> None:
         self._is_readable = is_readable
-        self._changes, self._services = changes, changes.services
+        self._changes = changes
+        self._services = changes.services
         self._federation = Federation(changes, self._connect, settings.addresses)
         admit = partial(joins.answer, changes)
         self._server = Server(self._federation.handle, admit, self._federation.introduce)
@@ -90,10 +91,8 @@ class Port:
         if report is None:
             return None
         if "contact_seconds_ago" in report:  # This server leads a slave.
-            waited, seconds = (
-                self._services.sources.now() - self._since,
-                report["contact_seconds_ago"],
-            )
+            waited = self._services.sources.now() - self._since
+            seconds = report["contact_seconds_ago"]
             report["silence_seconds"] = waited if seconds is None else seconds
         return report | {"error": self._error} if self._error else report
 

@@ -140,7 +140,8 @@ class Logins:
         if trail is None or host in self.failing or trail.running or host in self._urgent:
             return
         is_recent = now - trail.alarmed_at < 2 * FALSE_ALARM_SECONDS
-        trail.alarms, trail.alarmed_at = trail.alarms + 1 if is_recent else 1, now
+        trail.alarms = trail.alarms + 1 if is_recent else 1
+        trail.alarmed_at = now
         is_trusted = trail.alarms <= FALSE_ALARMS_MAX
         self._plan(host, now if is_trusted else max(now, trail.ended + FALSE_ALARM_SECONDS))
 
@@ -184,14 +185,17 @@ class Logins:
         if trail is None or (began < trail.began and outcome is not Outcome.REACHED):
             return False
         if outcome is Outcome.REACHED:
-            trail.failing_since, self.reached_at = None, max(self.reached_at, began)
+            trail.failing_since = None
+            self.reached_at = max(self.reached_at, began)
             trail.took = now - began
             self.failing.pop(host, None)
         else:
             trail.alarms = 0
             self._note_failure(host, began, now)
         if outcome is not trail.outcome:
-            trail.outcome, trail.same_since, trail.repeats = outcome, began, 0
+            trail.outcome = outcome
+            trail.same_since = began
+            trail.repeats = 0
         trail.began, trail.ended, trail.repeats = max(began, trail.began), now, trail.repeats + 1
         return True
 

@@ -70,7 +70,8 @@ class Board:
 
     def __init__(self, size: int, turn_seconds: float) -> None:
         self.open: dict[str, Asked] = {}
-        self._size, self._turn_seconds = size, turn_seconds
+        self._size = size
+        self._turn_seconds = turn_seconds
         self._last_turn: dict[str, float] = {}
 
     def arrange(

@@ -59,7 +59,8 @@ class Reach:
     def __init__(self, name: str, factor: float = 1.0) -> None:
         self.logins = Logins()
         self.asked: set[str] = set()
-        self._name, self._factor = name, max(factor, 1.0)
+        self._name = name
+        self._factor = max(factor, 1.0)
         self._doubts = Board(DOUBTS_MAX, DOUBT_TURN_SECONDS * self._factor)
         self._fencings = Board(FENCINGS_MAX, 1.5 * ANSWER_SECONDS * self._factor)
         self._to_fence: dict[str, None] = {}
@@ -80,7 +81,8 @@ class Reach:
         return facts
 
     def hear(self, server: str, facts: HostFacts, now: float) -> None:
-        known, tasks = self._tasks.get(server, {}), {}
+        known = self._tasks.get(server, {})
+        tasks = {}
         for question in facts.questions[: DOUBTS_MAX + FENCINGS_MAX]:
             if question.host in self.logins.trails:  # only hosts of this server's own tables
                 tasks[question] = known.get(question) or _Task(now)
@@ -119,7 +121,8 @@ class Reach:
     def _answers(self, now: float) -> Iterator[Answer]:
         for asker, tasks in self._tasks.items():
             for question, task in tasks.items():
-                trail, outcome = self.logins.trails.get(question.host), task.outcome
+                trail = self.logins.trails.get(question.host)
+                outcome = task.outcome
                 if trail is None or outcome is None:
                     continue
                 if outcome is Outcome.SILENT:

@@ -11,7 +11,8 @@ from contextlib import suppress
 
 from oned.importing.staging import SourceError
 
-LATIN1, UNKNOWN = "latin1", "?"
+LATIN1 = "latin1"
+UNKNOWN = "?"
 
 # MySQL's latin1 is Windows-1252, with that code page's five gaps filled from ISO 8859-1.
 _CHARACTERS = "".join(bytes([it]).decode("cp1252", "ignore") or chr(it) for it in range(256))

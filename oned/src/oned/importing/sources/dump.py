@@ -153,7 +153,11 @@ class _Parser:
             pass
 
     def _table(self, rest: Iterator[bytes]) -> None:
-        name, columns, depth, previous, charset = b";", list[str](), 0, b"", ""
+        name = b";"
+        columns = list[str]()
+        depth = 0
+        previous = b""
+        charset = ""
         for token in rest:
             word = token.lower()
             if depth == 1 and previous in (b"(", b",") and word not in _CONSTRAINTS:
@@ -166,14 +170,16 @@ class _Parser:
                     charset = _name(next(rest, b";"))
             if len(columns) > COLUMNS_MAX or len(self._tables) > TABLES_MAX:
                 raise SourceError("the dump has too many tables or columns")
-            depth, previous = depth + (token == b"(") - (token == b")"), token
+            depth = depth + (token == b"(") - (token == b")")
+            previous = token
         self._tables[self._database, _name(name)] = columns, charset
         self._staging().declare(_name(name), columns)
 
     def _insert(self) -> None:
         table, columns = self._insert_head()
         declared, charset = self._tables.get((self._database, table), ([], ""))
-        columns, staging = columns or declared, self._staging()
+        columns = columns or declared
+        staging = self._staging()
         if table in TABLES and not columns:
             raise SourceError(f"CREATE TABLE {table} is missing: dump without --no-create-info")
         wanted = TABLES[table].columns if staging.declare(table, columns) else ()
@@ -193,7 +199,9 @@ class _Parser:
 
     def _insert_head(self) -> tuple[str, list[str]]:
         """Parse up to VALUES, and return the table and the columns that are named."""
-        table, columns, is_in_list = b";", list[str](), False
+        table = b";"
+        columns = list[str]()
+        is_in_list = False
         while (token := self.tokens.next()).lower() != b"values":
             if token in (END, b";") or len(columns) > COLUMNS_MAX:
                 raise unexpected(token, "VALUES")

@@ -64,7 +64,9 @@ class _Text:
     """A dump in UTF-8, without a byte order mark. PowerShell redirects output as UTF-16."""
 
     def __init__(self, head: bytes, file: IO[bytes], progress: Callable[[int], None]) -> None:
-        self._file, self._progress, self._count = file, progress, 0
+        self._file = file
+        self._progress = progress
+        self._count = 0
         self._decoder = None
         if head.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
             self._decoder = codecs.getincrementaldecoder("utf-16")()
@@ -78,7 +80,8 @@ class _Text:
             raise SourceError(_NO_DATABASE)
 
     def read(self, size: int) -> bytes:
-        head, self._head = self._head, b""
+        head = self._head
+        self._head = b""
         data = self._file.read(size)
         self._count += len(data)
         self._progress(self._count)

@@ -50,9 +50,12 @@ class Tokens:
 
     def __init__(self, read: Callable[[int], bytes], comment: Callable[[bytes], None]) -> None:
         self.has_escapes = False
-        self._read, self._comment = read, comment
-        self._buffer, self._position = b"", 0
-        self._lines_before, self._has_ended = 0, False
+        self._read = read
+        self._comment = comment
+        self._buffer = b""
+        self._position = 0
+        self._lines_before = 0
+        self._has_ended = False
 
     @property
     def line(self) -> int:
@@ -104,4 +107,6 @@ class Tokens:
         self._lines_before += self._buffer.count(b"\n", 0, start)
         # Doubling keeps the time for a long token linear.
         more = self._read(max(_CHUNK_BYTES, len(rest)))
-        self._buffer, self._position, self._has_ended = rest + more, 0, not more
+        self._buffer = rest + more
+        self._position = 0
+        self._has_ended = not more

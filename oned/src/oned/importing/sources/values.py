@@ -60,9 +60,11 @@ def _literal(tokens: Tokens, depth: int) -> tuple[Literal, bytes]:
 
 
 def _other(tokens: Tokens, token: bytes, depth: int) -> Literal:
-    word, sign = token.lower(), 1
+    word = token.lower()
+    sign = 1
     if word == b"-":
-        word, sign = tokens.next(), -1
+        word = tokens.next()
+        sign = -1
     if word.isdigit() and len(word) <= _DIGITS_MAX:
         return sign * int(word)
     if word == b"null":

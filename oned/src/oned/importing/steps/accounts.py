@@ -19,7 +19,8 @@ from oned.resources.accounts.vdcs.model import Vdc
 
 def convert(space: Workspace) -> None:
     members: defaultdict[int, set[int]] = defaultdict(set)
-    group_ids, with_ldap = space.ids(Group.KIND), list[str]()
+    group_ids = space.ids(Group.KIND)
+    with_ldap = list[str]()
 
     def user(found: User, _element: Element) -> None:
         if found.gid not in group_ids:

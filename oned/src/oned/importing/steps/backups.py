@@ -27,7 +27,8 @@ class Backups:
     """Converts the jobs, and then links each VM to its job and its images."""
 
     def __init__(self, space: Workspace, actions: Actions) -> None:
-        self._space, self._actions = space, actions
+        self._space = space
+        self._actions = actions
         self._jobs: dict[int, int] = {}
         self._images: defaultdict[int, list[Image]] = defaultdict(list)
         for image in space.held(Image).values():
@@ -44,7 +45,8 @@ class Backups:
             action = f"After activation, run 'onebackupjob retry {job.oid}'."
             self._space.note(job, "Its unfinished backups count as failed", action)
             job.error_vms |= job.outdated_vms | job.backing_up_vms
-            job.outdated_vms, job.backing_up_vms = set(), set()
+            job.outdated_vms = set()
+            job.backing_up_vms = set()
         actions = self._actions.pop(("BACKUPJOB", job.oid), [])
         job.sched_actions = {each.id for each in actions}
         self._space.insert(JOB_SCHEDULES, [it._replace(action="backup", args="") for it in actions])
@@ -53,7 +55,8 @@ class Backups:
 
     def link(self, space: Workspace, vm: Vm) -> dict[int, set[int]]:
         """Return the disks in each of its backups, if the version does not record them."""
-        images, backups = self._images.get(vm.oid, []), vm.backups
+        images = self._images.get(vm.oid, [])
+        backups = vm.backups
         ids = frozenset(each.oid for each in images)
         if backups.images != ids:
             backups = replace(backups, images=ids)

@@ -92,7 +92,8 @@ def _head(oid: int, seq: int, body: str) -> HistoryRecord:
         record = _built(found.groupdict())
     else:
         record = _built(bodies.fields(bodies.parse(body, "HISTORY")))
-    record.oid, record.seq = oid, seq
+    record.oid = oid
+    record.seq = seq
     return record
 
 

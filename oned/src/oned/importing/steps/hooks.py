@@ -42,7 +42,8 @@ def convert(space: Workspace) -> None:
 
 def _record(hook: int, execution: int, body: str) -> Record:
     element = bodies.parse(body, "HOOK_EXECUTION_RECORD")
-    given, result = bodies.fields(element), bodies.fields(element.find("EXECUTION_RESULT"))
+    given = bodies.fields(element)
+    result = bodies.fields(element.find("EXECUTION_RESULT"))
     job = Job(given["ARGUMENTS"], host=given.get("REMOTE_HOST", ""), is_retry="RETRY" in given)
     outcome = Outcome(result["COMMAND"], result["STDOUT"], result["STDERR"], int(result["CODE"]))
     texts = json.dumps(job._asdict()), json.dumps(outcome._asdict())

@@ -72,8 +72,10 @@ class Leases:
                 self._used[parent.oid, source.id].update((at, holder) for at in indexes)
 
     def _store_range(self, network: Network, of: Range) -> None:
-        space, key = self._space, (network.oid, of.id)
-        listed, used = self._listed[key], self._used[key]
+        space = self._space
+        key = (network.oid, of.id)
+        listed = self._listed[key]
+        used = self._used[key]
         taken = {index for index, _ in used}
         free = (it for it in listed if it[0] not in taken and 0 <= it[0] < of.capacity)
         used.update((index, holder) for index, holder in free if holder == HELD)

@@ -12,7 +12,8 @@ from oned.resources.markets.model import DISABLED, HTTP, App, AppState, Marketpl
 
 
 def convert(space: Workspace) -> None:
-    markets, members = space.held(Marketplace), defaultdict[int, set[int]](set)
+    markets = space.held(Marketplace)
+    members = defaultdict[int, set[int]](set)
     zone_id = membership.zone_id(space.target)
 
     def market(found: Marketplace, _element: Element) -> None:

@@ -51,7 +51,9 @@ def place(space: Workspace, draft: Draft, vm: Vm, uses: Uses) -> None:
         return
     if host is None:
         raise ValueError(f"its host {at.hid} does not exist")
-    at.hostname, at.cid, former_port = host.name, host.cluster_id, placement.port
+    at.hostname = host.name
+    at.cid = host.cluster_id
+    former_port = placement.port
     placement = placement._replace(
         hostname=host.name,
         cluster_id=host.cluster_id,
@@ -59,13 +61,15 @@ def place(space: Workspace, draft: Draft, vm: Vm, uses: Uses) -> None:
         port=_take_port(space, draft, vm),
     )
     draft.put(PLACEMENTS, placement)
-    uses.home, uses.has_new_port = placement, placement.port != former_port
+    uses.home = placement
+    uses.has_new_port = placement.port != former_port
     if placement.booking:
         draft.put(BOOKINGS, BookingRow(host.oid, vm.oid, placement.booking))
 
 
 def _take_port(space: Workspace, draft: Draft, vm: Vm) -> int:
-    host_id, port = vm.current_history.hid, vnc_ports.port_of(vm)
+    host_id = vm.current_history.hid
+    port = vnc_ports.port_of(vm)
     if port is not None and vnc_ports.is_free(draft.call, host_id, port):
         draft.put(
             attributes.ROWS, attributes.Attribute(vnc_ports.row_name(host_id, port), str(vm.oid))

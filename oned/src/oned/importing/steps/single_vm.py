@@ -51,7 +51,10 @@ class VmConverter:
     def __init__(
         self, space: Workspace, leases: Leases, backups: Backups, actions: schedules.Actions
     ) -> None:
-        self._space, self._leases, self._backups, self._actions = space, leases, backups, actions
+        self._space = space
+        self._leases = leases
+        self._backups = backups
+        self._actions = actions
         self._wild = space.staging.keys("vm_import")
         self._files = {it.source: it for it in space.held(Image).values() if it.is_file}
 
@@ -72,7 +75,8 @@ class VmConverter:
             yield
             space.checked(rows.oid, vm)
             yield
-            vm.lcm_state, draft = vm.lcm_state if vm.state == ACTIVE else 0, space.draft()
+            vm.lcm_state = vm.lcm_state if vm.state == ACTIVE else 0
+            draft = space.draft()
             uses.saved_disks = self._backups.link(space, vm)
             if is_done := vm.state == State.DONE.value[0]:
                 vm.sched_actions = set()
@@ -128,7 +132,8 @@ def _read(body: str) -> Vm:
     vm = bodies.build(Vm, element)
     vm.record = record
     if parts:
-        vm.spec, vm.template = parts.spec, parts.template
+        vm.spec = parts.spec
+        vm.template = parts.template
     return vm
 
 

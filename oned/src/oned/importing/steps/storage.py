@@ -106,7 +106,8 @@ def _image(space: Workspace, image: Image) -> None:
     with space.checking(image, "Remove the attribute with 'oneimage update'."):
         given = {name: image.template.get(name) for name in _OF_IMAGES}
         checks.validate(image_attributes.TEMPLATE, given)
-    image.clones, image.app_clones = set(), set()
+    image.clones = set()
+    image.app_clones = set()
     image.cloning_id = image.target_snapshot = -1
     space.charge(image, image.usage())
     space.hold(image)

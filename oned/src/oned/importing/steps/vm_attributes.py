@@ -51,7 +51,9 @@ class Fault(NamedTuple):
 
 def normalize(vm: Vm, secrets: tuple[str, ...]) -> list[Fault]:
     """Make a VM's TEMPLATE canonical, and return its faults."""
-    spec, faults, respelt = vm.spec, list[Fault](), list[Attribute]()
+    spec = vm.spec
+    faults = list[Fault]()
+    respelt = list[Attribute]()
     for name in spec.names():
         if name in attributes.VECTORS:
             changes = [(it, _changes(name, it, faults)) for it in spec.vectors(name)]

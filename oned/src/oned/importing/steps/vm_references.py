@@ -36,7 +36,10 @@ class References:
     """Collects the references of one VM that is not DONE."""
 
     def __init__(self, space: Workspace, draft: Draft, vm: Vm, uses: Uses) -> None:
-        self._space, self._draft, self._vm, self._uses = space, draft, vm, uses
+        self._space = space
+        self._draft = draft
+        self._vm = vm
+        self._uses = uses
 
     def add(self, leases: Leases, files: Mapping[str, Image]) -> None:
         """Record the references. ``files`` has the images of file datastores by their SOURCE."""
@@ -72,7 +75,8 @@ class References:
 
     def _file_images(self, vm: Vm, files: Mapping[str, Image]) -> None:
         """Find file images by their paths. OpenNebula does not protect them from deletion."""
-        system, context = hardware.section(vm, "OS"), hardware.section(vm, "CONTEXT")
+        system = hardware.section(vm, "OS")
+        context = hardware.section(vm, "CONTEXT")
         named = [(use, system.get(f"{use}_DS_SOURCE")) for use in ("KERNEL", "INITRD")]
         named += [("CONTEXT", it[1]) for it in _CONTEXT_FILE.finditer(context.get("FILES_DS", ""))]
         vm.spec.remove(file_images.VECTOR)
@@ -122,7 +126,8 @@ class References:
                 space.note(vm, f"The address range of NIC {nic['NIC_ID']} no longer exists")
 
     def _security_groups(self, vm: Vm) -> None:
-        known, own = self._space.held(SecurityGroup), [dict(it) for it in vm.spec.vectors("NIC")]
+        known = self._space.held(SecurityGroup)
+        own = [dict(it) for it in vm.spec.vectors("NIC")]
         for nic in own:
             named = filtering.group_ids(nic)
             for oid in sorted(named):

@@ -34,11 +34,13 @@ class Vms:
     def __init__(self, space: Workspace, leases: Leases) -> None:
         self.images: defaultdict[int, set[int]] = defaultdict(set)
         self.routers: defaultdict[int, set[int]] = defaultdict(set)
-        self._space, self._leases = space, leases
+        self._space = space
+        self._leases = leases
         self._ports: set[tuple[int, int]] = set()
 
     def convert(self) -> None:
-        space, oids = self._space, self._space.ids(Vm.KIND)
+        space = self._space
+        oids = self._space.ids(Vm.KIND)
         actions = schedules.read(space)
         converter = VmConverter(space, self._leases, Backups(space, actions), actions)
         deferred = []
@@ -64,13 +66,15 @@ class Vms:
         return VmRows(oid, body, [row[1:] for row in self._space.staging.rows("history", oid)])
 
     def _batches(self) -> Iterator[list[VmRows]]:
-        batch, size = list[VmRows](), 0
+        batch = list[VmRows]()
+        size = 0
         for oid, body in self._space.staging.rows(Vm.KIND.table):
             batch.append(rows := self._rows(oid, body))
             size += len(body) + sum(len(text) for _, text in rows.history)
             if size >= _BATCH_CHARACTERS:
                 yield batch
-                batch, size = [], 0
+                batch = []
+                size = 0
         yield batch
 
     def _book(self, oid: int, part: Part, uses: Uses) -> None:

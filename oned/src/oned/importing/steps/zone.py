@@ -38,7 +38,8 @@ _COUNTERS = {
 
 def begin(space: Workspace, version: str, place: Place | None) -> None:
     """Create a zone without objects. ``place`` is None if the old oned.conf is not known."""
-    target, own = space.target, place or Place()
+    target = space.target
+    own = place or Place()
     new = bootstrap_change(
         oneadmin=("", ""), serveradmin_password="", zone_endpoint="", server=None, now=space.now
     )
@@ -112,7 +113,8 @@ def _adapt_local_zone(space: Workspace, zone: Zone) -> None:
 
 def finish(space: Workspace) -> None:
     """Raise the counters so that no ID is reused, and report what was not imported."""
-    staging, last = space.staging, dict(space.staging.rows("pool_control"))
+    staging = space.staging
+    last = dict(space.staging.rows("pool_control"))
     for theirs, ours in _COUNTERS.items():
         highest = min(max([last.get(theirs, -1), *staging.keys(theirs)]), counters.OID_MAX)
         is_next = ours == SCHEDULES.name  # This counter is one ahead of its IDs.

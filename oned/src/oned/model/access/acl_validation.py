@@ -58,7 +58,8 @@ def _of_user(rule: Rule) -> Iterator[str]:
 
 
 def _of_resource(rule: Rule) -> Iterator[str]:
-    kinds, types = rule.resource & KINDS, rule.resource & _TYPES
+    kinds = rule.resource & KINDS
+    types = rule.resource & _TYPES
     if kinds.bit_count() > 1:
         yield "[resource] INDIVIDUAL (#), GROUP (@), CLUSTER (%) and ALL (*) bits are exclusive"
     if kinds & CLUSTER and types & ~_IN_CLUSTERS:

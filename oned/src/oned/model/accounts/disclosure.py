@@ -68,7 +68,8 @@ def keep_hidden(caller: Caller, oid: int, old: Template, new: Template) -> None:
     if secret and not caller.is_admin and oid != caller.uid and not new.get(TOKEN_PASSWORD):
         new.set(TOKEN_PASSWORD, secret)
     for name in SUNSTONE_VECTORS:
-        vector, stored = new.vector(name), old.vector(name)
+        vector = new.vector(name)
+        stored = old.vector(name)
         if vector and stored:
             masked = [it for it in SUNSTONE_SECRETS if vector.get(it) == _MASK and it in stored]
             if masked:

@@ -177,7 +177,8 @@ class Quotas:
             QuotaError: a limit is not a number, too low, or not allowed here; or it adds items
                 beyond ``ITEMS_MAX``.
         """
-        warnings, before = list(_TEMPLATE.warnings(template)), self._items()
+        warnings = list(_TEMPLATE.warnings(template))
+        before = self._items()
         if not any(template.vectors(section.item) for section in SECTIONS):
             warnings.append("No quota was changed: the text has none, such as VM = [ VMS = 5 ].")
         for section in SECTIONS:

@@ -44,7 +44,8 @@ Owner = Callable[[Kind, int], int]
 
 _RENAMED = {"net": "vnet", "marketplace": "market", "marketplaceapp": "marketapp"}
 _SYNONYMS = {"vn": "vnet", "app": "marketapp"}
-_ACL, _USER = "acl", "user"
+_ACL = "acl"
+_USER = "user"
 _ACCOUNTS = ("user_pool", "group_pool", rules.TABLE)
 
 

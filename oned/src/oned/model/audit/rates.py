@@ -56,6 +56,8 @@ class Rates:
         """Begin the next window if it is due. Return what was left out of the one that ends."""
         if now < self._ends:
             return Counter()
-        ended, self._left_out = self._left_out, Counter()
-        self._ends, self._counts = now + WINDOW_SECONDS, Counter()
+        ended = self._left_out
+        self._left_out = Counter()
+        self._ends = now + WINDOW_SECONDS
+        self._counts = Counter()
         return ended

@@ -24,7 +24,8 @@ from oned.model.tables.table import Table
 NOBODY = -1
 """The user of a record without one, and the owner of an object without one."""
 
-SUCCESS, REFUSED = "success", "refused"
+SUCCESS = "success"
+REFUSED = "refused"
 
 
 class Details(msgspec.Struct, omit_defaults=True):

@@ -231,7 +231,9 @@ class Call:
             is_time_sure=self.is_time_sure,
             clock_offsets=self.clock_offsets,
         )
-        copy.long_work, copy.charges, copy.reveal = self.long_work, self.charges, self.reveal
+        copy.long_work = self.long_work
+        copy.charges = self.charges
+        copy.reveal = self.reveal
         return copy
 
     def sliced(
@@ -279,7 +281,8 @@ class Call:
     @property
     def rules(self) -> Rules:
         """The access rules of the zone that the client has called, whichever zone runs the call."""
-        rules, forwarder = self.reader.rules, self.caller.zone_id
+        rules = self.reader.rules
+        forwarder = self.caller.zone_id
         return rules if forwarder < 0 else rules.in_zone(forwarder)
 
     @property
@@ -339,7 +342,8 @@ class Call:
         Raises:
             Failure: AUTHORIZATION, naming each right that is missing.
         """
-        rules, is_removal = self.rules, self.method.endswith(_REMOVALS)
+        rules = self.rules
+        is_removal = self.method.endswith(_REMOVALS)
         missing = [
             check
             for check in wanted
@@ -369,7 +373,10 @@ class Call:
     def own(self, new: T) -> T:
         """Make a new object the caller's, with the permissions of its umask."""
         caller = self.caller
-        new.uid, new.gid, new.uname, new.gname = caller.uid, caller.gid, caller.uname, caller.gname
+        new.uid = caller.uid
+        new.gid = caller.gid
+        new.uname = caller.uname
+        new.gname = caller.gname
         new.permissions = Permissions.from_umask(
             caller.umask,
             privileged=ONEADMIN in (caller.uid, caller.gid),

@@ -170,7 +170,8 @@ class Draft:
 
     def update(self, found: T) -> T:
         """Add an object that the call has loaded; it may still be modified."""
-        slot, kind = (type(found), found.oid), found.KIND
+        slot = (type(found), found.oid)
+        kind = found.KIND
         if slot not in self._objects and (found.oid,) in self._writes[kind.rows]:
             raise not_found(kind.word, found.oid)
         known = self._objects.setdefault(slot, found)
@@ -187,7 +188,8 @@ class Draft:
 
     def reinstate(self, recorded: T) -> T:
         """Add an object under the id that it has, in place of any version in the zone or draft."""
-        kind, oid = recorded.KIND, recorded.oid
+        kind = recorded.KIND
+        oid = recorded.oid
         self._objects[type(recorded), oid] = recorded
         self._set(kind.rows, (oid,), None)
         self.skip_ids(kind.table, oid)
@@ -207,7 +209,8 @@ class Draft:
     def find(self, table: Table[R], /, **where: Value) -> list[R]:
         """Like ``Table.find``, with the changes of this draft."""
         stored = table.find(self.call.reader, limit=None, **where)
-        writes, width = self._writes[table], len(table.key)
+        writes = self._writes[table]
+        width = len(table.key)
         if not writes:
             return stored
         written = [

@@ -147,7 +147,8 @@ def wrong_parameter(text: str, *, attribute: str = "", reason: str = "") -> Fail
 def not_found(word: str, oid: int) -> Failure:
     """The object, or for the id -1 any object of its kind, does not exist."""
     where = "Pool" if oid == -1 else f"[{oid}]"
-    text, reason = f"Error getting {word} {where}.", f"There is no {word} {oid}"
+    text = f"Error getting {word} {where}."
+    reason = f"There is no {word} {oid}"
     return Failure(Code.NO_EXISTS, text, oid, attribute=subjects.id_of(word), reason=reason)
 
 

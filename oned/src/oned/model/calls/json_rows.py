@@ -25,7 +25,8 @@ class JsonRows(Generic[V]):
     """The rows whose names begin with ``prefix``. Only ``get`` waits for pending changes."""
 
     def __init__(self, prefix: str, value_type: type[V]) -> None:
-        self._prefix, self._decoder = prefix, msgspec.json.Decoder(value_type)
+        self._prefix = prefix
+        self._decoder = msgspec.json.Decoder(value_type)
 
     def name(self, key: object) -> str:
         return f"{self._prefix}{key}"

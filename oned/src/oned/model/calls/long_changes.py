@@ -77,7 +77,8 @@ class _Recorder:
 
     def __init__(self, facts: Facts, last_id: Callable[[str], int | None]) -> None:
         self.observed = facts.observed
-        self._facts, self._last_id = facts, last_id
+        self._facts = facts
+        self._last_id = last_id
         self._rules = facts.rules
         self._answers: dict[tuple[str, Row], list[Row]] = {}
         self._ids: dict[str, int | None] = {}

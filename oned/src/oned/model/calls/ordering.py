@@ -23,7 +23,8 @@ def build(
 
     ``created`` is the object's creation time, needed because a restored database reuses ids.
     """
-    kind, sequence = subject.KIND.root, draft.new_id(orders.TABLE)
+    kind = subject.KIND.root
+    sequence = draft.new_id(orders.TABLE)
     order = Order(
         id=f"{sequence}-{draft.call.fresh[-12:]}",
         subject=f"{orders.name(kind, subject.oid)}-{created}",

@@ -38,7 +38,9 @@ def failed(
     response: bytes, kind: FailureKind, attribute: str = "", reason: str = ""
 ) -> FailedReply:
     reply = FailedReply(response)
-    reply.kind, reply.attribute, reply.reason = kind, attribute, reason
+    reply.kind = kind
+    reply.attribute = attribute
+    reply.reason = reason
     return reply
 
 
@@ -70,7 +72,8 @@ def kind_by_status(status: int) -> FailureKind:
 def received(code: int, text: str, kind: str | None = None, attribute: str = "") -> Failure:
     """Rebuild another server's failure. If that server states no kind, the text must tell."""
     if (known := read_kind(kind)) is None:
-        known, attribute = kind_by_wording(code, text), attribute_by_wording(text)
+        known = kind_by_wording(code, text)
+        attribute = attribute_by_wording(text)
     return Failure(_CODES.get(code, Code.INTERNAL), text, kind=known, attribute=attribute)
 
 

@@ -67,7 +67,8 @@ def check_stored(call: Call, source: PoolObject, extra: Template, *, is_trusted:
 @contextmanager
 def as_owner(call: Call, owner: Caller) -> Iterator[None]:
     """Use an owner's rights, quotas and names inside the block. ``Call.author`` stays."""
-    caller, call.caller = call.caller, owner
+    caller = call.caller
+    call.caller = owner
     try:
         yield
     finally:

@@ -65,8 +65,10 @@ class Authorship(Generic[T]):
         Raises:
             Failure: a user adds one to an administrator's text.
         """
-        old, new = self.find(call, former), self.find(call, found)
-        was_trusted, kept = self.is_trusted(call, former), old & new
+        old = self.find(call, former)
+        new = self.find(call, found)
+        was_trusted = self.is_trusted(call, former)
+        kept = old & new
         if call.author.is_admin or new == kept:
             return was_trusted or not kept
         if was_trusted:

@@ -41,7 +41,8 @@ def change_all(
     call: Call, model: type[T], oids: Collection[int], change: Callable[[T], None]
 ) -> Steps[None]:
     """Change objects that must all be in one entry, or refuse the call before any is parsed."""
-    kind, wanted = model.KIND, sorted(oids)
+    kind = model.KIND
+    wanted = sorted(oids)
     query = rows.loose(kind.table, _SIZE.format(table=kind.table))
     if int(call.reader.rows(*query(str(wanted)))[0][0] or 0) > REWRITTEN_MAX:
         raise internal_error(

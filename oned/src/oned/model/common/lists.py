@@ -113,7 +113,8 @@ class Listing:
             size += len(str(row[1])) + added.get(int(row[0] or 0), 0)
             if size >= characters:
                 yield found[start:end]
-                start, size = end, 0
+                start = end
+                size = 0
         yield found[start:]
 
 
@@ -156,7 +157,8 @@ def choose(
     Raises:
         Failure: the filter is invalid.
     """
-    conditions, parameters = [], list[Value]()
+    conditions = []
+    parameters = list[Value]()
     may_see = access.visible(
         call.caller, kind, call.rules, call.reader, only_own=filter_flag == MINE
     )

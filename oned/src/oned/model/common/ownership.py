@@ -89,7 +89,8 @@ def set_owner(draft: Draft, resource: Resource[T], oid: int, uid: int, gid: int)
     if group and gid != found.gid:
         wanted.append(needs(Right.USE, group, Group.KIND))
     call.authorize(*wanted)
-    kind, old = resource.kind, (found.uid, found.gid)
+    kind = resource.kind
+    old = (found.uid, found.gid)
     is_trusted = bool(resource.authorship and resource.authorship.is_trusted(call, found))
     if user:
         taken = objects.named(call.reader, kind, found.name, uid) if kind.per_owner else None
@@ -100,9 +101,11 @@ def set_owner(draft: Draft, resource: Resource[T], oid: int, uid: int, gid: int)
             )
         if uid != found.uid:
             resource.handed_over(found)
-        found.uid, found.uname = uid, user.name
+        found.uid = uid
+        found.uname = user.name
     if group:
-        found.gid, found.gname = gid, group.name
+        found.gid = gid
+        found.gname = group.name
     if user or group:
         resource.quota(call, found.uid, oid)(found)
     usage.move(draft, resource.usage(found), old=old, new=(found.uid, found.gid))

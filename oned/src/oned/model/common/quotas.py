@@ -48,7 +48,8 @@ class Limits:
         """Render in slices, since each image and network in use is an item."""
 
         def render(own: Call) -> Steps[list[str]]:
-            stored, found = self.holder.table.read_all(own.reader, oids), []
+            stored = self.holder.table.read_all(own.reader, oids)
+            found = []
             for oid in oids:
                 limits = usage_rows.joined(own.reader, self.holder, oid, stored.get(oid))
                 yield len(stored.get(oid, ""))

@@ -49,7 +49,8 @@ def check_own(call: Call, kind: Kind, new: Template, *, old: Template) -> None:
 
 def redacted(call: Call, kind: Kind, template: Template) -> Template:
     """A copy of the template without the attributes and items that are stored encrypted."""
-    paths, kept = encrypted_paths(call, kind), []
+    paths = encrypted_paths(call, kind)
+    kept = []
     for name, value, _ in template:
         if isinstance(value, Vector):
             items = {key: item for key, item in value.items() if f"{name}/{key}" not in paths}
@@ -70,8 +71,10 @@ def seal(draft: Draft, kind: Kind, new: Template, *, old: Template) -> None:
     given = encryption.values(new, paths)
     if not given:
         return
-    right, mark = find_key(call), attributes.read(call.reader, _MARK)
-    cipher, is_right = right or call.reader.cipher, right is not None
+    right = find_key(call)
+    mark = attributes.read(call.reader, _MARK)
+    cipher = right or call.reader.cipher
+    is_right = right is not None
     if not is_right and given == encryption.values(old, paths):
         return
     if cipher is None:
@@ -103,7 +106,8 @@ def shown(call: Call, model: type[T], body: str, *, clear: bool = False) -> str:
 
     What was stored before there was a key is encrypted on the way out.
     """
-    paths, values = encrypted_paths(call, model.KIND), stored_values(call, model.KIND, body)
+    paths = encrypted_paths(call, model.KIND)
+    values = stored_values(call, model.KIND, body)
     if not values:
         return body
     if (cipher := find_key(call)) is None:

@@ -52,7 +52,8 @@ def charge(draft: Draft, uid: int, gid: int, usage: Usage, *, check: bool = True
     """
     if not any(usage.values()):
         return
-    call, accounts = draft.call, list(_accounts(draft, uid, gid, usage))
+    call = draft.call
+    accounts = list(_accounts(draft, uid, gid, usage))
     if call.charges is not None:
         call.charges.append((uid, gid, usage))
     if check and max(usage.values()) > 0:
@@ -71,7 +72,8 @@ def quota_name(call: Call, need: Need) -> str:
 
 
 def _over_quota(call: Call, word: str, oid: int, need: Need) -> Failure:
-    uid, limit = call.caller.uid, float(need.limit)
+    uid = call.caller.uid
+    limit = float(need.limit)
     whose = "your" if (word, oid) == (User.KIND.word, uid) else f"the {word}'s"
     name = quota_name(call, need)
     amount = wording.size(limit) if wording.is_size(need.metric) else f"{limit:.10g}"

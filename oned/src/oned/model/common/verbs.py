@@ -52,7 +52,8 @@ from oned.template import Template
 
 T = TypeVar("T", bound=PoolObject)
 
-REPLACE, APPEND = 0, 1
+REPLACE = 0
+APPEND = 1
 DECRYPT = Parameter("decrypt", Type.BOOLEAN, default=False)
 
 
@@ -125,7 +126,8 @@ def register_info(
         header, body = found
         if resource.kind.type in IN_CLUSTERS and not call.caller.is_admin:
             whole = resource.model.parse(body)
-            header.cluster_ids, header.is_private = whole.cluster_ids, whole.is_private
+            header.cluster_ids = whole.cluster_ids
+            header.is_private = whole.is_private
         call.authorize(needs(Right.USE, header, resource.kind, lock=False))
         body = dangling.shown(call, resource.model, body)
         body = resource.show(call, oid, sealing.shown(call, resource.model, body, clear=decrypt))
@@ -148,7 +150,8 @@ def register_info(
 def show_pool(call: Call, resource: Resource[T], found: list[Row]) -> str:
     """Render objects for a list."""
     oids = [int(oid or 0) for oid, _ in found]
-    kind, shown = resource.kind, [str(body) for _, body in found]
+    kind = resource.kind
+    shown = [str(body) for _, body in found]
     if sealing.may_have_secrets(call, kind, shown):
         shown = [sealing.shown(call, resource.model, body) for body in shown]
     if resource.show_all and oids:
@@ -165,7 +168,8 @@ def show_pool(call: Call, resource: Resource[T], found: list[Row]) -> str:
 
 def listing(call: Call, resource: Resource[T], chosen: Chosen, *, has_parts: bool) -> Listing:
     """Build the list of these objects, with what other tables add to them."""
-    side_table, relations = resource.side_table, resource.kind.relations
+    side_table = resource.side_table
+    relations = resource.kind.relations
 
     def joined(oids: list[int]) -> Counter[int]:
         sizes = side_table.sizes(call, oids) if side_table else Counter()
@@ -221,7 +225,8 @@ def register_update(
         if resource.kind.last_counts:
             new = _last_ones(new)
         if how == APPEND:
-            added, new = new, Template.stored(found.template)
+            added = new
+            new = Template.stored(found.template)
             new.merge(added)
         resource.schema.tidy(new, found.template)
         _keep_restricted(call, resource.kind, new, found.template)
@@ -236,7 +241,8 @@ def register_update(
             )
         checks.validate(resource.schema, new, found.template)
         checks.refresh_warnings(resource.schema, new)
-        old, found.template = found.template, new
+        old = found.template
+        found.template = new
         resource.normalize_template(found)
         resource.after_update(call, found, old)
         sealing.seal(draft := Draft(call), resource.kind, new, old=old)
@@ -325,7 +331,8 @@ def register_rename(
             return
         required = right(call, "rename") if right else resource.rename_right
         call.authorize(needs(required, found, resource.kind))
-        kind, word = resource.kind, resource.kind.word
+        kind = resource.kind
+        word = resource.kind.word
         taken = objects.named(call.reader, kind, name, found.uid) if kind.taken_by else None
         if taken is not None:
             raise action_error(
@@ -382,7 +389,8 @@ def remove(draft: Draft, resource: Resource[T], found: T) -> None:
 
 
 def _remove(draft: Draft, resource: Resource[T], found: T) -> Steps[None]:
-    call, kind = draft.call, resource.kind.type
+    call = draft.call
+    kind = resource.kind.type
     for rule in scopes.rules_naming(call.rules.rules, call.membership, kind, found.oid):
         if not call.membership.writes_shared and not resource.is_shared:
             draft.put(scopes.CLEANUPS, scopes.Deleted(int(kind), found.oid))

@@ -38,7 +38,8 @@ class Progress(NamedTuple):
     detail: str = ""
 
 
-DONE, FAILED = "done", "failed"
+DONE = "done"
+FAILED = "failed"
 DETAIL_MAX = 2048
 
 JOBS = Table("federation_app_jobs", Job, level=LEVEL, shared=True)

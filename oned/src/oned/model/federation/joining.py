@@ -15,7 +15,8 @@ from oned.model.federation.log import Branch
 from oned.model.federation.membership import MemberZone
 from oned.model.federation.messages import Admission, Applicant, LinkError
 
-_SECRET_BYTES, _FINGERPRINT_BYTES = 16, 32
+_SECRET_BYTES = 16
+_FINGERPRINT_BYTES = 32
 _END = b"\n"
 
 
@@ -42,8 +43,10 @@ class Token:
         """
         prefix, _, word = text.strip().partition(FEDERATION_TOKEN_PREFIX)
         content = base64.b64decode(word + "=" * (-len(word) % 4), b"-_", validate=True)
-        secret, rest = content[:_SECRET_BYTES], content[_SECRET_BYTES:]
-        fingerprint, rest = rest[:_FINGERPRINT_BYTES], rest[_FINGERPRINT_BYTES:]
+        secret = content[:_SECRET_BYTES]
+        rest = content[_SECRET_BYTES:]
+        fingerprint = rest[:_FINGERPRINT_BYTES]
+        rest = rest[_FINGERPRINT_BYTES:]
         addresses = HostPorts().parse(rest.decode())
         if prefix or not addresses or not rest.endswith(_END):
             raise ValueError("no token")

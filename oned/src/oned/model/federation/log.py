@@ -154,7 +154,8 @@ class Version(Struct, frozen=True):
 
 
 def version(reader: Reader) -> Version:
-    copy, last = replica(reader), head(reader) or Position(0, "")
+    copy = replica(reader)
+    last = head(reader) or Position(0, "")
     reached = copy.reached if copy.reached and copy.reached.sequence > last.sequence else last
     return Version(copy.branch, reached, copy.is_partial)
 
@@ -207,7 +208,8 @@ def following(last: Position | None, draft: Record, salt: str = "") -> Record:
 
 def append(reader: Reader, records: Sequence[Record]) -> list[Statement]:
     """Store records after the last one, and delete the oldest beyond the log's limits."""
-    total, statements = sum(_number(found[2]) for found in reader.rows(*_HEAD())), []
+    total = sum(_number(found[2]) for found in reader.rows(*_HEAD()))
+    statements = []
     for record in records:
         body = msgspec.json.encode(record).decode()
         total += len(body)

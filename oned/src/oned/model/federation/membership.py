@@ -216,7 +216,8 @@ def members(reader: Reader) -> list[MemberZone]:
     if (epoch := own.epoch) is None:
         return []
     known = {each.zone_id: own.followed(each) for each in MEMBERS.find(reader) if own.trusts(each)}
-    stored, master = known.get(epoch.master.zone_id), own.followed(epoch.master)
+    stored = known.get(epoch.master.zone_id)
+    master = own.followed(epoch.master)
     if own.trusts(master) and not (stored and stored.certificate == master.certificate):
         known[master.zone_id] = master  # Its row has yet to arrive.
     return list(known.values())

@@ -34,7 +34,8 @@ class Usual(NamedTuple):
     def of(cls, *forms: str, read: Callable[[list[str]], Any]) -> Usual:
         """For an element of fixed shapes, with ``{}`` for each text. No text is empty."""
         text = r"[^<>&\r]++"
-        either, texts = "|".join(forms).replace("{}", text), re.compile(f">({text})").findall
+        either = "|".join(forms).replace("{}", text)
+        texts = re.compile(f">({text})").findall
         return cls(f"({either})", lambda stored: read(texts(stored)))
 
 
@@ -72,10 +73,8 @@ class Element(NamedTuple):
 
 def writer(elements: Sequence[Element]) -> Callable[[object], str]:
     """Return a function that renders these elements of an object. There must be several."""
-    writes, values = (
-        [it.write for it in elements],
-        attrgetter(*[it.name or "oid" for it in elements]),
-    )
+    writes = [it.write for it in elements]
+    values = attrgetter(*[it.name or "oid" for it in elements])
     return lambda found: "".join(map(call, writes, values(found)))
 
 

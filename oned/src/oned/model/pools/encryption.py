@@ -45,7 +45,8 @@ class AttributeCipher:
         """Encrypt ``text``, unless it is empty or encrypted already."""
         if not text or self.open(text) is not None:
             return text
-        padder, encryptor = PKCS7(8 * _BLOCK).padder(), self._ciphers[0].encryptor()
+        padder = PKCS7(8 * _BLOCK).padder()
+        encryptor = self._ciphers[0].encryptor()
         padded = padder.update(text.encode()) + padder.finalize()
         return base64.b64encode(encryptor.update(padded) + encryptor.finalize()).decode()
 
@@ -58,7 +59,8 @@ class AttributeCipher:
         if not sealed or len(sealed) % _BLOCK:
             return None
         for cipher in self._ciphers:
-            decryptor, unpadder = cipher.decryptor(), PKCS7(8 * _BLOCK).unpadder()
+            decryptor = cipher.decryptor()
+            unpadder = PKCS7(8 * _BLOCK).unpadder()
             padded = decryptor.update(sealed) + decryptor.finalize()
             with suppress(ValueError, TemplateError):
                 text = (unpadder.update(padded) + unpadder.finalize()).decode()

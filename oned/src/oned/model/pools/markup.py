@@ -19,7 +19,8 @@ Span: TypeAlias = tuple[int, int, int, int]
 USUAL_CDATA = r"<!\[CDATA\[([^\]\r]*+)\]\]>"
 """A pattern that is exact and quick, because it leaves every text with a bracket to ``find``."""
 
-_OPEN, _CLOSE = "<![CDATA[", "]]>"
+_OPEN = "<![CDATA["
+_CLOSE = "]]>"
 _TAG = re.compile(rf"[^<]*+<([^\s/>!]++)[^>]*+>()(?:(?:{USUAL_CDATA}|[^<]*+)()</)?")
 _ODD_CDATA = re.compile(r"<!\[CDATA\[[^<\]]*+(?!\]\]></)")
 _PIECE = re.compile(r"<!\[CDATA\[(.*?)\]\]>|([^<]++)|<.*", re.DOTALL)
@@ -55,13 +56,17 @@ def element_at(body: str, at: int) -> tuple[str, Span] | None:
     """
     if not (tag := _TAG.match(body, at)):
         return None
-    name, start, inner = tag[1], tag.start(1) - 1, tag.end(2)
+    name = tag[1]
+    start = tag.start(1) - 1
+    inner = tag.end(2)
     if body[inner - 2] == "/":
         return name, (start, inner, inner, inner)
     if (end := tag.end(4)) >= 0:  # It has only text.
         return name, (start, inner, end, tag.end() + len(name) + 1)
-    opening, closing = f"<{name}>", f"</{name}>"
-    nested, end = start, find(body, closing, inner)
+    opening = f"<{name}>"
+    closing = f"</{name}>"
+    nested = start
+    end = find(body, closing, inner)
     while end >= 0 and (nested := find(body, opening, nested + 1, end)) >= 0:
         end = find(body, closing, end + 1)
     if end < 0:
@@ -98,7 +103,8 @@ def _character(found: re.Match[str]) -> str:
 
 def spliced(body: str, changes: Iterable[tuple[int, int, str]]) -> str:
     """Replace stretches of a body, each given by start, end and new XML, in ascending order."""
-    parts, at = list[str](), 0
+    parts = list[str]()
+    at = 0
     for start, end, new in changes:
         if start >= at:  # Otherwise it was inside the one before.
             parts += body[at:start], new

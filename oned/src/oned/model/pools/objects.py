@@ -288,8 +288,10 @@ class PoolObject:
 @lru_cache(maxsize=128)
 def _parse_shared(of: ObjectType, text: str) -> tuple[dict[str, Any], list[tuple[str, _Maker]]]:
     """Return the immutable values of a body, and what makes the others for each copy."""
-    kind, body = MODELS[of].KIND, Body(text)
-    fixed, makers = {"unknown_xml": body.other_than(kind.tags)}, list[tuple[str, _Maker]]()
+    kind = MODELS[of].KIND
+    body = Body(text)
+    fixed = {"unknown_xml": body.other_than(kind.tags)}
+    makers = list[tuple[str, _Maker]]()
     for name, element in {each.name: each for each in kind.elements if each.name}.items():
         value: Any = element.read(body)
         if isinstance(value, int | str | Permissions | None) or element.is_immutable:

@@ -44,7 +44,8 @@ def _pattern(element: Element) -> str:
     if element.usual:
         return element.usual.pattern
     # Outside of CDATA, the next mention of its name must be its end tag.
-    tag, cdata = element.tag, _uncaptured(markup.USUAL_CDATA).removeprefix("<")
+    tag = element.tag
+    cdata = _uncaptured(markup.USUAL_CDATA).removeprefix("<")
     return rf"(<{tag}>(?:[^!{tag[0]}]++|(?!{tag}>){tag[0]}|{cdata})*(?<=</){tag}>)"
 
 
@@ -132,7 +133,8 @@ class BodyPath:
 
     def _walk(self, body: str, at: int, depth: int, last: int) -> Iterator[Span]:
         """Follow the steps from one on, among siblings, until no match can follow ``last``."""
-        skip, names = self._skips[depth], self._names[depth]
+        skip = self._skips[depth]
+        names = self._names[depth]
         is_deepest = depth + 1 == len(self._steps)
         while at <= last and (found := markup.element_at(body, skip(body, at).end())):
             name, (_, inner, _, at) = found
@@ -250,7 +252,8 @@ class BodyPath:
 
     def written(self, value: Any) -> str:
         """Return XML that a body contains if the path has this value. Others may contain it too."""
-        element, name = self._elements[self._at], self._names[-1][0]
+        element = self._elements[self._at]
+        name = self._names[-1][0]
         if len(self._steps) == 1:
             return element.write(value)
         encode = xml.cdata if element.is_template else xml.escape

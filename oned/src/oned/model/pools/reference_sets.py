@@ -76,7 +76,8 @@ class ReferenceSet(MutableSet[int]):
 
     def bind(self, reader: Reader, relation: str, owner_id: int) -> None:
         """Include the rows of a stored owner."""
-        self._reader, self._owner = reader, (relation, owner_id)
+        self._reader = reader
+        self._owner = (relation, owner_id)
 
     def __contains__(self, member: object) -> bool:
         if member in self.added or member in self.inline:

@@ -31,7 +31,8 @@ def matching(
         among: the IDs to look at, instead of all.
         form: ``rows.loose`` if the search must not wait for changes of the table.
     """
-    table, ids = model.KIND.table, () if among is None else (str(sorted(among)),)
+    table = model.KIND.table
+    ids = () if among is None else (str(sorted(among)),)
     chosen = " AND oid IN (SELECT value FROM json_each(?))" if ids else ""
     sql = f"SELECT oid FROM {table} WHERE instr(body, ?){chosen} ORDER BY oid"  # noqa: S608
     for (oid,) in reader.rows(*form(table, sql)(stored, *ids)):

@@ -42,7 +42,8 @@ class Attached(Table[OfUser | OfGroup]):
 
     def sizes(self, reader: Reader, oids: Iterable[int]) -> Counter[int]:
         """Return the bytes of the bodies, by id."""
-        key, numbers = self.key[0], ", ".join([str(int(oid)) for oid in oids])
+        key = self.key[0]
+        numbers = ", ".join([str(int(oid)) for oid in oids])
         found = reader.rows(
             f"SELECT {key}, length(CAST(body AS BLOB)) FROM {self.name} WHERE {key} IN ({numbers})"  # noqa: S608
         )

@@ -17,7 +17,8 @@ from oned.model.tables.table import Table
 TABLE = "open_orders"
 ROWS = Table(TABLE, Attribute, level=Level.VMS, shared=False)
 
-SSH, DUMMY = "ssh", "dummy"
+SSH = "ssh"
+DUMMY = "dummy"
 
 
 class Target(NamedTuple):

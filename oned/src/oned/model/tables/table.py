@@ -45,11 +45,15 @@ class Layout:
         level: int,
         shared: bool | None = None,
     ) -> None:
-        self.name, self.columns, self.level, self.shared = name, columns, level, shared
+        self.name = name
+        self.columns = columns
+        self.level = level
+        self.shared = shared
         self.key, rest = columns[:key], columns[key:]
         self._lookups = tuple(dict.fromkeys((self.key, *lookups)))
         self._select = f"SELECT {', '.join(columns)} FROM {name}"
-        where, marks = _where(self.key), ", ".join("?" * len(columns))
+        where = _where(self.key)
+        marks = ", ".join("?" * len(columns))
         self.select_one = self._form(self._select + where, self.key, [self.key]).sql
         self._insert = self._form(
             f"INSERT INTO {name} ({', '.join(columns)}) VALUES ({marks})", columns
@@ -82,7 +86,8 @@ class Layout:
 
     def update(self, row: Row, before: Row = ()) -> Statement:
         """Render an UPDATE; a shorter one, which spares the indexes, if only the body changes."""
-        width, at = len(self.key), self.body_at
+        width = len(self.key)
+        at = self.body_at
         if at and row[:at] == before[:at] and row[at + 1 :] == before[at + 1 :]:
             return Statement(self.update_body, (row[at], *row[:width]))
         return Statement(self._update.sql, row[width:] + row[:width])
@@ -169,7 +174,9 @@ class Table(Layout, Generic[R]):
             each[: end + 1] for each in (columns[:key], *indexes) for end in range(len(each))
         ]
         super().__init__(name, columns, key=key, lookups=prefixes, level=level, shared=shared)
-        self.row, self.indexes, self.has_counter = row, indexes, has_counter
+        self.row = row
+        self.indexes = indexes
+        self.has_counter = has_counter
         self.unique = unique or {}
         self._make: Callable[[Sequence[Value]], R] = cast("Any", row)._make
         self._finders = {frozenset(by): (by, self._finder(by)) for by in ((), *prefixes)}

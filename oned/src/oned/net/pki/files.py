@@ -117,7 +117,8 @@ def resolved(path: Path) -> Iterator[Path]:
 
         found = look_up(path.anchor or ".", None)
         for name in path.relative_to(path.anchor).parts:
-            parent, found = found, look_up(name, found, os.O_NOFOLLOW)
+            parent = found
+            found = look_up(name, found, os.O_NOFOLLOW)
             if stat.S_ISLNK(os.fstat(found).st_mode):
                 found = look_up(name, parent)
                 if os.fstat(parent).st_uid not in (0, os.geteuid(), os.fstat(found).st_uid):

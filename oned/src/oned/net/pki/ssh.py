@@ -61,7 +61,8 @@ def install(directory: Path, files: Mapping[str, bytes], *, backup_suffix: str) 
     Raises:
         PeerError: one cannot be written.
     """
-    own, backups = read(directory), []
+    own = read(directory)
+    backups = []
     for name in differing(directory, files):
         _create_directory(directory)
         if name in own:

@@ -61,7 +61,8 @@ class Assessment:
         self, now: float, known: Iterable[Finding], peers: Mapping[str, FitnessReport]
     ) -> None:
         """Ask all probes, and add their findings to those that are ``known``."""
-        found, self.facts = list(known), {}
+        found = list(known)
+        self.facts = {}
         for probe in self.probes:
             with self._guarded(probe):
                 if (facts := probe.facts()) is not None:
@@ -89,7 +90,8 @@ class Assessment:
 
     def _set_problems(self, current: tuple[Finding, ...]) -> None:
         """Replace the problems, and log those that have begun or ended."""
-        before, self.problems = {finding.name for finding in self.problems}, current
+        before = {finding.name for finding in self.problems}
+        self.problems = current
         for finding in current:
             if finding.name not in before:
                 log = _log.warning if finding.severity else _log.info

@@ -47,9 +47,12 @@ class Exchange:
         clock: ZoneClock,
         own: Callable[[Timing], FitnessReport],
     ) -> None:
-        self._replica, self._connections = replica, connections
-        self._now, self._wall = runtime.now, runtime.wall
-        self._clock, self._own = clock, own
+        self._replica = replica
+        self._connections = connections
+        self._now = runtime.now
+        self._wall = runtime.wall
+        self._clock = clock
+        self._own = own
         self._heard: dict[str, _Heard] = {}
         self.transfers: dict[str, Attempt] = {}
         self.on_report: Callable[[str, FitnessReport], None] = lambda _name, _report: None
@@ -75,7 +78,8 @@ class Exchange:
 
     def broadcast(self) -> None:
         """Send all members the report, and forget what is no longer of use."""
-        now, members = self._now(), self._replica.core.configuration.members
+        now = self._now()
+        members = self._replica.core.configuration.members
         self._heard = {it.name: self._heard[it.name] for it in members if it.name in self._heard}
         last = sorted(self.transfers.items(), key=lambda it: it[1])[-TRANSFERS_KEPT:]
         self.transfers = {key: it for key, it in last if now - it.at < WINDOW_SECONDS}
@@ -90,7 +94,8 @@ class Exchange:
     def received(self, link: Link, report: FitnessReport) -> None:
         if link.refused or self._link(link.name) is None:
             return
-        now, timing = self._now(), report.timing
+        now = self._now()
+        timing = report.timing
         is_first = link.name not in self.fresh()
         self._heard[link.name] = _Heard(report, now)
         self.on_report(link.name, report)

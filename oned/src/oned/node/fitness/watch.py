@@ -55,8 +55,12 @@ class FitnessWatch:
         runtime: Runtime,
         transfer: Callable[[ServerId], Awaitable[bool]],
     ) -> None:
-        self._replica, self._status, self._settings = replica, status, settings
-        self._name, self._now, self._transfer = settings.name, runtime.now, transfer
+        self._replica = replica
+        self._status = status
+        self._settings = settings
+        self._name = settings.name
+        self._now = runtime.now
+        self._transfer = transfer
         store = replica.store
         memory = clock_file.read(store.path) if store.was_here else None
         self._clock_file = clock_file.Writer(store.path)
@@ -108,7 +112,8 @@ class FitnessWatch:
         return best if fittest is None else fittest.server_id
 
     def overview(self) -> Overview:
-        core, reports = self._replica.core, self.exchange.fresh()
+        core = self._replica.core
+        reports = self.exchange.fresh()
         leader = core.configuration.get(core.leader_id)
         stays = self._choice.stays if core.is_leading else ""
         if leader is not None and leader.name in reports:
@@ -185,14 +190,17 @@ class FitnessWatch:
             self._status.fail(error)
 
     def _assess(self) -> None:
-        core, now, reports = self._replica.core, self._now(), self.exchange.fresh()
+        core = self._replica.core
+        now = self._now()
+        reports = self.exchange.fresh()
         members = () if self._settings.solo else core.configuration.members
         voters = [it.name for it in members if it.voter]
         if self._settings.solo:
             voters = [self._name]
         self.clock.tick(voters, list(filter(self.exchange.is_unknown, voters)))
         self._assessment.renew(now, self._own_findings(reports), reports)
-        findings, rivals = self._assessment.findings, self._rivals()
+        findings = self._assessment.findings
+        rivals = self._rivals()
         self._troubled_at = {
             it.server_id: now if impairing(it.findings or ()) else it.troubled_at for it in rivals
         }
@@ -237,7 +245,8 @@ class FitnessWatch:
         yield from contact.findings(self._name, hears, voters)
 
     def _rivals(self) -> list[Rival]:
-        core, reports = self._replica.core, self.exchange.fresh()
+        core = self._replica.core
+        reports = self.exchange.fresh()
         voters = {it.name: it.server_id for it in core.configuration.members if it.voter}
         rivals = []
         for name, server_id in voters.items():
@@ -281,9 +290,11 @@ class FitnessWatch:
         return ()
 
     async def _hand_over(self, to: ServerId) -> None:
-        now, term = self._now(), self._replica.core.term
+        now = self._now()
+        term = self._replica.core.term
         findings = impairing(self._assessment.findings)
-        names, causes = [it.name for it in findings], tuple(map(cause, findings))
+        names = [it.name for it in findings]
+        causes = tuple(map(cause, findings))
         _log.warning("handing leadership to a fitter server", to=to, impairments=names)
         self._transfers_made += 1
         self.exchange.transfers[f"{term}.{self._transfers_made}"] = Attempt(now, causes)

@@ -254,7 +254,8 @@ def _check(frame: Frame) -> None:
         if not NO_SERVER <= getattr(frame, name) <= NUMBER_MAX:
             raise PeerError(f"{type(frame).__name__}: {name} is out of range")
     if isinstance(frame, FitnessReport):
-        timing, ages = frame.timing, [each.age_seconds for each in frame.transfers]
+        timing = frame.timing
+        ages = [each.age_seconds for each in frame.transfers]
         times = (timing.sent, timing.wall, timing.echo or 0.0, timing.held, frame.uptime, *ages)
         *belief, leap = astuple(timing.belief) if timing.belief else (None,)
         if not all(abs(each or 0) <= NUMBER_MAX for each in (*times, *belief, *(leap or ()))):
@@ -262,8 +263,10 @@ def _check(frame: Frame) -> None:
     elif isinstance(frame, AppendRequest):
         if not 0 <= frame.lease <= LEASE_SECONDS_MAX:
             raise PeerError("AppendRequest: lease is out of range")
-        index, term = frame.prev_index, frame.prev_term
+        index = frame.prev_index
+        term = frame.prev_term
         for entry in frame.entries:
             if entry.index != index + 1 or not term <= entry.term <= frame.term:
                 raise PeerError("AppendRequest: the entries do not follow each other")
-            index, term = entry.index, entry.term
+            index = entry.index
+            term = entry.term

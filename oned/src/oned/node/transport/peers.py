@@ -121,7 +121,8 @@ class Peers:
     ) -> None:
         self._now = sources.now
         self._name = name
-        self._host, self._port = host, port
+        self._host = host
+        self._port = port
         self._events = events
         files = (pki.AUTHORITY_CERTIFICATE, f"{name}.crt", f"{name}.key")
         self.zone_uuid = pki.identity(directory / f"{name}.crt").zone_uuid
@@ -264,7 +265,8 @@ class Peers:
         while True:
             try:
                 if await self._connect(name, address):
-                    pause, said = backoff.first, ""
+                    pause = backoff.first
+                    said = ""
             except (aiohttp.ClientError, OSError, TimeoutError, PeerError) as error:
                 if describe(error) != said:
                     said = describe(error)
@@ -350,7 +352,8 @@ class Peers:
         if len(links) > LINKS_A_PEER:
             self._close_soon(links[0])
         since = self._now()
-        refusal, farewell = "", None
+        refusal = ""
+        farewell = None
         if self._events.is_listed(link.name):
             link.send(self._events.hello(link.name))
         try:
@@ -407,7 +410,8 @@ class Peers:
     def _greeted(self, link: Link, hello: Hello) -> None:
         if hello.protocol != codec.PROTOCOL:
             raise PeerError(f"it speaks protocol {hello.protocol}, this server {codec.PROTOCOL}")
-        is_new, link.hello = link.hello is None, hello
+        is_new = link.hello is None
+        link.hello = hello
         self._events.link_opened(link)
         if is_new and not self._events.is_listed(link.name):
             link.send(self._events.hello(link.name))
@@ -416,7 +420,8 @@ class Peers:
 
     async def _watch_leader(self) -> None:
         """Report a leader whose machine has died: see ``silence``."""
-        watched, suspicion = None, None
+        watched = None
+        suspicion = None
         while True:
             name = self._events.leader()
             links = self._links.get(name, ()) if name else ()
@@ -424,7 +429,8 @@ class Peers:
             verdict = silence.judge(
                 self._events.timers(), states, suspicion if name == watched else None
             )
-            watched, suspicion = name, verdict.suspicion
+            watched = name
+            suspicion = verdict.suspicion
             if verdict.knock:
                 for link in links:
                     link.knock()

@@ -139,7 +139,8 @@ async def _received(request: web.Request) -> AsyncIterator[bytes]:
 async def _blocks(path: Path, offset: int, deadline: asyncio.Timeout) -> AsyncIterator[bytes]:
     """Yield the rest of a file at the rate limit. Each block extends the deadline."""
     loop = asyncio.get_running_loop()
-    started, sent = loop.time(), 0
+    started = loop.time()
+    sent = 0
     with path.open("rb") as file:
         file.seek(offset)
         while block := await loop.run_in_executor(None, file.read, BLOCK):

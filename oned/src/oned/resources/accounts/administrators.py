@@ -56,7 +56,8 @@ def rules_of(uid: int, gid: int) -> tuple[Rule, ...]:
 
 
 def _obtain(call: Call, oid: int, uid: int) -> Group:
-    group, user = call.load(Group, oid), call.load(User, uid)
+    group = call.load(Group, oid)
+    user = call.load(User, uid)
     call.authorize(needs(Right.ADMIN, group, Group.KIND), needs(Right.ADMIN, user, User.KIND))
     return group
 
@@ -101,7 +102,8 @@ def revoke(draft: Draft, oid: int, uid: int) -> None:
     A rule that does not name the group (creating virtual routers) stays while the user administers
     another one.
     """
-    call, wanted = draft.call, rules_of(uid, oid)
+    call = draft.call
+    wanted = rules_of(uid, oid)
     *_, create_routers, manage_group = wanted
     elsewhere = any(
         rule.user == manage_group.user

@@ -72,7 +72,8 @@ def _subject(user: User, token: str) -> str:
 
 def _keep(call: Call, user: User, token: str, period: int, egid: int) -> str:
     """Add a token to ``user`` and return it; one that is renewed keeps its group."""
-    caller, before = call.caller, len(user.body())
+    caller = call.caller
+    before = len(user.body())
     if egid == users.NO_EGID:
         egid = next((known.egid for known in user.tokens if known.token == token), egid)
     if egid != users.NO_EGID and not caller.is_admin:

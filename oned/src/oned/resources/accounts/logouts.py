@@ -70,7 +70,8 @@ def _logout(call: Call, login_id: str) -> int:
     uid = call.load(User, call.caller.uid).oid
     with Draft(call) as draft:
         row = draft.get(LOGOUTS, uid) or Logouts(uid)
-        ended, horizon = sorted({*row.body.split(), login_id}), row.horizon
+        ended = sorted({*row.body.split(), login_id})
+        horizon = row.horizon
         if len(ended) > KEPT:
             # An ID from the future must not end logins that have yet to be made.
             horizon = max(horizon, min(ended.pop(0), f"{call.now:010}"))

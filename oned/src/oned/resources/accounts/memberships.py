@@ -75,7 +75,9 @@ def change_primary(draft: Draft, oid: int, gid: int) -> None:
         return
     if gid not in user.groups:
         check_room(call, group)
-    old_gid, user.gid, user.gname = user.gid, gid, group.name
+    old_gid = user.gid
+    user.gid = gid
+    user.gname = group.name
     draft.update(group).users.add(oid)
     # A user keeps the old group only if the new one was a secondary one already.
     if draft.update(user).add_group(gid):

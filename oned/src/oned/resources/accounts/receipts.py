@@ -97,7 +97,8 @@ def record(call: Call, uid: int, key: str, answer: int) -> None:
     """Add a user's receipt to the call's changes."""
     draft = Draft(call)
     row = _at(draft.get(RECEIPTS, uid) or Receipts(uid), call.now)
-    answers, horizon = json.loads(row.body) | {key: answer}, row.horizon
+    answers = json.loads(row.body) | {key: answer}
+    horizon = row.horizon
     if len(answers) > KEPT:
         del answers[oldest := min(answers)]
         # A key from the future must not refuse the calls that have yet to be made.

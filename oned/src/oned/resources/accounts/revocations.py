@@ -77,7 +77,8 @@ def revoke(call: Call, user: User, subject: str, prepared: str) -> None:
     """
     key = ("a" if subject == ACCOUNT else "t") + (prepared or new_stamp(call))
     denial = Denial(user.oid, subject, user.name, key, call.caller.uid)
-    is_recorded, is_forwarded = are_recorded(call.reader), call.caller.zone_id >= 0
+    is_recorded = are_recorded(call.reader)
+    is_forwarded = call.caller.zone_id >= 0
     with Draft(call) as draft:
         if is_recorded and not (call.membership.writes_shared or is_forwarded):
             _store(draft, denial)
@@ -98,7 +99,8 @@ def _store(draft: Draft, denial: Denial) -> None:
 
 
 def _check_room(call: Call) -> None:
-    caller, count = call.caller, DENIALS.count(call.reader)
+    caller = call.caller
+    count = DENIALS.count(call.reader)
     if caller.is_admin:
         is_full = count >= DENIALS_MAX
     else:

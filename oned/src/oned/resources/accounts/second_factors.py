@@ -194,7 +194,8 @@ def _reset(call: Call, oid: int) -> int:
     _require_level(call, "Resetting a second factor")
     if not factors.has_one(user):
         return oid
-    user.factor, user.stamp = Factor(), revocations.new_stamp(call)
+    user.factor = Factor()
+    user.stamp = revocations.new_stamp(call)
     for name in factors.SUNSTONE_VECTORS:
         if vector := user.template.vector(name):
             gone = (*factors.SUNSTONE_SECRETS, factors.WEBAUTHN)

@@ -119,7 +119,8 @@ def register(registry: Registry) -> None:
 
 
 def _allocate(call: Call, name: str, password: str, driver: str, group_ids: tuple[int, ...]) -> int:
-    caller, driver = call.caller, _DRIVER.canonical(driver) or CORE_DRIVER
+    caller = call.caller
+    driver = _DRIVER.canonical(driver) or CORE_DRIVER
     wanted = [create(User.KIND)]
     for gid in dict.fromkeys(group_ids):
         group = call.load(Group, gid)

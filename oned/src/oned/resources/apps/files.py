@@ -67,7 +67,8 @@ def _copier(call: Call, image: Image, market: Marketplace) -> tuple[Datastore, T
 
 def new_source(call: Call, app: App, market: Marketplace) -> str:
     if market.market_mad == HTTP:
-        base, prefix = market.template.get("BASE_URL").rstrip("/"), "app"
+        base = market.template.get("BASE_URL").rstrip("/")
+        prefix = "app"
     else:
         base = f"s3://{market.template.get('BUCKET')}"
         prefix = market.template.get("APP_PREFIX") or "marketapp"
@@ -129,7 +130,8 @@ def abandon(draft: Draft, app: App) -> None:
 def withdraw(draft: Draft, oid: int) -> None:
     """Delete the order of an app that may be gone, and release its image."""
     draft.delete(orders.ROWS, orders.name(App.KIND.root, oid))
-    reader, stored = draft.call.reader, _PUBLISHED_AS.written(oid)
+    reader = draft.call.reader
+    stored = _PUBLISHED_AS.written(oid)
     for found in search.matching(reader, Image, stored, lambda it: oid in it.app_clones):
         image = draft.edit(Image, found.oid)
         image.app_clones.discard(oid)
@@ -138,7 +140,8 @@ def withdraw(draft: Draft, oid: int) -> None:
 
 def finish(draft: Draft, row: OpenOrder, result: Result) -> None:
     """Apply the result of an app's open order, or keep it for the master of the federation."""
-    call, is_done = draft.call, result["outcome"] == "done"
+    call = draft.call
+    is_done = result["outcome"] == "done"
     if is_done:
         detail = result["details"]["md5"] if row.purpose == PUBLISH else ""
     else:
@@ -159,7 +162,8 @@ def conclude(draft: Draft, app: App, purpose: str, detail: str, *, is_done: bool
     """Unlock or remove an app. ``detail`` is its file's MD5, or the reason for a failure."""
     call = draft.call
     if purpose == PUBLISH and is_done:
-        app.md5, app.state = detail, AppState.READY
+        app.md5 = detail
+        app.state = AppState.READY
     elif purpose == PUBLISH:
         _fail(call, app, f"Error importing app into marketplace: {detail}")
     elif is_done or purpose == FORCED or not _has_market(call, app):

@@ -102,7 +102,9 @@ def follow(call: Call, oid: int) -> None:
     """Bring an app's order in line with its job. A repetition changes nothing."""
     if _is_copying(call):
         return
-    job, former, draft = of(call, oid), PROGRESS.get(call.reader, oid), Draft(call)
+    job = of(call, oid)
+    former = PROGRESS.get(call.reader, oid)
+    draft = Draft(call)
     if job is None or job.zone_id != call.zone_id:
         files.withdraw(draft, oid)
         draft.delete(PROGRESS, oid)

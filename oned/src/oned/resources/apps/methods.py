@@ -81,7 +81,8 @@ def _allocate(
     call: Call, given: TemplateArgument, market_id: int, prepared: str | None = None
 ) -> int:
     """``prepared`` comes from a slave, which has checked the caller's rights."""
-    market, image = call.load(Marketplace, market_id), None
+    market = call.load(Marketplace, market_id)
+    image = None
     if prepared is None:
         app, _ = _checked(call, given, market)
     else:
@@ -96,7 +97,8 @@ def _allocate(
             image = files.origin(call, app, market)
         origin = image or local
         app.source = files.new_source(call, app, market)
-        app.size, app.format = origin.size, origin.format
+        app.size = origin.size
+        app.format = origin.format
         if image and not call.membership.epoch:
             files.order_copy(draft, app, market, image)
         else:
@@ -111,7 +113,9 @@ def _prepare(call: Call, given: TemplateArgument, market_id: int) -> str:
     local = _Local([(name, it if isinstance(it, str) else dict(it)) for name, it, _ in source])
     if app.type == AppType.IMAGE:
         image = files.origin(call, app, market)
-        local.size, local.format, local.regtime = image.size, image.format, image.regtime
+        local.size = image.size
+        local.format = image.format
+        local.regtime = image.regtime
     return msgspec.json.encode(local).decode()
 
 
@@ -151,7 +155,8 @@ def _new(call: Call, given: TemplateArgument, market: Marketplace) -> App:
 
 def _check_author(call: Call, app: App) -> Template:
     """Only an administrator's privileged values get into an app, perhaps from a VM template."""
-    source, suspect = Template(), authorship.Values()
+    source = Template()
+    suspect = authorship.Values()
     if (oid := checks.optional(app.template, FROM_TEMPLATE, types.Integer(), None)) is not None:
         original = call.load_authorized(vm_templates.VmTemplate, oid, Right.USE, lock=False)
         source = original.template
@@ -194,7 +199,8 @@ def _from_template(call: Call, new: Template, market: Marketplace) -> App:
 
 def _delete(call: Call, oid: int) -> int:
     app = call.load_authorized(App, oid, Right.MANAGE)
-    job, uses_jobs = jobs.of(call, oid), jobs.are_used(call, oid)
+    job = jobs.of(call, oid)
+    uses_jobs = jobs.are_used(call, oid)
     with Draft(call) as draft:
         if job and job.purpose != PUBLISH:
             call.authorize(needs(Right.ADMIN, app, App.KIND))

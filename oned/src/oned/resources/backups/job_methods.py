@@ -73,7 +73,8 @@ RESOURCE: Resource[BackupJob] = Resource(
 
 
 def register(registry: Registry) -> None:
-    given, action = template("template"), integer("sched_id")
+    given = template("template")
+    action = integer("sched_id")
     with registry.since(KIND.level):
         registry.write(
             "one.backupjob.allocate",
@@ -104,7 +105,8 @@ def register(registry: Registry) -> None:
 def _allocate(call: Call, given: TemplateArgument) -> int:
     call.authorize(create(KIND))
     new = given.accept()
-    job, vectors = call.own(BackupJob(name=new.get("NAME"), template=new)), new.vectors(NAME)
+    job = call.own(BackupJob(name=new.get("NAME"), template=new))
+    vectors = new.vectors(NAME)
     verbs.check_free_name(call, RESOURCE, job.name)
     for name in ("NAME", NAME):
         new.remove(name)

@@ -94,7 +94,8 @@ def _restore(call: Call, oid: int, datastore_id: int, given: TemplateArgument) -
         raise action_error(
             f"Cannot restore disk {only}, it is not part of the backup", attribute="DISK_ID"
         )
-    name, made = options.get("NAME") or f"{backups.saved_vm(backup)}-{chain[-1]['source']}", {}
+    name = options.get("NAME") or f"{backups.saved_vm(backup)}-{chain[-1]['source']}"
+    made = {}
     with Draft(call) as draft:
         for disk in saved.spec.vectors("DISK"):
             if (number := int(disk["DISK_ID"])) in disk_ids and only in (-1, number):

@@ -76,7 +76,8 @@ def of_datastore(datastore: Datastore | None) -> OfDatastore | None:
         return None
     if datastore.is_backup:
         return _of_backups(datastore)
-    backend, path = datastore.backend, datastore.base_path
+    backend = datastore.backend
+    path = datastore.base_path
     place = dict(backend.measure(datastore)) if backend.shares_volumes else None
     if place and datastore.is_system:
         place["vms"] = []

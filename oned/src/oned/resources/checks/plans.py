@@ -76,7 +76,8 @@ class Planner:
         self._shared: dict[int, _Shared] = {}
 
     def put_host(self, oid: int, host: Host | None) -> None:
-        former, member = self.hosts.get(oid), _member(host)
+        former = self.hosts.get(oid)
+        member = _member(host)
         if former == member:
             return
         self.has_changed = True
@@ -188,7 +189,8 @@ def _needs_devices(call: Call, cluster: int) -> bool:
 def _member(host: Host | None) -> Member | None:
     if host is None or host.state == OFFLINE or not host.target or host.target.driver != SSH:
         return None
-    template, device = host.template, ""
+    template = host.template
+    device = ""
     if agent := template.get("FENCE_AGENT"):
         options = sorted(dict(template.vector("FENCE_OPTIONS") or {}).items())
         device = _digest(agent, template.get("FENCE_IP"), options)

@@ -58,7 +58,8 @@ def _add_placements(draft: Draft, oid: int) -> None:
         pass
 
 
-GROUP, CLUSTER = references(Group), references(Cluster)
+GROUP = references(Group)
+CLUSTER = references(Cluster)
 IMAGES = references(Image), references(Datastore)
 USAGE = [
     DataMigration(name, Level.OPERATIONS, each.table, partial(_move_usage, each))

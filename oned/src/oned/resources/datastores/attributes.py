@@ -69,7 +69,8 @@ class _Bandwidth(types.Size):
 
 
 BANDWIDTH = _Bandwidth(1024, 1 << 40, "B")
-COMPATIBLE, IDS = "COMPATIBLE_SYS_DS", types.ListOf(types.Integer(), ",", most=64)
+COMPATIBLE = "COMPATIBLE_SYS_DS"
+IDS = types.ListOf(types.Integer(), ",", most=64)
 ADDRESSES = types.ListOf(_Subnet(), " ", most=64)
 STORAGE_HOSTS = _StorageHosts()
 MOVED = "IMAGES_MOVED"
@@ -115,7 +116,8 @@ def initialize(
 ) -> None:
     """Complete a new datastore that has its id."""
     datastore.base_path = f"{config.datastore_location}/{datastore.oid}"
-    datastore.permissions, datastore.template = MEMBERS_USE, template
+    datastore.permissions = MEMBERS_USE
+    datastore.template = template
     checks.accept(SCHEMA, template)
     template.remove(MOVED)
     is_system = types.bare(template.get("TYPE")).upper() == Type.SYSTEM_DS.name
@@ -134,7 +136,8 @@ def apply_template(datastore: Datastore, has_level: Callable[[int], bool]) -> No
     datastore.type = kind = _type(types.bare(template.get("TYPE")) or Type(datastore.type).name)
     if datastore.is_backup:
         datastore.ds_mad = _driver(datastore, "DS_MAD", datastore.ds_mad, repositories.DRIVERS)
-        datastore.tm_mad, derived = NO_DRIVER, {}
+        datastore.tm_mad = NO_DRIVER
+        derived = {}
         repositories.check(datastore)
     elif datastore.is_system:
         if template.get("DS_MAD") not in ("", NO_DRIVER):

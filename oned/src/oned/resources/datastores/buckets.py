@@ -50,7 +50,8 @@ def store(datastore: Datastore) -> ObjectStore:
         types.bare(datastore.template.get(f"RESTIC_S3_{it}"))
         for it in ("BUCKET", "REGION", "CACERT", "ENDPOINT")
     )
-    region, given = region or "us-east-1", given.removeprefix("s3:").rstrip("/") or _AMAZON
+    region = region or "us-east-1"
+    given = given.removeprefix("s3:").rstrip("/") or _AMAZON
     endpoint = given if "://" in given else f"https://{given}"
     if urlsplit(endpoint).netloc == _AMAZON:  # It redirects to other regions.
         endpoint = f"https://s3.{region}.amazonaws.com"

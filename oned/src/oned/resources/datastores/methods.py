@@ -128,7 +128,8 @@ def _check_no_dependents(call: Call, datastore: Datastore) -> None:
     """Thin clones and disks that are used in place need their images on every host."""
     if not datastore.backend.shares_directories:
         return
-    vms, needs = MODELS[ObjectType.VM], {"DATASTORE_ID": str(datastore.oid), "LN_TARGET": "NONE"}
+    vms = MODELS[ObjectType.VM]
+    needs = {"DATASTORE_ID": str(datastore.oid), "LN_TARGET": "NONE"}
 
     def depends(vm: Any) -> bool:
         disks = vm.spec.vectors("DISK") if vm.lifecycle_state is not State.DONE else ()

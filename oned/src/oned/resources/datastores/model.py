@@ -27,7 +27,8 @@ from oned.resources.clusters import Member
 from oned.resources.datastores.backends import BY_TM_MAD, LOCAL, Backend
 from oned.template import types
 
-READY, DISABLED = 0, 1
+READY = 0
+DISABLED = 1
 LIMIT = types.Size(-1, 10**15 - 1)
 """The type of LIMIT_MB; -1 means no limit."""
 

@@ -33,7 +33,9 @@ _INQUIRY = b"OneZone inquiry"
 
 def invite(call: Call, name: str, seconds: int) -> Token:
     """Make a token. A zone that stands alone becomes a master."""
-    cipher, own, addresses = sealing.zones_key(call), call.membership, _addresses(call)
+    cipher = sealing.zones_key(call)
+    own = call.membership
+    addresses = _addresses(call)
     # The random digits themselves become public, as the federation's UUID.
     secret = cipher.sign(f"token {call.fresh}")[:32]
     new = certificates.create(cipher.sign(f"certificate {call.fresh}"), cipher)
@@ -51,7 +53,8 @@ def apply(
     new_id: bool = False,
 ) -> JoinFederation | None:
     """Return what to ask the master; None if this token has made the zone a member already."""
-    cipher, own = sealing.zones_key(call), call.membership
+    cipher = sealing.zones_key(call)
+    own = call.membership
     # Two zones may have one key, but they began differently. A restore adds to the history.
     beginning = zone_history.read(call.reader).partition(".")[0]
     credentials = certificates.create(cipher.sign(f"federation {beginning} {token.secret}"), cipher)
@@ -83,7 +86,8 @@ def apply(
 
 def inquire(call: Call, inquiry: Inquiry) -> Overview | Referral:
     """Check an application, which anyone can send, and tell its zone what the master has."""
-    applicant, own = inquiry.application.applicant, call.membership
+    applicant = inquiry.application.applicant
+    own = call.membership
     _check_certificate(applicant)
     # A member needs no token, so this alone keeps others from testing passwords here.
     if not certificates.has_signed(applicant.certificate, _INQUIRY, inquiry.proof):

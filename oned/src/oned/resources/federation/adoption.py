@@ -42,7 +42,9 @@ def adopt(call: Call, zone_id: int, offer: Adopt) -> Adopted:
 
 class _Batch:
     def __init__(self, draft: Draft, zone: str, offer: Adopt) -> None:
-        self.draft, self._call, self._offer = draft, draft.call, offer
+        self.draft = draft
+        self._call = draft.call
+        self._offer = offer
         self._suffix = "".join(it for it in zone[:32] if not it.isspace())
         self._reseal: Callable[[str], str] = secrets.resealing(draft.call, offer.secrets)
         self._new_names: set[tuple[bool, str]] = set()
@@ -78,7 +80,8 @@ class _Batch:
 
     def _find(self, it: Candidate, given: User | Group) -> tuple[str, User | Group | None]:
         """Return a free name, and the account if the master has it already."""
-        model, free = type(given), list[str]()
+        model = type(given)
+        free = list[str]()
         for name in self._names(it.name):
             if (oid := objects.named(self._call.reader, model.KIND, name)) is None:
                 free += [name] * ((it.is_user, name) not in self._new_names)

@@ -74,7 +74,8 @@ def plan(call: Call, overview: Overview | None, accounts: Accounts) -> Plan:
         if accounts is not Accounts.REPLACE and (objects := _own_objects(own)):
             raise _refusal({"This zone's users, groups and other objects": objects}, _OLD_MASTER)
         return nothing
-    found, pending = _Found(list), list[Pending]()
+    found = _Found(list)
+    pending = list[Pending]()
     if (theirs := overview.inventory) and not _is_earlier_copy(call, own, overview):
         keeps = accounts is Accounts.KEEP
         groups = _Kind(call, Group, own.groups, theirs.groups, is_kin=overview.is_kin)
@@ -123,7 +124,10 @@ class _Kind:
     def __init__(
         self, call: Call, model: type[User | Group], own: Listing, theirs: Listing, *, is_kin: bool
     ) -> None:
-        self._call, self._model, self._own, self._is_kin = call, model, own, is_kin
+        self._call = call
+        self._model = model
+        self._own = own
+        self._is_kin = is_kin
         self._last_id = theirs.last_id
         self._by_id = {it.oid: it for it in theirs.entries}
         self._by_name = {it.name: it for it in theirs.entries}
@@ -133,14 +137,17 @@ class _Kind:
     def compare(self, found: _Found, *, keeps: bool) -> list[Pending]:
         """Add the differences to ``found``, and return the accounts that need the master."""
         is_user = self._model is User
-        unused, others, amended = list[Pending](), list[Pending](), list[Pending]()
+        unused = list[Pending]()
+        others = list[Pending]()
+        amended = list[Pending]()
         for it in self._own.entries:
             if same := self._same(it):
                 if differences := ", ".join(_differences(it, same)):
                     found[_DIFFERENT].append(f"{_named(self._model, it)}: {differences}")
                     amended += [Pending(is_user, it.oid, it.name, "", Fate.AMEND)] * keeps
                 continue
-            mark, is_deleted = self._mark(it), self._is_deleted(it)
+            mark = self._mark(it)
+            is_deleted = self._is_deleted(it)
             is_known = mark in self._marks or self._is_in_directory(it)
             if not is_known:
                 rivals = " and ".join(_named(self._model, each) for each in self._rivals(it))
@@ -188,7 +195,8 @@ class _Kind:
         """Return the master's accounts that this zone has had, and deleted while it stood alone."""
         if self._call.membership.epoch or not self._is_kin:
             return []
-        had, present = partings.read(self._call), {it.oid for it in self._own.entries}
+        had = partings.read(self._call)
+        present = {it.oid for it in self._own.entries}
         last = had.last_ids[self._model is Group] if had and had.last_ids else self._own.last_id
         own = {self._mark(it) for it in self._own.entries}
         absent = (it for it in self._by_id.values() if it.oid not in present and it.mark not in own)

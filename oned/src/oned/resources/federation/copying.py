@@ -120,7 +120,8 @@ def _key(part: Part, row: Row) -> Row:
 
 def unpack(call: Call, scan: Scan, message: Batch | Surveyed) -> tuple[Rows, Scan | None]:
     """Return the rows as a message's pages have them, and the next position; None at the end."""
-    reseal, pages = secrets.resealing(call, message.secrets), message.pages
+    reseal = secrets.resealing(call, message.secrets)
+    pages = message.pages
     wanted: Rows = {}
     if scan.part + len(pages) > len(PARTS):
         raise _invalid("too many pages")
@@ -148,9 +149,12 @@ def statements(call: Call, wanted: Rows) -> list[Statement]:
     """Render the changes. Unique values are given up first, since rows may exchange them."""
     for displaced in list(_displaced(call, wanted)):
         wanted[displaced] = None
-    first, then, reactions = [], [], Draft(call)
+    first = []
+    then = []
+    reactions = Draft(call)
     for (part, key), sent in wanted.items():
-        table, before = part.table, part.table.read(call.reader, key)
+        table = part.table
+        before = part.table.read(call.reader, key)
         row = sent
         if part.model is Zone and key == (call.zone_id,) and before:
             row = _own_zone(before, sent)
@@ -183,7 +187,8 @@ def _displaced(call: Call, wanted: Rows) -> Iterator[tuple[Part, Row]]:
     """
     for (part, _), row in wanted.items():
         if row and part.unique:
-            name, where = part.table.name, " AND ".join(f"{it} = ?" for it in part.unique)
+            name = part.table.name
+            where = " AND ".join(f"{it} = ?" for it in part.unique)
             holders = rows.loose(name, f"SELECT oid FROM {name} WHERE {where}")  # noqa: S608
             for key in call.reader.rows(*holders(*_unique(part, row))):
                 if (part, key) not in wanted:
@@ -200,7 +205,9 @@ def _own_zone(before: Row, sent: Row | None) -> Row:
         zone = Zone.parse(str(sent[2]))
     except (ValueError, KeyError):
         raise _invalid("an unreadable zone") from None
-    zone.oid, zone.servers, zone.state = own.oid, own.servers, own.state
+    zone.oid = own.oid
+    zone.servers = own.servers
+    zone.state = own.state
     return zone.row()
 
 

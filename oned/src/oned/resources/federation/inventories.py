@@ -47,7 +47,8 @@ def _take(call: Call) -> Steps[Inventory]:
     reader = call.reader
     groups = yield from _listing(reader, Group)
     users = yield from _listing(reader, User)
-    others, first = dict[str, str](), {it.with_id(-1) for it in FIRST_RULES}
+    others = dict[str, str]()
+    first = {it.with_id(-1) for it in FIRST_RULES}
     first |= {it.rule() for it in GRANTS.find(reader, group_id=USERS_GROUP, vdc_id=DEFAULT)}
     for rule in call.rules.rules:
         if rule.with_id(-1) not in first:
@@ -85,7 +86,8 @@ def _described(found: PoolObject) -> str:
 
 
 def _listing(reader: Reader, model: type[User | Group]) -> Steps[Listing]:
-    last_id, entries = counters.last_oid(reader, model.KIND.table), []
+    last_id = counters.last_oid(reader, model.KIND.table)
+    entries = []
     for found in _own(reader, model):
         entries.append(_entry(found))
         yield OBJECT

@@ -33,7 +33,8 @@ def check_joinable(call: Call) -> None:
 
 def claim(call: Call) -> FormerSlave:
     """Return what this zone tells the master about itself."""
-    zone, parting = call.view(Zone, call.zone_id), partings.read(call)
+    zone = call.view(Zone, call.zone_id)
+    parting = partings.read(call)
     text = zone.template.to_text()
     if len(text.encode()) > TEMPLATE_BYTES_MAX:
         raise action_error(
@@ -63,7 +64,8 @@ def join(
     call: Call, admission: Admission, credentials: Credentials, plan: Plan | None = None
 ) -> None:
     """Become a slave with the admitted ID. The leader then follows the plan, and copies rows."""
-    own, epoch = call.membership, admission.epoch
+    own = call.membership
+    epoch = admission.epoch
     if own.epoch and own.credentials == credentials:
         return
     check_joinable(call)
@@ -101,9 +103,11 @@ def join(
 
 def _own_row(call: Call, admission: Admission) -> list[Statement]:
     """Give the zone's row its ID and name. Stale copies of other zones' rows may have them."""
-    zone, kind = call.load(Zone, call.zone_id), Zone.KIND
+    zone = call.load(Zone, call.zone_id)
+    kind = Zone.KIND
     taken = {zone.oid, admission.zone_id, objects.named(call.reader, kind, admission.name)}
-    zone.oid, zone.name = admission.zone_id, admission.name
+    zone.oid = admission.zone_id
+    zone.name = admission.name
     zone.template.set("ENDPOINT", admission.endpoint)
     return [
         *(kind.rows.delete((oid,)) for oid in sorted(it for it in taken if it is not None)),

@@ -53,7 +53,8 @@ def drafted(draft: Draft) -> Membership:
 
 def replace(draft: Draft) -> str:
     """Give a federated zone a new key. Return why it keeps the old one; empty if it does not."""
-    call, own = draft.call, drafted(draft)
+    call = draft.call
+    own = drafted(draft)
     if own.epoch is None or own.credentials is None:
         return ""
     if own.is_replaced:
@@ -92,21 +93,24 @@ def learn(call: Call, heard: Iterable[Succession], *, is_from_member: bool) -> N
     Raises:
         Failure: one of them is forged.
     """
-    own, left = call.membership, list(heard)
+    own = call.membership
+    left = list(heard)
     if own.epoch is None or not call.has(Level.FITNESS):
         return
     found = own.successions
     known = {it for each in _certificates(call.reader, own) for it in own.lineage(each)}
 
     def continues(new: Succession) -> bool:
-        is_later, is_earlier = new.former in known, new.certificate in known
+        is_later = new.former in known
+        is_earlier = new.certificate in known
         is_wanted = is_later != is_earlier and (is_later or is_from_member)
         return is_wanted and successions.fits(found, new)
 
     while new := next(filter(continues, left), None):
         if not certificates.is_genuine(new):
             raise action_error("A new certificate is not signed by the zone's former key")
-        found, known = (*found, new), known | {new.former, new.certificate}
+        found = (*found, new)
+        known = known | {new.former, new.certificate}
     if found != own.successions:
         with Draft(call) as draft:
             draft.put(attributes.ROWS, _with(call.reader, own, found).row())
@@ -131,7 +135,8 @@ def carried(own: Membership, later: Membership) -> Membership:
     found = later.successions
     for each in own.successions:
         found += (each,) if successions.fits(found, each) else ()
-    before, after = own.credentials, later.credentials
+    before = own.credentials
+    after = later.credentials
     own = structs.replace(own, successions=found)
     if before and after and before.certificate in own.lineage(after.certificate)[:-1]:
         return structs.replace(own, credentials=after)

@@ -155,7 +155,8 @@ def _check_settings(call: Call, role: Role) -> None:
 
 
 def _status(call: Call) -> str:
-    own, live = status.read(call.reader, call.now), call.reader.observed.federation() or {}
+    own = status.read(call.reader, call.now)
+    live = call.reader.observed.federation() or {}
     fields = {
         "role": own.role,
         "zone_id": own.zone_id,

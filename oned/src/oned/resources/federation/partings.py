@@ -58,7 +58,8 @@ def read(call: Call) -> Parting | None:
     if (epoch := call.membership.epoch) is None:
         stored = attributes.read(call.reader, NAME)
         return msgspec.json.decode(stored, type=Parting) if stored else None
-    copy, head = log.replica(call.reader), log.head(call.reader)
+    copy = log.replica(call.reader)
+    head = log.head(call.reader)
     branch = copy.branch if head and copy.scan is None else None
     return Parting(
         federation=epoch.federation, branch=branch, sequence=head.sequence if head else 0

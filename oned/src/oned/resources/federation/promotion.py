@@ -104,13 +104,15 @@ def observe(call: Call, heard: Epoch) -> None:
     Raises:
         Failure: this zone cannot be in that epoch.
     """
-    own, known = call.membership, call.membership.epoch
+    own = call.membership
+    known = call.membership.epoch
     if known is None or heard.federation != known.federation:
         raise action_error(f"zone {own.zone_id} is not in federation {heard.federation}")
     names_this_zone = heard.master.zone_id == own.zone_id
     if heard == known or not own.trusts(heard.master):
         return
-    ours, theirs = (known.rank, known.level), (heard.rank, heard.level)
+    ours = (known.rank, known.level)
+    theirs = (heard.rank, heard.level)
     if own.trusts(known.master) and (theirs < ours or (theirs == ours and own.is_slave)):
         return
     if heard.level > membership.supported(call.reader):
@@ -121,7 +123,8 @@ def observe(call: Call, heard: Epoch) -> None:
     if not names_this_zone:
         _store(call, replace(own, epoch=heard, recovery=None))
         return
-    copy, head = log.replica(call.reader), log.head(call.reader)
+    copy = log.replica(call.reader)
+    head = log.head(call.reader)
     if not own.is_slave:  # It has gone on without the zone that knew this epoch.
         call.replicates = True
         Draft(call).commit(*branch_off(call.reader, heard, call.fresh))
@@ -192,7 +195,8 @@ def _gone_back(reader: Reader, own: Membership, recovery: Recovery) -> list[Stat
 
 def _can_lead(reader: Reader) -> bool:
     """Whether the shared rows are those of one moment."""
-    copy, own = log.replica(reader), MEMBERS.get(reader, membership.zone_id(reader))
+    copy = log.replica(reader)
+    own = MEMBERS.get(reader, membership.zone_id(reader))
     is_member = own is not None and bool(own.certificate)
     return is_member and bool(copy.branch and log.head(reader)) and not copy.is_partial
 
@@ -202,8 +206,11 @@ def branch_off(reader: Reader, above: Epoch, fresh: str, used: int = 0) -> list[
 
     Other zones may have records that this one lacks.
     """
-    own, version = membership.read(reader), log.version(reader)
-    member, former, head = MEMBERS.get(reader, own.zone_id), version.branch, version.head
+    own = membership.read(reader)
+    version = log.version(reader)
+    member = MEMBERS.get(reader, own.zone_id)
+    former = version.branch
+    head = version.head
     if not (member and former):
         raise action_error("The federation's rows in this zone are incomplete")
     raised, block = next_block(reader, member.slot, max(used, (above.block - 1) * BLOCK))
@@ -244,12 +251,14 @@ def next_block(reader: Reader, slot: int, used: int = 0) -> tuple[list[Statement
 
 def skip_ids(call: Call, seen: tuple[int, int]) -> None:
     """Never give out a user or group ID that a slave has seen on another branch."""
-    own, reader = call.membership, call.reader
+    own = call.membership
+    reader = call.reader
     lasts = {name: counters.last_oid(reader, name) for name in (User.KIND.table, Group.KIND.table)}
     ahead = {name: oid for name, oid in zip(lasts, seen, strict=True) if oid > lasts[name]}
     if not (ahead and own.epoch and own.writes_shared):
         return
-    draft, raised = Draft(call), [counters.raise_to(*each) for each in ahead.items()]
+    draft = Draft(call)
+    raised = [counters.raise_to(*each) for each in ahead.items()]
     if any(oid // BLOCK != lasts[name] // BLOCK for name, oid in ahead.items()):
         raised, block = next_block(reader, own.epoch.master.slot, max(seen))
         draft.put(attributes.ROWS, replace(own, block=block).row())

@@ -26,12 +26,14 @@ ADMIN_PLACE: Place = _USERS, (ONEADMIN,)
 
 def noted(reader: Reader, endpoint: str | None) -> list[Statement]:
     """Return what a federated zone stores beside a rebuild that has yet to change ``reader``."""
-    own, found = membership.read(reader), list[Statement]()
+    own = membership.read(reader)
+    found = list[Statement]()
     if own.epoch is None or standby.read(reader):  # whose promotion has the shared values
         return found
     if endpoint is not None:
         found += attributes.put(*attributes.Attribute(standby.ENDPOINT, endpoint))
-    head, admin = log.head(reader), User.load(reader, ONEADMIN)
+    head = log.head(reader)
+    admin = User.load(reader, ONEADMIN)
     if head and admin and not own.is_slave and shared_admin(reader) is None:
         found += attributes.put(*attributes.Attribute(ADMIN, f"{head.hash} {admin.row()[2]}"))
     return found

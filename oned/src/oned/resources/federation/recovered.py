@@ -42,7 +42,8 @@ def audit_records(call: Call, rows: Rows, source: int | None) -> Iterator[Statem
                 "grants_rights": meaning.grants,
             },
         )
-        subjects, text = records.pack(_subjects(part, key)), msgspec.json.encode(details).decode()
+        subjects = records.pack(_subjects(part, key))
+        text = msgspec.json.encode(details).decode()
         yield records.insert(call, Record(0, call.now, NOBODY, SERVER.gid, 0, subjects, text))
 
 

@@ -128,7 +128,8 @@ def take(
         return
     owners.check(call.reader, rows)
     call.replicates = True
-    draft, statements = Draft(call), copying.statements(call, dict(rows))
+    draft = Draft(call)
+    statements = copying.statements(call, dict(rows))
     surplus = surplus_records(call, version)
     for record in surplus:
         draft.clear(log.LOG, record.sequence)
@@ -157,7 +158,8 @@ def finish(call: Call, found: Findings, kept: Rows | None = None) -> None:
     if kept is None and found.answers and found.source is None:  # Its slaves lag behind it.
         if admin := rebuilds.shared_admin(call.reader):
             rows[rebuilds.ADMIN_PLACE] = admin
-    draft, named = Draft(call), _missing_zones(call, rows)
+    draft = Draft(call)
+    named = _missing_zones(call, rows)
     if attributes.read(call.reader, rebuilds.ADMIN) is not None:
         draft.delete(attributes.ROWS, rebuilds.ADMIN)
     begun = promotion.branch_off(call.reader, found.epoch, call.fresh, found.last_id)
@@ -250,7 +252,8 @@ def _differences(call: Call, found: Findings) -> Iterator[dict[str, object]]:
     for (part, key), row in found.rows.items():
         own = part.table.read(call.reader, key)
         if part.table is not counters.ROWS and (either := row or own):
-            taken, undone = differences.meaning(part, own, row), differences.meaning(part, row, own)
+            taken = differences.meaning(part, own, row)
+            undone = differences.meaning(part, row, own)
             yield {
                 "object": xml.printable(differences.name_of(part, either)),
                 "taken": xml.printable(taken.text),

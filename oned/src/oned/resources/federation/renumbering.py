@@ -100,7 +100,8 @@ def owners_of_objects(reader: Reader, model: type[User | Group]) -> dict[int, st
 
 def begin(draft: Draft, move: Move) -> Move | None:
     """Move the account's own row; the new ID must be free. None if there is nothing to do."""
-    call, kind = draft.call, move.model.KIND
+    call = draft.call
+    kind = move.model.KIND
     source = objects.named(call.reader, kind, move.name)
     if source is None or (source, move.name) == (move.new_id, move.new_name):
         return None
@@ -125,7 +126,8 @@ def advance(draft: Draft, move: Move) -> Move | None:
     count = size = 0
     for place in _places(move)[move.place :]:
         for characters, after in place(draft, move):
-            count, size = count + 1, size + characters
+            count = count + 1
+            size = size + characters
             if count >= ROWS_MAX or size >= CHARACTERS_MAX:
                 return replace(move, after=after)
         move = replace(move, place=move.place + 1, after=-1)
@@ -153,7 +155,8 @@ def _members(draft: Draft, move: Move) -> Iterator[tuple[int, int]]:
         if row.member_id > move.after and (user := User.load(reader, row.member_id)):
             user.groups = draft.update(user).groups - {move.source} | {move.new_id}
             if user.gid == move.source:
-                user.gid, user.gname = move.new_id, move.new_name
+                user.gid = move.new_id
+                user.gname = move.new_name
             draft.delete(REFERENCES, *row)
             draft.put(REFERENCES, Reference(_MEMBERS, move.new_id, user.oid))
             yield len(user.body()), user.oid
@@ -178,7 +181,8 @@ def _rows(table: Table[Any], column: str, draft: Draft, move: Move) -> Iterator[
 
 
 def _with(body: object, name: str, value: object) -> str:
-    tag, text = name.upper(), str(body)
+    tag = name.upper()
+    text = str(body)
     return text and _PATHS[tag].replace(text, f"<{tag}>{xml.escape(str(value))}</{tag}>")
 
 

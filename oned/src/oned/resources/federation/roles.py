@@ -128,7 +128,8 @@ def invite(
             f"Zone {oid} is called {name}, and is in the federation, but not in contact. The zone"
             " that joins with this token takes its place."
         )
-    draft, others = Draft(call), [it for it in INVITATIONS.find(call.reader) if it.name != name]
+    draft = Draft(call)
+    others = [it for it in INVITATIONS.find(call.reader) if it.name != name]
     if len(others) >= INVITATIONS_MAX:  # Until then, an expired token is refused as such.
         oldest = min(others, key=lambda each: each.expires)
         if oldest.expires > call.now:
@@ -182,8 +183,10 @@ def leave(call: Call) -> None:
     if log.replica(call.reader).is_partial:
         call.warn("The copy of the shared objects is incomplete. Run: onedb fsck")
     call.replicates = True
-    draft, member = Draft(call), MEMBERS.get(call.reader, own.zone_id)
-    raised, block = list[Statement](), own.block
+    draft = Draft(call)
+    member = MEMBERS.get(call.reader, own.zone_id)
+    raised = list[Statement]()
+    block = own.block
     if own.is_slave and member and member.certificate:
         # Accounts that it creates from now on can keep their IDs if it joins again.
         raised, block = next_block(call.reader, member.slot)
@@ -225,7 +228,8 @@ def expel(call: Call, zone_id: int) -> None:
 def note_addresses(call: Call, zone_id: int, addresses: Sequence[str]) -> None:
     """Store where a member zone is reached now."""
     require_master(call)
-    member, joined = MEMBERS.get(call.reader, zone_id), joined_addresses(addresses)
+    member = MEMBERS.get(call.reader, zone_id)
+    joined = joined_addresses(addresses)
     if (
         member
         and member.certificate

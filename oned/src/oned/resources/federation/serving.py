@@ -35,8 +35,10 @@ def batch(call: Call, asked: Pull) -> Batch | UnknownCursor:
     Pages come only with all records up to the last. So the rows that a slave has scanned are always
     the master's as of its cursor, however long the snapshot takes.
     """
-    reader, epoch = call.reader, call.membership.epoch
-    head, branch = log.head(reader), log.replica(reader).branch
+    reader = call.reader
+    epoch = call.membership.epoch
+    head = log.head(reader)
+    branch = log.replica(reader).branch
     if not (epoch and head and branch):
         raise internal_error("The federation's rows in the master zone are incomplete")
     records: list[Record] | None = None
@@ -68,7 +70,8 @@ def batch(call: Call, asked: Pull) -> Batch | UnknownCursor:
 
 def surveyed(call: Call, asked: Survey) -> Surveyed:
     """On a slave: answer a recovering master."""
-    reader, own = call.reader, call.membership
+    reader = call.reader
+    own = call.membership
     assert own.epoch is not None
     pages = _pages(reader, asked.scan) if asked.scan else []
     return Surveyed(
@@ -92,7 +95,10 @@ def _pages(reader: Reader, scan: Scan) -> list[Page]:
         scan.after and not PARTS[scan.part].fits(scan.after, len(PARTS[scan.part].table.key))
     ):
         raise wrong_parameter("The position of the snapshot is invalid")
-    pages, after, rows_left, room = [], scan.after, PAGE_ROWS, CHARACTERS
+    pages = []
+    after = scan.after
+    rows_left = PAGE_ROWS
+    room = CHARACTERS
     for part in PARTS[scan.part :]:
         sizes = _sizes(reader, part, after, rows_left + 1)
         count = 0
@@ -102,7 +108,8 @@ def _pages(reader: Reader, scan: Scan) -> list[Page]:
         found = part.select(reader, ", ".join(part.table.columns), after, count)
         page = tuple(row for each in found if (row := shared.without_local(part, each)))
         pages.append(Page(page, is_last=count == len(sizes)))
-        after, rows_left = (), rows_left - count
+        after = ()
+        rows_left = rows_left - count
         if count < len(sizes) or not rows_left or room <= 0:
             break
     return pages

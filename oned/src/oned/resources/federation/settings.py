@@ -13,7 +13,8 @@ from oned.model.zones import LOCAL_ZONE, Zone
 
 def addresses(call: Call) -> tuple[str, ...]:
     """Where other zones reach this one: as configured, or else at the hosts of its servers."""
-    settings, zone = call.config.federation, call.view(Zone, call.zone_id)
+    settings = call.config.federation
+    zone = call.view(Zone, call.zone_id)
     if settings.addresses:
         return settings.addresses
     urls = [server["ENDPOINT"] for server in zone.servers.values()]
@@ -34,7 +35,8 @@ def contradiction(config: Config, zone_id: int, role: Role) -> str:
 
     The values that earlier releases accepted fit every zone, so that no file has to be edited.
     """
-    mode, wanted = config.federation.mode, config.federation.zone_id
+    mode = config.federation.mode
+    wanted = config.federation.zone_id
     if (mode != "SLAVE" and wanted == LOCAL_ZONE) or (mode, wanted) == (role.upper(), zone_id):
         return ""
     return (

@@ -86,10 +86,13 @@ def replace_plan(draft: Draft, plan: Plan | None) -> None:
 
 def next_offer(call: Call) -> Adopt | None:
     """Return the request for the next accounts; None if all are settled."""
-    plan, epoch = _plan(call.reader), call.membership.epoch
+    plan = _plan(call.reader)
+    epoch = call.membership.epoch
     if plan is None or epoch is None:
         return None
-    candidates, sent, room = list[Candidate](), [], CHARACTERS_MAX
+    candidates = list[Candidate]()
+    sent = []
+    room = CHARACTERS_MAX
     for it in plan.pending[:CANDIDATES_MAX]:
         if room <= 0 or it.is_user != plan.pending[0].is_user:
             break
@@ -118,13 +121,15 @@ def next_offer(call: Call) -> Adopt | None:
 
 def note_places(call: Call, asked: Adopt, answer: Adopted) -> None:
     """Store the master's answer as moves."""
-    plan, count = _plan(call.reader), len(asked.candidates)
+    plan = _plan(call.reader)
+    count = len(asked.candidates)
     offered = [(it.is_user, it.oid, it.name) for it in asked.candidates]
     if plan is None or offered != [(it.is_user, it.oid, it.name) for it in plan.pending[:count]]:
         return  # It was stored already.
     if len(answer.places) != count:
         raise internal_error("the master's reply does not answer the offer of accounts")
-    new, groups = moves(call), list(plan.new_groups)
+    new = moves(call)
+    groups = list(plan.new_groups)
     for it, (oid, name) in zip(plan.pending, answer.places, strict=False):
         source = it.oid if it.is_deleted else None
         if source is not None or it.fate is not Fate.AMEND:
@@ -142,7 +147,8 @@ def note_places(call: Call, asked: Adopt, answer: Adopted) -> None:
 def move(call: Call) -> None:
     """Decide the next batch of the moves. This needs no master."""
     call.replicates = True
-    queue, draft = moves(call), Draft(call)
+    queue = moves(call)
+    draft = Draft(call)
     while queue:
         first: Move | None = queue[0]
         assert first is not None

@@ -67,7 +67,9 @@ class Part:
 
     def select(self, reader: Reader, columns: str, after: Row, limit: int) -> list[Row]:
         """Read the rows that follow a key, in order. The read is not tracked for conflicts."""
-        key, tests, values = ", ".join(self.table.key), ["1"], list[Value]()
+        key = ", ".join(self.table.key)
+        tests = ["1"]
+        values = list[Value]()
         if self.only is not None:
             tests.append(f"{self.table.key[0]} = ?")
             values.append(self.only)
@@ -141,7 +143,8 @@ def without_local(part: Part, row: Row | None) -> Row | None:
     if row is None or part.model is not Zone:
         return row
     zone = Zone.parse(str(row[2]))
-    zone.servers, zone.state = {}, zones.ENABLED
+    zone.servers = {}
+    zone.state = zones.ENABLED
     return zone.row()
 
 

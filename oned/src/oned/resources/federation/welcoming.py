@@ -126,7 +126,8 @@ def is_kin(call: Call, former: FormerSlave | None) -> bool:
 
 def _zone(draft: Draft, applicant: Applicant, invited: str) -> Zone:
     """Return the applicant's row, with the attributes that it has now."""
-    call, former = draft.call, applicant.former
+    call = draft.call
+    former = applicant.former
     oid = objects.named(call.reader, Zone.KIND, invited)
     claimed = _claimed_id(call, applicant)
     if claimed is not None and claimed != oid:
@@ -183,7 +184,8 @@ def _check_unused(call: Call, claimed: int, invited: str, named: int | None) -> 
 
 def _new_zone(draft: Draft, name: str, oid: int | None) -> Zone:
     """Add a zone under the next ID, or under one of which the master has no row any more."""
-    call, table = draft.call, Zone.KIND.table
+    call = draft.call
+    table = Zone.KIND.table
     if oid is None:
         return draft.insert(Zone(name=name))
     last = draft.new_id(table) - 1

@@ -57,13 +57,15 @@ class Request(NamedTuple):
     def succeeded(self, view: Call, answer: object, entry: Sequence[Statement] = ()) -> CallEvent:
         """Describe a success whose ``entry`` is not applied yet. Text answers may be secret."""
         outputs = ("true", answer if isinstance(answer, int) else HIDDEN, 0)
-        name, extra = self.method.name, self._extra(view, answer, entry)
+        name = self.method.name
+        extra = self._extra(view, answer, entry)
         return _event(name, self._inputs(view), outputs, extra, succeeded=True)
 
     def failed(self, view: Call, error: Failure | TemplateError) -> CallEvent:
         """Describe a failure. Its text is hidden if it could quote a secret."""
         failure = error if isinstance(error, Failure) else internal_error(str(error))
-        name, inputs = self.method.name, self._inputs(view)
+        name = self.method.name
+        inputs = self._inputs(view)
         text = f"[{name}] {failure.text if inputs == list(self.sent) else HIDDEN}"
         outputs = ("false", text, int(failure.code), failure.object_id)
         return _event(name, inputs, outputs, "", succeeded=False)

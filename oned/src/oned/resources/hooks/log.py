@@ -17,7 +17,9 @@ from oned.resources.hooks.model import Hook
 from oned.resources.hooks.queue import QUEUE, Job, Queued
 
 ANY = -1
-FAILED, ALL, SUCCEEDED = -1, 0, 1
+FAILED = -1
+ALL = 0
+SUCCEEDED = 1
 
 
 class Record(NamedTuple):
@@ -31,7 +33,8 @@ class Record(NamedTuple):
     body: str
 
     def to_xml(self) -> str:
-        job, outcome = Job.parse(self.job), Outcome(**json.loads(self.body))
+        job = Job.parse(self.job)
+        outcome = Outcome(**json.loads(self.body))
         return (
             f"<HOOK_EXECUTION_RECORD><HOOK_ID>{self.hook}</HOOK_ID>"
             f"<EXECUTION_ID>{self.execution}</EXECUTION_ID><TIMESTAMP>{self.time}</TIMESTAMP>"

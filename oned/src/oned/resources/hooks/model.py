@@ -11,7 +11,8 @@ from oned.model.pools.elements import ID, LOCK, NAME, TEMPLATE, text
 from oned.model.pools.objects import Kind, PoolObject
 from oned.model.tables.levels import Level
 
-API, STATE = "api", "state"
+API = "api"
+STATE = "state"
 
 
 @dataclass(slots=True, kw_only=True)

@@ -85,7 +85,8 @@ def triggered(
 
     ``copied`` are the calls whose changes the entry copies from the master zone.
     """
-    room, encoded = ENTRY_MAX, cache(lambda text: b64encode(text.encode()).decode())
+    room = ENTRY_MAX
+    encoded = cache(lambda text: b64encode(text.encode()).decode())
     for hook, document, target in _matches(view, hooks, entry, [call] if call else copied):
         variables = {"$API": "", "$TEMPLATE": ""}
         variables["$API" if hook.type == API else "$TEMPLATE"] = encoded(document)

@@ -18,7 +18,9 @@ from oned.model.tables.levels import Level
 from oned.model.tables.table import Table
 from oned.resources.hosts.model import ERROR, MONITORED, Host
 
-POWER_OFF, BLOCK, UNBLOCK = "fence", "blocklist-add", "blocklist-remove"
+POWER_OFF = "fence"
+BLOCK = "blocklist-add"
+UNBLOCK = "blocklist-remove"
 
 
 class Phase(StrEnum):

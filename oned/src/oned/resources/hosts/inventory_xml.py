@@ -17,7 +17,8 @@ from oned.resources.hosts.model import NO_INVENTORY, Host
 from oned.resources.settings.dedication_settings import FIELDS, Settings
 from oned.template import Template
 
-_FREE, _ISOLATED = -1, -2
+_FREE = -1
+_ISOLATED = -2
 _SETTING = BodyPath(Host.KIND, f"TEMPLATE/{'|'.join(FIELDS)}")
 _CLUSTER = BodyFields(Host.KIND, "CLUSTER_ID")
 _SHARE = BodyPath(Host.KIND, "HOST_SHARE")
@@ -38,7 +39,8 @@ def fill_all(call: Call, oids: Sequence[int], bodies: list[str]) -> list[str]:
     """Complete the bodies of a list, with two queries for all of them. Not for decisions."""
     if not call.has(INVENTORIES.level):
         return bodies
-    span, filler = (min(oids), max(oids)), _Filler(call)
+    span = (min(oids), max(oids))
+    filler = _Filler(call)
     stored = {row[0]: str(row[1]) for row in call.reader.rows(_INVENTORIES, span)}
     bookings = defaultdict[int, list[BookingRow]](list)
     for booking in map(BookingRow._make, call.reader.rows(_BOOKINGS, span)):

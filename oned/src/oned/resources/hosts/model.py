@@ -27,7 +27,11 @@ from oned.resources.settings.dedication_settings import VMS_THREAD
 from oned.resources.settings.host_settings import RESERVED
 from oned.template import types
 
-INIT, MONITORED, ERROR, DISABLED, OFFLINE = 0, 2, 3, 4, 8
+INIT = 0
+MONITORED = 2
+ERROR = 3
+DISABLED = 4
+OFFLINE = 8
 
 DRIVERS = {"kvm": SSH, "qemu": SSH, "dummy": DUMMY}
 """By VM_MAD."""
@@ -124,9 +128,11 @@ class Host(PoolObject):
 
     def follow(self, cluster: Cluster) -> None:
         """Take its cluster's name, and compute MAX_* by RESERVED_*: its own, or the cluster's."""
-        self.cluster_id, self.cluster = cluster.oid, cluster.name
+        self.cluster_id = cluster.oid
+        self.cluster = cluster.name
         for kind in ("CPU", "MEM"):
-            name, total = f"RESERVED_{kind}", self.share[f"TOTAL_{kind}"]
+            name = f"RESERVED_{kind}"
+            total = self.share[f"TOTAL_{kind}"]
             given = self.template.get(name) or cluster.template.get(name)
             reserved = RESERVED[name].part_of(total, given) if given and total else 0
             self.share[f"MAX_{kind}"] = max(total - reserved, 0)

@@ -52,7 +52,8 @@ def essence(host: Host, report: Report) -> tuple[object, ...]:
 def record(call: Call, oid: int, report: Report) -> None:
     """Store the capacity, attributes and problems of a report."""
     host = call.load(Host, oid)
-    before, space = host.body(), report["space"]
+    before = host.body()
+    space = report["space"]
     host.share.update(TOTAL_CPU=report["total_cpu"], TOTAL_MEM=report["total_memory_kb"])
     if _has_other_space(host, report):
         host.share.update(
@@ -77,7 +78,9 @@ def record_error(call: Call, oid: int, reason: str) -> None:
 
 def sample(oid: int, time: int, report: Report) -> HostSample:
     """Extract the host's load from a report."""
-    cpu, memory, usage = report["used_cpu"], report["used_memory_kb"], report.get("usage")
+    cpu = report["used_cpu"]
+    memory = report["used_memory_kb"]
+    usage = report.get("usage")
     free = report["total_cpu"] - cpu, report["total_memory_kb"] - memory
     traffic = (usage["received"], usage["sent"]) if usage else (0, 0)
     nodes = tuple(

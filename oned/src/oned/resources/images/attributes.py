@@ -37,7 +37,8 @@ OF_DISKS = Schema(
 
 _LATER = ("FROM_BACKUP_DS", "LUKS_SECRET")
 
-MEMBER, UPLOAD = "ARCHIVE_MEMBER", "UPLOAD_BYTES"
+MEMBER = "ARCHIVE_MEMBER"
+UPLOAD = "UPLOAD_BYTES"
 UPLOAD_BYTES = types.Integer(0, SIZE.most << 20)
 CHECKSUMS = {
     name: types.Pattern(f"[0-9a-f]{{{digits}}}", f"{digits} hexadecimal digits", lower=True)

@@ -129,7 +129,8 @@ def clone(
     Raises:
         Failure: rights, name, quota, space or the image's state forbid it.
     """
-    call, original = draft.call, draft.edit(Image, oid)
+    call = draft.call
+    original = draft.edit(Image, oid)
     home = call.view(Datastore, original.datastore_id)
     datastore = draft.edit(Datastore, home.oid if datastore_id < 0 else datastore_id)
     call.authorize(
@@ -189,7 +190,8 @@ def reserve_for_disk(
     persistent: bool | None = None,
 ) -> Image:
     """Create a locked image beside image ``oid``, for a VM to save that image's disk to."""
-    call, original = draft.call, draft.call.load(Image, oid)
+    call = draft.call
+    original = draft.call.load(Image, oid)
     datastore = draft.edit(Datastore, original.datastore_id)
     call.authorize(create(Image.KIND), needs(Right.USE, datastore, Datastore.KIND))
     with verbs.creating(Image.KIND):
@@ -219,7 +221,8 @@ def reserve_for_disk(
 
 def insert_copy(draft: Draft, image: Image, original: Image, datastore_id: int) -> None:
     """Add a locked image of the caller. ``original`` stays until the image's order has ended."""
-    call, datastore = draft.call, draft.edit(Datastore, datastore_id)
+    call = draft.call
+    datastore = draft.edit(Datastore, datastore_id)
     call.authorize(create(Image.KIND), needs(Right.USE, datastore, Datastore.KIND))
     with verbs.creating(Image.KIND):
         verbs.check_free_name(call, RESOURCE, image.name)
@@ -253,7 +256,8 @@ def _without_effect(image: Image, given: Template, datastore: Datastore) -> Iter
             yield f"{name} has no effect without PATH."
     if image.path and checks.optional(given, "SIZE", types.Size(), 0) not in {0, image.size}:
         yield "SIZE has no effect with PATH. For a larger disk, set SIZE in the VM's DISK."
-    title, only = datastore.backend.title, datastore.backend.only_format
+    title = datastore.backend.title
+    only = datastore.backend.only_format
     if only and image.format == only != attributes.FORMAT.read(given.get("FORMAT"), only):
         yield f"FORMAT has no effect on {title}, where all images are {only}."
     if image.path and given.get("FS"):
@@ -367,7 +371,8 @@ def _default(call: Call, name: str) -> str:
 def _insert(draft: Draft, image: Image, datastore: Datastore) -> None:
     call = draft.call
     image.regtime = image.modtime = call.now
-    image.datastore_id, image.datastore = datastore.oid, datastore.name
+    image.datastore_id = datastore.oid
+    image.datastore = datastore.name
     image.disk_type = datastore.disk_type
     image.persistent &= image.may_persist
     draft.insert(call.own(image))

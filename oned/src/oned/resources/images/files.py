@@ -22,7 +22,8 @@ from oned.resources.images import backups, restore_guard, uploads
 from oned.resources.images.disks import location
 from oned.resources.images.model import RESOURCE, SAVE_AS, SOURCE_END, Image, State
 
-_FORCED, _DISCARDED = "forced", "discarded"
+_FORCED = "forced"
+_DISCARDED = "discarded"
 _TIMEOUT_SECONDS = 3600
 """For an order, with one more second for each megabyte, and a week at most."""
 _TIMEOUT_MAX_SECONDS = 7 * 24 * 3600
@@ -52,7 +53,8 @@ def for_backend(call: Call, image: Image, work: Work) -> Work:
     """Redirect the work on an image's file to its volume, if it has one."""
     if image.backend.has_image_files:
         return work
-    volume, directory = location(call, image), call.view(Datastore, image.datastore_id).base_path
+    volume = location(call, image)
+    directory = call.view(Datastore, image.datastore_id).base_path
     staged = f"{directory}/{volume['owner']}.staged"
     return {**work, "volume": volume, "directory": directory, "path": staged}
 
@@ -153,8 +155,10 @@ def _check_unlocked(image: Image, *, force: bool) -> None:
 
 def finish(draft: Draft, open_order: OpenOrder, result: Result) -> None:
     """Apply the result of an image's open order."""
-    image, now = draft.edit(Image, open_order.oid), draft.call.now
-    is_done, reason = result["outcome"] == "done", result.get("message") or result["outcome"]
+    image = draft.edit(Image, open_order.oid)
+    now = draft.call.now
+    is_done = result["outcome"] == "done"
+    reason = result.get("message") or result["outcome"]
     _end_cloning(draft, image)
     if image.state == State.DELETE:
         if is_done or open_order.purpose == _FORCED:
@@ -169,7 +173,8 @@ def finish(draft: Draft, open_order: OpenOrder, result: Result) -> None:
     elif is_done:
         usage.refund(draft, image.uid, image.gid, image.usage())
         image.format = image.format or result.get("format", "raw")
-        image.size, image.modtime = result.get("size_mb") or image.size, now
+        image.size = result.get("size_mb") or image.size
+        image.modtime = now
         usage.charge(draft, image.uid, image.gid, image.usage(), check=False)
         image.make_ready()
     else:
@@ -179,7 +184,8 @@ def finish(draft: Draft, open_order: OpenOrder, result: Result) -> None:
 
 def _end_upload(draft: Draft, image: Image, row: OpenOrder, result: Result) -> None:
     """Import the uploaded file, or discard it."""
-    staged, reason = uploads.staged(row), result.get("message", "")
+    staged = uploads.staged(row)
+    reason = result.get("message", "")
     if result["outcome"] == "done":
         try:
             work = uploads.admit(draft, image, row, result["size_mb"])
@@ -195,7 +201,8 @@ def _end_upload(draft: Draft, image: Image, row: OpenOrder, result: Result) -> N
 
 def _end_cloning(draft: Draft, image: Image) -> None:
     if image.cloning_id != NO_OID:
-        original, image.cloning_id = draft.edit(Image, image.cloning_id), NO_OID
+        original = draft.edit(Image, image.cloning_id)
+        image.cloning_id = NO_OID
         original.clones.discard(image.oid)
         original.update_state()
 

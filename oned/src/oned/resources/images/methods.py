@@ -120,7 +120,9 @@ def _persistent(call: Call, oid: int, persistent: bool) -> int:
 
 def _change_type(call: Call, oid: int, name: str) -> int:
     image = call.load_authorized(Image, oid, Right.MANAGE)
-    was_file, former, image.type = image.is_file, image.type, parse_type(name)
+    was_file = image.is_file
+    former = image.type
+    image.type = parse_type(name)
     if image.is_file != was_file or former == Type.BACKUP:
         raise internal_error(
             "Cannot change image type to an incompatible type for the current datastore.",

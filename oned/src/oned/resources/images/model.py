@@ -204,7 +204,8 @@ class Image(PoolObject):
         return State(self.state).name
 
     def usage(self) -> Usage:
-        key, size_mb = str(self.datastore_id), self.size + self.snapshots.total_mb
+        key = str(self.datastore_id)
+        size_mb = self.size + self.snapshots.total_mb
         return {("DATASTORE", key, "IMAGES"): 1, ("DATASTORE", key, "SIZE"): size_mb}
 
     def update_state(self) -> None:
@@ -287,7 +288,8 @@ def _updated(call: Call, image: Image, former: Template) -> None:
 
 _PATH = BodyFields(Image.KIND, "PATH")
 _BACKUP = BodyFields(Image.KIND, "SOURCE", "STATE", "DATASTORE_ID")
-_TYPE, _STATE = BodyFields(Image.KIND, "TYPE"), BodyFields(Image.KIND, "STATE")
+_TYPE = BodyFields(Image.KIND, "TYPE")
+_STATE = BodyFields(Image.KIND, "STATE")
 
 
 def _shown_backup(call: Call, oid: int, body: str) -> str:

@@ -26,7 +26,8 @@ def origin(call: Call, datastore: Datastore, image: Image) -> Origin:
 
 
 def _reading(datastore: Datastore, image: Image) -> Reading:
-    reading, template = Reading(), image.template
+    reading = Reading()
+    template = image.template
     if not image.path:
         return reading
     for name, kind in CHECKSUMS.items():

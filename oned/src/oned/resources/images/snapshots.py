@@ -62,7 +62,8 @@ def _begin(purpose: str, call: Call, oid: int, snapshot_id: int) -> int:
     restore_guard.require_unused(call, image)
     target = datastores.required_target(call, call.load(Datastore, image.datastore_id))
     with Draft(call) as draft, recounted(draft, oid, check=purpose == _REVERT) as image:
-        image.state, image.target_snapshot = State.LOCKED, snapshot_id
+        image.state = State.LOCKED
+        image.target_snapshot = snapshot_id
         if purpose != _DELETE:  # reserved until the host has reported the size
             image.size = max(image.size, image.snapshots.get(snapshot_id).size)
         _order(draft, image, target, purpose, [snapshot_id])
@@ -73,7 +74,8 @@ def finish(draft: Draft, sent: OpenOrder, result: Result) -> None:
     """Apply the result of an order with one of the ``PURPOSES``."""
     is_done = result["outcome"] == "done"
     with recounted(draft, sent.oid) as image:
-        tree, number = image.snapshots, image.target_snapshot
+        tree = image.snapshots
+        number = image.target_snapshot
         image.size = result.get("size_mb", image.size)
         if sent.purpose in (_DELETE, _PURGE):
             left = [] if is_done else result.get("details", {}).get("snapshots", tree.ids)
@@ -81,7 +83,8 @@ def finish(draft: Draft, sent: OpenOrder, result: Result) -> None:
                 if each not in left:
                     image.snapshots = image.snapshots.remove(each)
         elif is_done:
-            image.snapshots, image.size = tree.activate(number), tree.get(number).size
+            image.snapshots = tree.activate(number)
+            image.size = tree.get(number).size
             image.modtime = draft.call.now
     if is_done and sent.purpose == _FLATTEN:
         _order(draft, image, sent.target, _PURGE, tree.ids)

@@ -100,7 +100,8 @@ def site(market: Marketplace) -> str:
 
 def bucket(template: Template, name: str = "") -> Bucket:
     """The bucket of an ``s3`` marketplace, or another one there. The keys stay as they are."""
-    name, region = name or template.get("BUCKET"), template.get("REGION")
+    name = name or template.get("BUCKET")
+    region = template.get("REGION")
     given = template.get("ENDPOINT").rstrip("/")
     scheme, _, address = (given or f"https://s3.{region}.amazonaws.com").partition("://")
     # Other servers seldom have a DNS name for each bucket. Amazon's certificate covers no dots.

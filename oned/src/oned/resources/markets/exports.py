@@ -17,7 +17,8 @@ from oned.resources.markets import attributes, keys
 from oned.resources.markets.model import S3, App, AppState, AppType, Marketplace
 from oned.template import Template, types
 
-FROM_APP, APP_ID = "FROM_APP", types.Integer()
+FROM_APP = "FROM_APP"
+APP_ID = types.Integer()
 _OBJECT = re.compile(r"s3://(\w[\w.-]*)/(.+)", re.ASCII)
 
 
@@ -64,7 +65,8 @@ class Export(NamedTuple):
 
 def begin(draft: Draft, template: Template) -> Export | None:
     """Complete an image's template from the app that its FROM_APP names, if it has one."""
-    call, oid = draft.call, checks.optional(template, FROM_APP, APP_ID, None)
+    call = draft.call
+    oid = checks.optional(template, FROM_APP, APP_ID, None)
     if oid is None:
         return None
     call.require(Level.OPERATIONS, FROM_APP)

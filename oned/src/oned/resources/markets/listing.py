@@ -106,7 +106,8 @@ def _app(entry: _Json, site: str) -> App:
 
 
 def _add_content(app: App, entry: _Json) -> None:
-    template, given = app.template, _text(entry, "opennebula_template")
+    template = app.template
+    given = _text(entry, "opennebula_template")
     if app.type == AppType.SERVICE_TEMPLATE:
         for role, name in _of(dict, entry.get("roles"), "roles").items():
             template.add("ROLE", Vector({"NAME": _plain(role, "roles"), "APP": _plain(name, role)}))
@@ -146,7 +147,8 @@ def _vm_template(text: str, app: Template) -> Template:
                     template.add(name.upper(), Vector(items))
             elif plain := _plain(value, name):
                 template.add(name.upper(), plain)
-    hypervisor, own = app.get("HYPERVISOR"), template.get("SCHED_REQUIREMENTS")
+    hypervisor = app.get("HYPERVISOR")
+    own = template.get("SCHED_REQUIREMENTS")
     wanted = [f"({own})" if "|" in own else own, f"HYPERVISOR={hypervisor}"]
     if app.get("ARCHITECTURE") == "aarch64":
         wanted.append("ARCH=aarch64")

@@ -26,7 +26,8 @@ from oned.model.pools.reference_sets import ReferenceSet
 from oned.model.tables.levels import Level
 from oned.template import Template
 
-ENABLED, DISABLED = 0, 1
+ENABLED = 0
+DISABLED = 1
 ONE, HTTP, S3 = DRIVERS = "one", "http", "s3"
 
 APPS_MAX = 1000
@@ -56,7 +57,8 @@ def _quoted_number(name: str) -> Element:
     return number(name)._replace(write=lambda value: write(str(value)), usual=None)
 
 
-_ZONE_ID, _ORIGIN_ID = _quoted_number("zone_id"), _quoted_number("origin_id")
+_ZONE_ID = _quoted_number("zone_id")
+_ORIGIN_ID = _quoted_number("origin_id")
 
 
 @dataclass(slots=True, kw_only=True)

@@ -86,7 +86,8 @@ def take(call: Call, asked: Marketplace, listed: Listed) -> None:
     """Add or refresh apps. ``left_out`` then explains those that could not be added."""
     if (market := _unchanged(call, asked)) is None:
         return
-    draft, added = Draft(call), set[str]()
+    draft = Draft(call)
+    added = set[str]()
     for oid, app in listed:
         if oid != NO_OID:
             _refresh(draft, App.load(call.reader, oid), app)
@@ -119,13 +120,13 @@ def _refresh(draft: Draft, stored: App | None, listed: App) -> None:
     if stored is None or _edition(stored) == _edition(listed):
         return
     app = draft.update(stored)
-    app.source, app.md5, app.size, app.format = (
-        listed.source,
-        listed.md5,
-        listed.size,
-        listed.format,
-    )
-    app.regtime, app.type, app.template = listed.regtime, listed.type, listed.template
+    app.source = listed.source
+    app.md5 = listed.md5
+    app.size = listed.size
+    app.format = listed.format
+    app.regtime = listed.regtime
+    app.type = listed.type
+    app.template = listed.template
     app.version = listed.version
     app.follow_template()
     if app.state != AppState.DISABLED:

@@ -30,7 +30,8 @@ from oned.template.schema import Fault
 
 
 def register(registry: Registry) -> None:
-    text, range_id = template("template"), integer("ar_id")
+    text = template("template")
+    range_id = integer("ar_id")
     force = Parameter("force", Type.BOOLEAN, default=False)
 
     def declare(

@@ -39,7 +39,8 @@ def _search(call: Call) -> Steps[dict[str, tuple[int, ...]]]:
 
 
 def _bodies(call: Call) -> Iterator[tuple[int, str]]:
-    last, query = -1, rows.loose(Network.KIND.table, _NEXT)
+    last = -1
+    query = rows.loose(Network.KIND.table, _NEXT)
     while page := call.reader.rows(*query(last)):
         for oid, body in page:
             yield (last := int(oid or 0)), str(body)

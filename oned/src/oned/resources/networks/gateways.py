@@ -27,7 +27,8 @@ class Gateways:
         self._macs: dict[int, list[int]] = {}
         """By prefix, the MAC addresses from which SLAAC would derive a gateway's address."""
         for ip6 in self._ip6:
-            prefix, mac = ip6 & ~ipv6.INTERFACE_BITS, ipv6.to_mac(ip6)
+            prefix = ip6 & ~ipv6.INTERFACE_BITS
+            mac = ipv6.to_mac(ip6)
             if ipv6.from_mac(prefix, mac) == ip6:
                 insort(self._macs.setdefault(prefix, []), mac)
 

@@ -72,6 +72,7 @@ def has_link_local(start: int, end: int) -> bool:
 def derived_within(start: int, end: int) -> Iterator[tuple[int, int, int]]:
     """Yield the prefix, and the span of MAC addresses, that derive any of up to 2**40 addresses."""
     for block in sorted({address >> 40 << 40 | 0xFFFE << 24 for address in (start, end - 1)}):
-        first, last = max(start, block), min(end - 1, block | _HALF)
+        first = max(start, block)
+        last = min(end - 1, block | _HALF)
         if first <= last:
             yield first & ~INTERFACE_BITS, to_mac(first), to_mac(last) + 1

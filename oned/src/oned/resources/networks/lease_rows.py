@@ -100,7 +100,8 @@ class StoredLeases:
             found = self.all()
             yield from (found[at : at + PAGE] for at in range(0, len(found), PAGE))
             return
-        query, last = _SHARED_AFTER if self.range.is_shared else _AFTER, (-1, 0)
+        query = _SHARED_AFTER if self.range.is_shared else _AFTER
+        last = (-1, 0)
         while True:
             after = last if self.range.is_shared else last[:1]
             page = cast("list[tuple[int, int]]", self._call.reader.rows(*query(*self._key, *after)))
@@ -232,7 +233,8 @@ class LeaseEditor(StoredLeases):
         return self._changed[index] if index in self._changed else self._stored(index)
 
     def _write(self) -> None:
-        changed, draft = self._changed, self._draft
+        changed = self._changed
+        draft = self._draft
         for index, holder in changed.items():
             stored = self._stored(index)
             before = None if stored is None else LeaseRow(*self._key, index, stored)

@@ -166,7 +166,8 @@ class _Search:
     """The search for free addresses of one network in one draft."""
 
     def __init__(self, draft: Draft, network: Network) -> None:
-        self._draft, self._network = draft, network
+        self._draft = draft
+        self._network = network
         self._spent = spent = _Spent.of(draft)
         spent.ranges += len(network.ranges)
         spent.attributes += markup.count_values(network.template.to_xml())
@@ -213,7 +214,8 @@ class _Search:
 
     def find_block(self, within: Range, window: range, size: int) -> int | None:
         """Return the first of ``size`` free indexes. The draft must not have taken any yet."""
-        start, end = window.start, min(window.stop, within.capacity) - size + 1
+        start = window.start
+        end = min(window.stop, within.capacity) - size + 1
         while (first := self._first_free(within, start, end)) is not None:
             in_the_way = [
                 used - shift

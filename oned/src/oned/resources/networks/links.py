@@ -38,7 +38,8 @@ _WHOLE = -1
 
 def of(network: Network, range_id: int) -> dict[str, str]:
     """Return the attributes that a NIC gets from an address range, in canonical form."""
-    link, found = _of_network(network), network.find_range(range_id)
+    link = _of_network(network)
+    found = network.find_range(range_id)
     return _overridden(network, link, range_id, found.attributes) if found else link
 
 
@@ -75,9 +76,12 @@ def by_range(network: Network) -> dict[int, dict[str, str]]:
 
 def inherit(reservation: Network, parent: Network) -> None:
     """Put a reservation on the same link as its parent."""
-    reservation.vn_mad, reservation.bridge = parent.vn_mad, parent.bridge
-    reservation.bridge_type, reservation.phydev = parent.bridge_type, parent.phydev
-    reservation.vlan_id, reservation.outer_vlan_id = parent.vlan_id, parent.outer_vlan_id
+    reservation.vn_mad = parent.vn_mad
+    reservation.bridge = parent.bridge
+    reservation.bridge_type = parent.bridge_type
+    reservation.phydev = parent.phydev
+    reservation.vlan_id = parent.vlan_id
+    reservation.outer_vlan_id = parent.outer_vlan_id
     for name, value in (("VLAN_ID", parent.vlan_id), ("OUTER_VLAN_ID", parent.outer_vlan_id)):
         if value:
             reservation.template.set(name, value)
@@ -88,7 +92,8 @@ def apply(draft: Draft, network: Network, preset: Template | None = None) -> Non
 
     ``preset`` is an administrator's network template. Its VLAN IDs need no rule.
     """
-    call, given = draft.call, network.template
+    call = draft.call
+    given = network.template
     former = Network.load(call.reader, network.oid)
     _set_driver(network)
     if call.has(Level.OPERATIONS):
@@ -125,7 +130,8 @@ def _set_driver(network: Network) -> None:
         raise internal_error(
             f"BRIDGE_TYPE must be {wanted} for driver {link['VN_MAD']}", attribute="BRIDGE_TYPE"
         )
-    network.vn_mad, network.phydev = link["VN_MAD"], link.get("PHYDEV", "")
+    network.vn_mad = link["VN_MAD"]
+    network.phydev = link.get("PHYDEV", "")
     network.bridge_type = wanted
     given.set("BRIDGE_TYPE", wanted)
     given.set("PHYDEV", network.phydev)
@@ -184,7 +190,8 @@ def _default_bridge(call: Call, network: Network) -> str:
 
 def check(link: Link) -> None:
     """Refuse a link that its driver cannot create."""
-    name, driver = link["VN_MAD"], DRIVERS[link["VN_MAD"]]
+    name = link["VN_MAD"]
+    driver = DRIVERS[link["VN_MAD"]]
     if driver.uplink and "PHYDEV" not in link:
         raise internal_error(f"PHYDEV is mandatory for driver {name}", attribute="PHYDEV")
     if driver.uplink and driver.uplink_id not in link:
@@ -257,7 +264,8 @@ def _update_vms(
 ) -> None:
     pairs = [(before[key], after[key]) for key in after if key in before]
     for old, new in pairs:
-        first, second = DRIVERS[old["VN_MAD"]], DRIVERS[new["VN_MAD"]]
+        first = DRIVERS[old["VN_MAD"]]
+        second = DRIVERS[new["VN_MAD"]]
         if first.ids != second.ids or first.bridge_type != second.bridge_type:
             if updates.vms_of(draft.call, network):
                 raise internal_error(

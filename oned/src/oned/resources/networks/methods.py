@@ -137,7 +137,8 @@ def _allocate(call: Call, given: TemplateArgument, cluster_id: int, gid: int = -
         network = draft.insert(call.own(Network(name=name, template=new)))
         if gid >= 0:
             group = call.load_authorized(Group, gid, Right.USE)
-            network.gid, network.gname = gid, group.name
+            network.gid = gid
+            network.gname = group.name
             network.permissions = network.permissions.changed(_GROUP_USES)
         set_up(draft, network, [cluster_id])
     return network.oid
@@ -147,7 +148,8 @@ def set_up(
     draft: Draft, network: Network, cluster_ids: Iterable[int], preset: Template | None = None
 ) -> None:
     """Validate and complete a new network of the draft. ``preset`` is as in ``links.apply``."""
-    call, new = draft.call, network.template
+    call = draft.call
+    new = network.template
     ranges = definitions.vectors_of(new, call)
     verbs.check_free_name(call, RESOURCE, network.name)
     new.remove("NAME")

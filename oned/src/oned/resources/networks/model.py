@@ -187,7 +187,8 @@ class Network(Member):
         return values.get(name) or (self.vlan_id if name == "VLAN_ID" else self.template.get(name))
 
 
-_TEMPLATE, _POOL = BodyPath(Network.KIND, "TEMPLATE"), BodyPath(Network.KIND, "AR_POOL")
+_TEMPLATE = BodyPath(Network.KIND, "TEMPLATE")
+_POOL = BodyPath(Network.KIND, "AR_POOL")
 
 derive(Network, CLOSED, lambda _call, it: Closed(it.oid) if it.is_closed else None)
 

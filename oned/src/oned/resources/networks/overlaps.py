@@ -114,7 +114,8 @@ def _compare(
     call: Call, *, bridge: str, gains: list[_Gain], others: list[int], uid: int
 ) -> Steps[int]:
     """Refuse an overlap. Return how many ranges the user has in the other networks."""
-    index, count = _Index(gains), 0
+    index = _Index(gains)
+    count = 0
     yield len(gains) * QUERY // 8
     compared: dict[str, set[str]] = {}
     for oid in others:

@@ -48,7 +48,8 @@ _LINK = ("BRIDGE", "PHYDEV", *drivers.INHERITED)
 
 def reserve(resource: Resource[Network], call: Call, oid: int, given: TemplateArgument) -> int:
     """``one.vn.reserve``. Return the ID of the new or extended reservation."""
-    parent, text = call.load_authorized(Network, oid, Right.USE), given.accept()
+    parent = call.load_authorized(Network, oid, Right.USE)
+    text = given.accept()
     if parent.is_reservation:
         raise action_error("Cannot reserve addresses from a reserved VNET")
     checks.review(call, _REQUEST, text)
@@ -129,7 +130,8 @@ def _windows(parent: Network, size: int, wanted: Mapping[str, str]) -> list[tupl
             raise action_error("The addresses of a SHARED range cannot be reserved")
         among = [found]
     if not ranges.names_address(wanted):
-        whole, gateways = [(each, range(each.capacity)) for each in among], Gateways(parent)
+        whole = [(each, range(each.capacity)) for each in among]
+        gateways = Gateways(parent)
         clear = [(each, span) for each in among for span in gateways.between(each)]
         return clear + [it for it in whole if gateways.indexes(it[0])]
     if "AR_ID" not in wanted:

@@ -19,7 +19,8 @@ from oned.resources.networks.lease_rows import StoredLeases
 from oned.resources.networks.model import Network
 
 UPDATED, OUTDATED, UPDATING, ERROR = STATUSES = ("UPDATED", "OUTDATED", "UPDATING", "ERROR")
-READY, UPDATE_FAILURE = 1, 6
+READY = 1
+UPDATE_FAILURE = 6
 BATCH = 256
 
 _RECOVERIES = ("failure", "success", "delete", "retry")
@@ -124,7 +125,8 @@ def recover(call: Call, oid: int, operation: int) -> int:
     network = call.load_authorized(Network, oid, Right.MANAGE)
     if operation not in range(len(_RECOVERIES)):
         raise action_error("Wrong recovery operation code")
-    name, has_failed = _RECOVERIES[operation], ERROR in pending(call, network).values()
+    name = _RECOVERIES[operation]
+    has_failed = ERROR in pending(call, network).values()
     refusal = f"Could not perform 'recover {name}' on VN {oid}"
     if not has_failed or name not in ("success", "retry"):
         raise internal_error(

@@ -39,7 +39,8 @@ def all_in_list(call: Call, oids: list[int], bodies: list[str]) -> list[str]:
 
 def summary(call: Call, network: Network) -> Steps[str]:
     """Render a network with only the number of its leases."""
-    ranges, used = [], 0
+    ranges = []
+    used = 0
     for each in network.ranges:
         stored = StoredLeases(call, network.oid, each)
         used += (count := stored.count())
@@ -54,9 +55,13 @@ def with_leases(call: Call, oid: int, body: str) -> str:
     def render(own: Call) -> Steps[str]:
         network = Network.parse(body)
         yield len(body)
-        ranges, used, vms = [], 0, _visible(own, router_ports.vms(own, oid))
+        ranges = []
+        used = 0
+        vms = _visible(own, router_ports.vms(own, oid))
         for each in network.ranges:
-            stored, parts, count = StoredLeases(own, oid, each), [], 0
+            stored = StoredLeases(own, oid, each)
+            parts = []
+            count = 0
             for page in stored.pages():
                 shown = _visible_holders(own, {holder for _, holder in page})
                 vms.update(holder for holder in shown if holder > HELD)
@@ -73,9 +78,12 @@ def with_leases(call: Call, oid: int, body: str) -> str:
 
 def page_of_leases(call: Call, network: Network, offset: int, limit: int) -> Steps[tuple[str, int]]:
     """Render a page of the leases that ``with_leases`` shows, and no VMs; also count them all."""
-    ranges, used, total = [], 0, 0
+    ranges = []
+    used = 0
+    total = 0
     for each in network.ranges:
-        stored, wanted = StoredLeases(call, network.oid, each), []
+        stored = StoredLeases(call, network.oid, each)
+        wanted = []
         used += (count := stored.count())
         if call.caller.is_admin:
             wanted = stored.part(max(offset - total, 0), max(offset + limit - total, 0))
@@ -96,9 +104,11 @@ def sorted_leases(call: Call, network: Network, order: str, wanted: slice) -> St
 
     ``order`` is ``address``, ``mac`` or ``holder``, with a minus to reverse it.
     """
-    found, name = list[tuple[tuple[int, int], int, int, int]](), order.removeprefix("-")
+    found = list[tuple[tuple[int, int], int, int, int]]()
+    name = order.removeprefix("-")
     for at, each in enumerate(network.ranges):
-        first, keys = each.numbers(0), ("MAC",) if name == "mac" else (*IP_KEYS, "MAC")
+        first = each.numbers(0)
+        keys = ("MAC",) if name == "mac" else (*IP_KEYS, "MAC")
         start = next((first[key] for key in keys if key in first), 0)
         for page in StoredLeases(call, network.oid, each).pages():
             shown = _visible_holders(call, {holder for _, holder in page})

@@ -81,7 +81,8 @@ def _choose(
     call: Call, network: Network, name: str, present: str, *, is_automatic: bool
 ) -> tuple[str, bool]:
     """Choose a VLAN ID. As in OpenNebula, an automatic one is not put into the template."""
-    template, flag = network.template, f"AUTOMATIC_{name}"
+    template = network.template
+    flag = f"AUTOMATIC_{name}"
     given = drivers.ID.canonical(template.get(name))
     wants_automatic = checks.is_yes(template, flag, default=is_automatic)
     template.remove(flag)

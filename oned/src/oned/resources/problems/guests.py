@@ -85,7 +85,8 @@ def of_image(_call: Call, body: str) -> Iterator[Affected]:
 
 def of_network(call: Call, body: str) -> Iterator[Affected]:
     """Yield whether a network is full. Shared ranges do not count, since they never fill."""
-    network, size = Network.parse(body), 0
+    network = Network.parse(body)
+    size = 0
     for addresses in network.ranges:
         if not addresses.is_shared:
             if StoredLeases(call, network.oid, addresses).count() < addresses.size:

@@ -52,7 +52,8 @@ def _update_vms(draft: Draft, host: Host) -> Steps[None]:
             for placement in (each for each in run.placements if each.host_id == host.oid):
                 run.revise(placement._replace(hostname=host.name, cluster_id=host.cluster_id))
                 if placement.role == Role.HOME:
-                    vm.current_history.hostname, vm.current_history.cid = host.name, host.cluster_id
+                    vm.current_history.hostname = host.name
+                    vm.current_history.cid = host.cluster_id
             if row := run.orders.get(host.oid):
                 run.orders[host.oid] = row._replace(target=row.target._replace(host=host.name))
 
@@ -64,7 +65,8 @@ RENAMED.of(Host)(_update_vms)
 
 def _administered(call: Call, oid: int, host_id: int) -> Host:
     """A host, if the caller may administer it and the cluster."""
-    cluster, host = call.load(Cluster, oid), call.load(Host, host_id)
+    cluster = call.load(Cluster, oid)
+    host = call.load(Host, host_id)
     call.authorize(needs(Right.ADMIN, cluster, Cluster.KIND), needs(Right.ADMIN, host, Host.KIND))
     return host
 
@@ -81,7 +83,8 @@ def _delete_host(call: Call, oid: int, host_id: int) -> Steps[None]:
 
 def _move(call: Call, host_id: int, cluster_id: int) -> Steps[None]:
     draft = Draft(call)
-    host, cluster = draft.edit(Host, host_id), draft.edit(Cluster, cluster_id)
+    host = draft.edit(Host, host_id)
+    cluster = draft.edit(Cluster, cluster_id)
     draft.edit(Cluster, host.cluster_id).hosts.discard(host_id)
     cluster.hosts.add(host_id)
     host.follow(cluster)

@@ -42,7 +42,8 @@ LOCKS = Table("volume_group_locks", _Row, level=Level.SAFEGUARDS, shared=False)
 
 def holders(call: Call, group: str) -> list[Holder]:
     """List who may hold a lock. A restored zone does not know, and has to ask every host."""
-    history, row = zone_history.read(call.reader), LOCKS.get(call.reader, group)
+    history = zone_history.read(call.reader)
+    row = LOCKS.get(call.reader, group)
     written_in, recorded = json.loads(row.body) if row else (history.partition(".")[0], [])
     if written_in == history:
         return [Holder(*it) for it in recorded]

@@ -80,7 +80,8 @@ class Compiler:
     def __init__(
         self, call: Call, known: MutableMapping[Key, Group | Addresses] | None = None
     ) -> None:
-        self._call, self._known = call, {} if known is None else known
+        self._call = call
+        self._known = {} if known is None else known
         self.used: dict[Key, Group | Addresses] = {}
 
     def group(self, oid: int) -> Steps[Group]:
@@ -91,7 +92,8 @@ class Compiler:
 
     def generation(self, oid: int) -> Steps[str]:
         """Return a digest of a group's rules, and of the address ranges that they name."""
-        group, named = (yield from self.group(oid)), []
+        group = yield from self.group(oid)
+        named = []
         for network_id in group.network_ids:
             addresses = yield from self.network(network_id)
             named.append(f'"{network_id}": {addresses.text}')
@@ -121,7 +123,8 @@ def _group(body: str) -> Group:
 def _addresses(body: str) -> Addresses:
     found = []
     for each in Network.parse(body).ranges if body else ():
-        first, last = each.numbers(0), each.numbers(each.capacity - 1)
+        first = each.numbers(0)
+        last = each.numbers(each.capacity - 1)
         # SLAAC inverts a bit of the MAC, so the last address can be the lower one.
         found += [
             [written(key, it) for it in sorted((first[key], last[key]))]

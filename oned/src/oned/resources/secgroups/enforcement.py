@@ -86,7 +86,8 @@ def build(
     the guests that its rule set does not name. Such VMs are added to ``left_out``.
     """
     may_differ = _may_differ(call, host_id)
-    found, by_user = [], dict[int, dict[int, dict[str, Port]]]()
+    found = []
+    by_user = dict[int, dict[int, dict[str, Port]]]()
     for uid, row in _on_host(call, host_id):
         if may_differ(row.vm):
             if left_out is not None:
@@ -102,7 +103,8 @@ def build(
         for vm, own in vms.items()
         for tap, port in own.items()
     }
-    ruleset, generations = Ruleset(ports=ports, groups={}, networks={}), {}
+    ruleset = Ruleset(ports=ports, groups={}, networks={})
+    generations = {}
     for oid in _group_ids(ports.values()):
         generations[oid] = yield from compiler.generation(oid)
         group = yield from compiler.group(oid)
@@ -209,8 +211,11 @@ def is_current(call: Call, row: Ports) -> bool:
 
 def find_states(call: Call, oid: int, compiler: Compiler) -> Steps[dict[int, str]]:
     """Return the state of each VM of a group. One that needs no rules on any host is UPDATED."""
-    reader, states, last = call.reader, dict[int, str](), -1
-    ready, failing = None, set[int]()
+    reader = call.reader
+    states = dict[int, str]()
+    last = -1
+    ready = None
+    failing = set[int]()
     while page := reader.rows(*_MEMBERS(oid, last, PAGE, f'"{oid}"')):
         for vm, host_id, state in page:
             states.setdefault(last := int(vm or 0), UPDATED)

@@ -55,7 +55,8 @@ def _with_vms(call: Call, oids: list[int], bodies: list[str]) -> list[str]:
 
 
 def _vm_lists(call: Call, oids: list[int]) -> Steps[list[list[str]]]:
-    compiler, found = Compiler(call), []
+    compiler = Compiler(call)
+    found = []
     for oid in oids:
         ids: dict[str, list[str]] = {state: [] for state in STATES}
         for vm, state in (yield from enforcement.find_states(call, oid, compiler)).items():

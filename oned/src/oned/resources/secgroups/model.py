@@ -15,7 +15,8 @@ from oned.template import Vector
 
 DEFAULT = 0
 UPDATED, OUTDATED, UPDATING, ERROR = STATES = ("UPDATED", "OUTDATED", "UPDATING", "ERROR")
-LOADED, WITHHELD = 1, 2
+LOADED = 1
+WITHHELD = 2
 
 
 @dataclass(slots=True, kw_only=True)

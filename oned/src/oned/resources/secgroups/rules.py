@@ -45,7 +45,8 @@ def normalize(template: Template) -> None:
 
 
 def read_all(template: Template) -> list[Rule]:
-    found, vectors = [], template.vectors("RULE")
+    found = []
+    vectors = template.vectors("RULE")
     for position, vector in enumerate(vectors):
         with checks.inside(nth("RULE", position, len(vectors))):
             found.append(_read(vector))
@@ -62,7 +63,8 @@ def network_ids(template: Template) -> set[int]:
 
 def _read(vector: Mapping[str, str]) -> Rule:
     given = checks.given({key: types.bare(text) for key, text in vector.items()})
-    protocol, network = _choice(given, "PROTOCOL", PROTOCOL), network_id(given)
+    protocol = _choice(given, "PROTOCOL", PROTOCOL)
+    network = network_id(given)
     return Rule(
         is_inbound=_choice(given, "RULE_TYPE", DIRECTION) == "INBOUND",
         protocol=protocol,
@@ -104,7 +106,8 @@ def _ports(text: str) -> list[int]:
             attribute="RANGE",
             reason="Write ports as in 22,8000:8080",
         )
-    first, last = int(found[1]), int(found[2] or found[1])
+    first = int(found[1])
+    last = int(found[2] or found[1])
     if last > _PORT_MAX:
         raise internal_error(
             f"RANGE out of bounds 0-{_PORT_MAX}.",
@@ -141,7 +144,8 @@ def _addresses(given: Mapping[str, str], protocol: str) -> list[str]:
             attribute="IP",
             reason=f"{protocol} does not apply to an IPv{first.version} address",
         )
-    most, size = 2**first.max_prefixlen - int(first), given.get("SIZE", "")
+    most = 2**first.max_prefixlen - int(first)
+    size = given.get("SIZE", "")
     if not re.fullmatch(r"[0-9]{1,39}", size) or not 1 <= int(size) <= most:
         raise internal_error(f"Wrong or empty SIZE. It must be from 1 to {most}", attribute="SIZE")
     key = "IP" if isinstance(first, IPv4Address) else "IP6"

@@ -31,7 +31,9 @@ class _Need(NamedTuple):
 
 def admit(compiler: Compiler, by_user: Mapping[int, Vms]) -> Steps[set[int]]:
     """Return the VMs whose rules fit. It compiles little more than those, however many wait."""
-    admitted, paid, left = set[int](), set[object](), BUDGET
+    admitted = set[int]()
+    paid = set[object]()
+    left = BUDGET
     needs = {uid: _needs(compiler, vms, admitted) for uid, vms in by_user.items()}
     queue = [(0, uid, _Need("", 0)) for uid in sorted(by_user)]
     while queue:

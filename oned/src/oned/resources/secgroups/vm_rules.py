@@ -34,7 +34,8 @@ def shown(call: Call, vm: int) -> str:
 
 
 def render(reader: Reader, vm: int) -> Steps[str]:
-    parts, room = [], REPEATED_MAX
+    parts = []
+    room = REPEATED_MAX
     extents: dict[int, list[dict[str, str]]] = {}
     for (body,) in reader.rows(*_GROUPS(vm)):
         for text, rule, network_id in _rules(str(body)):

@@ -20,7 +20,8 @@ ACTIONS_MAX = 256
 
 _POLICY = types.Choice("balance", "pack")
 _AUTOMATION = types.Choice("manual", "partial", "full")
-_LIMIT, _WEIGHT = types.Integer(-1), types.Number()
+_LIMIT = types.Integer(-1)
+_WEIGHT = types.Number()
 _LIMITS = ("MIGRATION_THRESHOLD", "HOST_MIGRATION_THRESHOLD")
 _WEIGHTS = ("CPU_WEIGHT", "MEMORY_WEIGHT", "CPU_USAGE_WEIGHT")
 _UNUSED = ("NET_WEIGHT", "DISK_WEIGHT", "PREDICTIVE")

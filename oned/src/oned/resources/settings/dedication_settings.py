@@ -50,7 +50,9 @@ class _CpuRange(Type[range]):
 SHORT_ADDRESS = Pattern(r"[0-9a-f]{2}:[01][0-9a-f]\.[0-7]", "an address like 81:00.1", lower=True)
 VMS_THREAD = Integer(0, 64)
 _POLICY = Choice("NONE", "PINNED")
-_CPUS, _FILTERS, _ADDRESSES = ListOf(_CpuRange()), ListOf(_Filter(), most=64), ListOf(SHORT_ADDRESS)
+_CPUS = ListOf(_CpuRange())
+_FILTERS = ListOf(_Filter(), most=64)
+_ADDRESSES = ListOf(SHORT_ADDRESS)
 
 FIELDS: Fields = {
     "PIN_POLICY": _POLICY,

@@ -20,7 +20,8 @@ _SHOWN_OF_IMAGE = ("IMAGE", "IMAGE_ID", "IMAGE_STATE", "TYPE", "FORMAT", "DRIVER
 
 def extend(call: Call, shown: Template, uid: int) -> None:
     """Complete the devices of a template of user ``uid``, which must not be stored afterwards."""
-    disks, nics = shown.vectors("DISK"), shown.vectors("NIC")
+    disks = shown.vectors("DISK")
+    nics = shown.vectors("NIC")
     for name in ("DISK", "NIC"):
         shown.remove(name)
     for number, disk in enumerate(disks):

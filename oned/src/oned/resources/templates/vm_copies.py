@@ -136,7 +136,8 @@ def _clone(call: Call, oid: int, name: str, hold: bool) -> int:
 
 def _generalize(draft: Draft, vm: Vm, template: Template, original: VmTemplate) -> None:
     """Take over what the VM's own template leaves open for each new VM."""
-    call, written = draft.call, original.template
+    call = draft.call
+    written = original.template
     for name in _OF_ORIGINAL:
         for value in written.values(name):
             template.add(name, value)
@@ -153,11 +154,14 @@ def _generalize(draft: Draft, vm: Vm, template: Template, original: VmTemplate) 
 
 def _restore_variables(draft: Draft, vm: Vm, template: Template, written: Template) -> None:
     """Use the text of each context item that still gives the VM's value, such as ``$NAME``."""
-    clear, written = replace(vm, spec=vm.spec.copy(), template=vm.template.copy()), written.copy()
+    clear = replace(vm, spec=vm.spec.copy(), template=vm.template.copy())
+    written = written.copy()
     for each in (clear.spec, clear.template, written):
         sealing.unseal(draft.call, Vm.KIND, each)
-    given, present = checks.given(written.vector("CONTEXT")), hardware.section(clear, "CONTEXT")
-    variables, items = Variables(draft, clear, given), dict(template.vector("CONTEXT") or {})
+    given = checks.given(written.vector("CONTEXT"))
+    present = hardware.section(clear, "CONTEXT")
+    variables = Variables(draft, clear, given)
+    items = dict(template.vector("CONTEXT") or {})
     variables.override_context({key: it for key, it in present.items() if key not in given})
     for key, text in given.items():
         with suppress(Failure):

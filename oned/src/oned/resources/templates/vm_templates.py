@@ -146,7 +146,8 @@ def _flag(name: str) -> Parameter:
 
 
 def register(registry: Registry) -> None:
-    use, manage = verbs.needed(Right.USE, KIND), verbs.needed(Right.MANAGE, KIND)
+    use = verbs.needed(Right.USE, KIND)
+    manage = verbs.needed(Right.MANAGE, KIND)
     extra = Parameter(
         "extra", Type.STRING, default="", secret=True, is_template=True, most=WHOLE_REQUEST
     )
@@ -332,7 +333,8 @@ def is_for_routers(source: VmTemplate) -> bool:
 
 def merge(call: Call, source: VmTemplate, given: TemplateArgument) -> Origin:
     """Check extra attributes, and add them to a loaded template that will not be stored."""
-    new, extra = source.template, given.accept()
+    new = source.template
+    extra = given.accept()
     for name in _REMOVABLE:
         if extra.values(name) == [_REMOVED]:
             extra.set(name, Vector())

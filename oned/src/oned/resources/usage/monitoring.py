@@ -19,7 +19,8 @@ from oned.model.tables.levels import Level
 from oned.resources.hosts.model import Host
 from oned.resources.vms.model import Vm
 
-_ALL, _NEWEST = -1, 0
+_ALL = -1
+_NEWEST = 0
 _ROOT = "MONITORING_DATA"
 _MODELS: dict[int, type[PoolObject]] = {samples.HOST: Host, samples.VM: Vm}
 _SECONDS = Parameter("seconds", Type.INT, default=_ALL)
@@ -72,9 +73,11 @@ def _of_pool(kind: int, call: Call, flag: int, seconds: int) -> Stream:
 
 
 def _render(call: Call, kind: int, oids: Iterable[int], seconds: int) -> Parts:
-    known, kept = call.reader.observed.samples, call.config.usage.expiration_seconds[kind]
+    known = call.reader.observed.samples
+    kept = call.config.usage.expiration_seconds[kind]
     after = call.now - (kept if seconds in (_ALL, _NEWEST) else min(seconds, kept))
-    texts, cost = list[str](), 0
+    texts = list[str]()
+    cost = 0
     for oid in oids if kept else ():
         is_newest = seconds == _NEWEST
         runs = [[known.newest(kind, oid, after)]] if is_newest else known.series(kind, oid, after)
@@ -89,5 +92,6 @@ def _render(call: Call, kind: int, oids: Iterable[int], seconds: int) -> Parts:
             cost += len(run) + (0 if is_newest and known.current(kind, oid) else _READ_COST)
             if cost >= _PART_COST:
                 yield "".join(texts)
-                texts, cost = [], 0
+                texts = []
+                cost = 0
     yield "".join(texts)

@@ -29,7 +29,8 @@ def take(call: Call, host: Host, report: Report) -> list[Sample]:
     """Return the samples of a host and of the VMs whose home it is. It reads no VM's body."""
     if (usage := report.get("usage")) is None:
         return []
-    host_id, is_dummy = host.oid, host.vm_mad == "dummy"
+    host_id = host.oid
+    is_dummy = host.vm_mad == "dummy"
     clock_ms = call.now * 1000 if is_dummy else usage["clock_ms"]
     samples: list[Sample] = [reports.sample(host_id, call.now, report)]
     wanted = Role.HOME.value, str(sorted(host.vms)), ACTIVE, host_id
@@ -58,7 +59,8 @@ def _load(last: VmSample | None, host_id: int, clock_ms: int, cpu_ms: int) -> in
     """Compute the CPU use since the last sample, which an earlier leader may have taken."""
     if last is None:
         return 0
-    elapsed, used = clock_ms - last.clock_ms, cpu_ms - last.cpu_ms
+    elapsed = clock_ms - last.clock_ms
+    used = cpu_ms - last.cpu_ms
     if last.host_id != host_id or elapsed < _SHORTEST_MS or used < 0:
         return last.load
     return min(10_000 * used // elapsed, _LOAD_MAX)

@@ -77,7 +77,8 @@ RESOURCE: Resource[VmGroup] = Resource(
 
 
 def register(registry: Registry) -> None:
-    text, role = template("template"), integer("role_id")
+    text = template("template")
+    role = integer("role_id")
     registry.write(
         "one.vmgroup.allocate",
         _allocate,
@@ -132,7 +133,8 @@ def _add_role(call: Call, oid: int, given: TemplateArgument) -> int:
 
 def _update_role(call: Call, oid: int, role_id: int, given: TemplateArgument) -> int:
     with _editing(call, oid) as group:
-        role, items = _role(group, role_id, "update"), _items(_single_role(given))
+        role = _role(group, role_id, "update")
+        items = _items(_single_role(given))
         if (name := items.get("NAME", role["NAME"])) != role["NAME"]:
             _check_name(group, name)
             _check_unused(call, group, role, "rename")

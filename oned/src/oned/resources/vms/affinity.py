@@ -29,7 +29,8 @@ class Affinity:
     def __init__(
         self, call: Call, rules: Rules, own: Member, others: list[Member], *, moves: bool
     ) -> None:
-        self._call, self._own = call, own
+        self._call = call
+        self._own = own
         self._mates = [it for it in others if it.role in rules.together[own.role]]
         staying = (it for it in self._mates if not (moves and self._is_leaving(it)))
         self._anchors = {it.destination for it in staying} - {NOWHERE}
@@ -58,7 +59,8 @@ class Affinity:
     @cached_property
     def followers(self) -> list[Vm]:
         """The affined VMs that will need room on whichever host this one gets."""
-        found, room = [], FOLLOWERS_SIZE_MAX
+        found = []
+        room = FOLLOWERS_SIZE_MAX
         for mate in [] if self._anchors else self._mates[:FOLLOWERS_MAX]:
             if room > 0 and (stored := objects.read_body(self._call.reader, Vm.KIND, mate.vm)):
                 found.append(Vm.parse(stored[1]))
@@ -94,7 +96,8 @@ def load(
         return None
     if not group.find_role("NAME", own.role):  # deleted during a dry run
         return None
-    rules, others = Rules(group), []
+    rules = Rules(group)
+    others = []
     if rules.together[own.role] or rules.apart[own.role]:
         others = [
             it._replace(target_id=planned[it.vm]) if planned and it.vm in planned else it

@@ -18,7 +18,10 @@ from oned.resources.vms.model import Vm
 from oned.resources.vms.storage import disks
 
 SATA_PORTS = 6
-BALLOON, SCSI, SERIAL, USB = "balloon", "scsi0", "virtio-serial0", "usb0"
+BALLOON = "balloon"
+SCSI = "scsi0"
+SERIAL = "virtio-serial0"
+USB = "usb0"
 
 _LAST_SLOT = 31
 _ROOT_PORTS, _SPARE_ROOT_PORTS = 14, 4
@@ -113,7 +116,8 @@ def _first_slot(vm: Vm) -> int:
 
 def _with_pci(vm: Vm, known: Layout) -> Layout:
     first = _first_slot(vm)
-    found, last_disk = dict(known), first
+    found = dict(known)
+    last_disk = first
     for key in _pci_devices(vm, known):
         # Linux names disks in the order of their slots, so vdb must not get a gap before vda.
         is_disk = key.startswith("disk")

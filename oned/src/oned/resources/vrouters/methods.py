@@ -102,7 +102,8 @@ def register(registry: Registry) -> None:
         *(integer("count"), integer("template_id"), string("name")),
         *(Parameter("hold", Type.BOOLEAN), template("extra", secret=True)),
     )
-    owner, both = (integer("user_id"), integer("group_id")), "a virtual router and its VMs"
+    owner = (integer("user_id"), integer("group_id"))
+    both = "a virtual router and its VMs"
     with registry.since(_KIND.level):
         registry.write(
             "one.vrouter.allocate",
@@ -208,7 +209,8 @@ def _prepare(draft: Draft, router: VirtualRouter, new: Template) -> None:
 
 
 def _attach(call: Call, oid: int, given: TemplateArgument) -> Steps[None]:
-    router, new = call.load_authorized(VirtualRouter, oid, Right.MANAGE), given.accept()
+    router = call.load_authorized(VirtualRouter, oid, Right.MANAGE)
+    new = given.accept()
     if "NIC_ALIAS" in new:
         raise action_error("Alias can't be attached to virtual router.")
     nics = _take_nics(call, new)

@@ -58,7 +58,8 @@ def register(registry: Registry) -> None:
 
 
 def _page(call: Call, after: str, uid: int, kind: str, oid: int, since: str, until: str) -> str:  # noqa: PLR0917
-    caller, reader = call.caller, call.reader
+    caller = call.caller
+    reader = call.reader
     if caller.restricted and not caller.is_admin:
         raise unauthorized(caller.uid, "A token for one group cannot read the audit trail")
     start, conditions = _visible(call, histories.resume_after(reader, _number("after", after)))

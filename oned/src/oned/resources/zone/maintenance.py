@@ -103,8 +103,10 @@ def _restart_server(call: Call, oid: int, number: int) -> int:
     if oid != call.zone_id:
         raise action_error("Servers restart through the target zone endpoints")
     call.load_authorized(Zone, oid, Right.ADMIN)
-    front, server = call.servers, ServerId(number)
-    status, configuration = front.status(), front.configuration()
+    front = call.servers
+    server = ServerId(number)
+    status = front.status()
+    configuration = front.configuration()
     if status.role is Role.SOLO:
         return number
     if status.role is not Role.LEADER:

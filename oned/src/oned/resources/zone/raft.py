@@ -62,7 +62,8 @@ def _status(call: Call) -> str:
         call.load_authorized(Zone, call.zone_id, Right.ADMIN)
     elif not call.caller.is_admin:
         raise unauthorized(call.caller.uid, word=Zone.KIND.word)
-    phase, advice = activation.phase(call.reader), activation.advice(call.reader)
+    phase = activation.phase(call.reader)
+    advice = activation.advice(call.reader)
     return status_xml(
         call.servers.status(),
         call.servers.troubles(),

@@ -85,7 +85,8 @@ def _by_id(
                 key = path.rpartition("/")[2], kind.type
                 found.setdefault(key, set()).update(map(int, _ID.findall(text)))
     for (name, of), numbers in found.items():
-        kind, ids = objects.MODELS[of].KIND, sorted(numbers)
+        kind = objects.MODELS[of].KIND
+        ids = sorted(numbers)
         query = rows.loose(kind.table, _MISSING.format(kind.table))
         for (oid,) in call.reader.rows(*query(str(ids))):
             yield f"{name} has {kind.word} {oid}, which does not exist"

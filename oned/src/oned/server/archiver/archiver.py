@@ -149,9 +149,11 @@ class Archiver:
         return min(self._backlog(), self._settings.backlog)
 
     async def _run(self) -> None:
-        role, due = None, 0.0
+        role = None
+        due = 0.0
         while not self._is_ending.is_set():
-            leads, now = self._leads(), time.monotonic()
+            leads = self._leads()
+            now = time.monotonic()
             if role != (role := (self._role(), leads)):
                 await self._stop_workers()
                 self._leading_since_us = self._now_us() if leads else 0
@@ -199,7 +201,8 @@ class Archiver:
         reply = await self._append(confirmed_us)
         if (found := reply.progress).history:
             self._announce(found)
-            self._progress, self._archived = found, found.archived
+            self._progress = found
+            self._archived = found.archived
             now = time.monotonic()
             is_due = found.needs_upkeep or now >= self._upkeep_at
             is_free = self._upkeep is None or self._upkeep.done()
@@ -208,7 +211,8 @@ class Archiver:
         return found.has_more
 
     async def _append(self, confirmed_us: int | None) -> Reply:
-        job, self._list_again = Append(confirmed_us, self._list_again), False
+        job = Append(confirmed_us, self._list_again)
+        self._list_again = False
         reply = await self._appender.do(job, ROUND_SECONDS)
         self._note("log", reply.error)
         return reply
@@ -223,7 +227,8 @@ class Archiver:
         finally:
             await worker.close()
         self._note("base", error)
-        now, intervals = time.monotonic(), UPKEEP_RETRY_INTERVALS if error else 1
+        now = time.monotonic()
+        intervals = UPKEEP_RETRY_INTERVALS if error else 1
         self._upkeep_not_before = now + intervals * self._settings.interval_seconds
         self._upkeep_at = now if error else now + UPKEEP_EVERY_SECONDS
         self._list_again = True

@@ -70,7 +70,8 @@ class Worker:
         return Reply(error=error)
 
     async def close(self) -> None:
-        process, self._process = self._process, None
+        process = self._process
+        self._process = None
         if process is not None:
             with suppress(ProcessLookupError):
                 process.kill()

@@ -103,7 +103,8 @@ def folder(var: Path) -> Path:
 
 def read(var: Path) -> Scripts:
     """Read this server's scripts for a join. What cannot be sent is named, and fails no join."""
-    found, room = Scripts(), JOIN_BYTES
+    found = Scripts()
+    room = JOIN_BYTES
     try:
         with resolved(folder(var)) as root:
             for path, place in _walk(f"{root}/", found):
@@ -173,7 +174,8 @@ def install(
         PeerError: one cannot be written. The earlier ones have been.
     """
     place = root = folder(var)
-    changed, backups = [], []
+    changed = []
+    backups = []
     try:
         for place in (root.parent, root) if scripts.entries and not dry_run else ():
             if not place.exists():

@@ -91,7 +91,8 @@ class Issuer:
 
     async def _readmit(self, request: web.Request) -> web.Response:
         asked = await _read(request, messages.ReturnRequest)
-        name, key = asked.server, _requested_key(asked.request)
+        name = asked.server
+        key = _requested_key(asked.request)
         server_id = self._zone.server_id(name)
         if server_id is None or not self._keys.is_latest(name, key, server_id):
             raise web.HTTPForbidden(
@@ -103,7 +104,8 @@ class Issuer:
         return self._issue(name, messages.CertificateRequest(asked.request), None)
 
     async def _get_sealing(self, request: web.Request) -> web.Response:
-        name, files = self._caller(request), self._sealing_files()
+        name = self._caller(request)
+        files = self._sealing_files()
         if files and self._zone.server_id(name) is None:
             raise web.HTTPForbidden(text=f"{name} is no member of this zone")
         return web.Response(body=msgspec.json.encode(files), content_type="application/json")
@@ -122,7 +124,8 @@ class Issuer:
 
     async def _join(self, request: web.Request) -> web.Response:
         asked = await _read(request, messages.JoinRequest)
-        who, now = network_of(request.remote or "").encode(), self._clock()
+        who = network_of(request.remote or "").encode()
+        now = self._clock()
         if self._guesses.pause(who, b"", now):
             raise web.HTTPTooManyRequests(text="too many wrong tokens: try again in 10 seconds")
         check_clock(self._zone.database)
@@ -136,7 +139,8 @@ class Issuer:
                 " this server prints a new one"
             )
         authority = pki.load_authority(self._zone.authority)
-        name, hosts = invitation.server, invitation.hosts
+        name = invitation.server
+        hosts = invitation.hosts
         certificate = pki.sign_server(authority, name, hosts=hosts, key=key)
         self._zone.note_issued(name, certificate)
         _log.info("a server joins", joining=name, address=request.remote)

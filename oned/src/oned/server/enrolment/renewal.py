@@ -89,7 +89,8 @@ class There:
         return text
 
     def certify(self, question: messages.CertificateRequest) -> messages.Certified:
-        trusted, path = self._trusted(), messages.CERTIFICATE
+        trusted = self._trusted()
+        path = messages.CERTIFICATE
         if not is_usable(self._certificate, trusted):
             self._return(_trusting(trusted))
         return calls.call(self.address, self._context(trusted), path, question, messages.Certified)
@@ -139,7 +140,8 @@ def _trusting(authorities: Sequence[x509.Certificate]) -> ssl.SSLContext:
 
 def is_usable(path: Path, trusted: Sequence[x509.Certificate]) -> bool:
     """Whether a peer certificate matches its key, and is valid now under one of these CAs."""
-    certificate, now = load_certificates(path)[0], datetime.now(UTC)
+    certificate = load_certificates(path)[0]
+    now = datetime.now(UTC)
     return (
         certificate.not_valid_before_utc <= now < certificate.not_valid_after_utc
         and any(now < ca.not_valid_after_utc and pki.has_issued(ca, certificate) for ca in trusted)
@@ -158,7 +160,8 @@ def _has_key(path: Path) -> bool:
 
 def is_due(certificate: x509.Certificate, issuing: x509.Certificate, now: datetime) -> bool:
     """Whether to renew a certificate: it is not valid for long, or another CA issues now."""
-    begun, end = certificate.not_valid_before_utc, certificate.not_valid_after_utc
+    begun = certificate.not_valid_before_utc
+    end = certificate.not_valid_after_utc
     is_old = end - now < (end - begun) * LIFE_LEFT
     return is_old or now < begun or not pki.has_issued(issuing, certificate)
 
@@ -201,7 +204,8 @@ def possible_sources(
     vouched: str = "",
 ) -> list[Source]:
     """Return where the CA may be, without asking. See ``find_source``."""
-    directory, name = config.peer.directory, environment.server_name
+    directory = config.peer.directory
+    name = environment.server_name
     own = directory / f"{name}.crt"
     if address is None and (authority / pki.AUTHORITY_KEY).exists():
         if pki.load_authority(authority).zone_uuid != pki.identity(own).zone_uuid:
@@ -248,7 +252,8 @@ def replace_due(
         renewed.append(own)
         source.authorities()  # Once the CA has seen the new key, the former one counts no more.
     if config.api_tls is not None:
-        files, known = config.api_tls, {*before, *trusted}
+        files = config.api_tls
+        known = {*before, *trusted}
         if files.authority and (
             not files.authority.exists() or _is_from_zone(files.authority, known)
         ):
@@ -285,7 +290,8 @@ def _add_hosts(source: Source, certificate: Path, key_path: Path) -> None:
     request = pki.create_request(load_key(key_path))
     replaces = certificate.read_text(encoding="ascii")
     text = _certified(source, messages.CertificateRequest(request, True, replaces), certificate)
-    before, after = load_certificates(certificate)[0], x509.load_pem_x509_certificate(text)
+    before = load_certificates(certificate)[0]
+    after = x509.load_pem_x509_certificate(text)
     if set(hosts_in(after)) > set(hosts_in(before)):  # A CA of release 0.5 may drop names.
         write(certificate, text, PUBLIC)
 
@@ -318,7 +324,8 @@ def _certified(source: Source, question: messages.CertificateRequest, certificat
 
 def _valid_now(certified: messages.Certified, certificate: Path) -> bytes:
     new = x509.load_pem_x509_certificate(certified.certificate.encode())
-    begin, end = new.not_valid_before_utc, new.not_valid_after_utc
+    begin = new.not_valid_before_utc
+    end = new.not_valid_after_utc
     if not begin <= datetime.now(UTC) < end:
         raise JoinError(
             f"{certificate} stays, because the new one is valid from {begin} to {end}: check the"

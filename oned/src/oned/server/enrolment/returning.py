@@ -33,7 +33,8 @@ def catch_up(config: Config, environment: Environment, authority: Path) -> list[
     own = config.peer.directory / f"{environment.server_name}.crt"
     if config.federation.solo or environment.pod_name or not own.exists():
         return []
-    certificate, now = load_certificate(own), datetime.now(UTC)
+    certificate = load_certificate(own)
+    now = datetime.now(UTC)
     is_member = identity.members(environment).named(environment.server_name) is not None
     if not is_member or now < certificate.not_valid_before_utc:
         return []

@@ -98,7 +98,9 @@ class Collector:
         """Yield the VMs, and None after other steps."""
         # A snapshot reports no rows, but raises the versions of all tables.
         if (content := self._database.table_version(_RARELY_CHANGED)) != self._content:
-            self._content, self._vms, self._listed = content, {}, -1
+            self._content = content
+            self._vms = {}
+            self._listed = -1
         while page := self._database.reader.rows(_LIVE_VMS, (self._listed, PAGE_ROWS)):
             for (oid,) in page:
                 self._listed = int(oid or 0)

@@ -22,7 +22,8 @@ from oned.resources.vms.capacity import sizing
 from oned.resources.vms.model import Vm
 from oned.telemetry.series import Gauges, Values
 
-KB, MB = 2**10, 2**20
+KB = 2**10
+MB = 2**20
 
 TOTALS = Gauges(
     (),
@@ -111,7 +112,8 @@ _TYPES = {it.value: it.name.removesuffix("_DS") for it in Type}
 
 
 def of_host(host: Host, observed: Observed) -> Iterator[Row]:
-    labels, share = HOSTS.labelled(host.oid), host.share
+    labels = HOSTS.labelled(host.oid)
+    share = host.share
     memory = [share[it] * KB for it in ("TOTAL_MEM", "MAX_MEM", "MEM_USAGE")]
     cpu = [share[it] for it in ("TOTAL_CPU", "MAX_CPU", "CPU_USAGE")]
     disk = [share[it] * MB for it in ("MAX_DISK", "FREE_DISK")]
@@ -144,8 +146,10 @@ class VmRows(Struct, frozen=True, gc=False):
     @classmethod
     def of(cls, vm: Vm) -> VmRows:
         spec = vm.spec
-        disks, nics = spec.vectors("DISK"), len(spec.vectors("NIC"))
-        memory, vcpus = int(_number(spec.get("MEMORY"))) * MB, int(_number(spec.get("VCPU"))) or 1
+        disks = spec.vectors("DISK")
+        nics = len(spec.vectors("NIC"))
+        memory = int(_number(spec.get("MEMORY"))) * MB
+        vcpus = int(_number(spec.get("VCPU"))) or 1
         values = (
             *(vm.record.hid if vm.record else -1, vm.state, vm.lcm_state),
             *(memory, _number(spec.get("CPU")), vcpus, len(disks)),

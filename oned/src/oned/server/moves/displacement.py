@@ -50,7 +50,8 @@ def find_doubt(members: Configuration, config: Config, environment: Environment)
             " the copy, run 'kubectl onezone recover'",
             is_certain=True,
         )
-    member, stated = members.named(environment.server_name), environment.server_peer
+    member = members.named(environment.server_name)
+    stated = environment.server_peer
     is_default = stated == peer_address(environment.server_endpoint, config)
     # A single server has no peer to mislead: see ``oned.server.copy_detection``.
     if member is None or len(members.members) == 1 or (is_default and not environment.is_located):
@@ -102,7 +103,8 @@ async def wait_until_reached(
     Raises:
         OnedError: the port, the certificate or the database is unusable.
     """
-    directory, name = config.peer.directory, environment.server_name
+    directory = config.peer.directory
+    name = environment.server_name
     zone_uuid = pki.identity(directory / f"{name}.crt").zone_uuid
     certificates = tls.Certificates("peer", (), lambda: tls.load_peer(directory, name))
     reached = asyncio.Event()
@@ -114,11 +116,9 @@ async def wait_until_reached(
             reached.set()
         return web.Response(status=web.HTTPServiceUnavailable.status_code)
 
-    server, host, port = (
-        web.Server(answer, access_log=None),
-        config.peer.listen_address,
-        config.peer.port,
-    )
+    server = web.Server(answer, access_log=None)
+    host = config.peer.listen_address
+    port = config.peer.port
     listener = Listener(
         server,
         host,

@@ -55,7 +55,8 @@ class Mover(Probe[None]):
     def judge(self, _peers: Mapping[str, None]) -> Iterator[Finding]:
         if detail := plan.contradiction(self._node.configuration(), self._environment):
             yield SERVER_ENDPOINT.found(detail)
-        stored, members = self._node.core.configuration.members, self._node.configuration().members
+        stored = self._node.core.configuration.members
+        members = self._node.configuration().members
         if pending := [f"{new.name} to {new.endpoint}" for new in members if new not in stored]:
             yield MOVE_PENDING.found(f"has a move that the zone lacks: {listed(pending)}")
 
@@ -66,7 +67,8 @@ class Mover(Probe[None]):
             with suppress(OnedError, OSError):  # The moves stay; 'oned check' names the fault.
                 moves = await self._file.result(partial(self._reload, finished))
                 if moves is not None and moves != self._moves:
-                    self._moves, self._cached = moves, None
+                    self._moves = moves
+                    self._cached = None
             finished = self._moves if self._moves and await self._advance() else ()
 
     def _reload(self, finished: tuple[Move, ...]) -> tuple[Move, ...]:

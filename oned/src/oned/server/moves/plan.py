@@ -69,9 +69,11 @@ def plan(
     Raises:
         ConfigError: a server is unknown, an address is invalid, or two servers would share one.
     """
-    current, moves = applied(registered, pending), {move.name: move for move in pending}
+    current = applied(registered, pending)
+    moves = {move.name: move for move in pending}
     for name in {**addresses, **peers}:
-        member, stored = current.named(name), registered.named(name)
+        member = current.named(name)
+        stored = registered.named(name)
         if member is None or stored is None:
             names = ", ".join(member.name for member in current.members)
             raise ConfigError(f'"{name}" is no server of this zone, which has {names}')
@@ -92,7 +94,8 @@ def plan(
 
 def _endpoints(member: Member, address: str | None, peer: str | None) -> tuple[str, str]:
     """Return a member's new URL and ``host:port``."""
-    old, old_peer = urlsplit(member.endpoint), urlsplit(f"//{member.peer_endpoint}")
+    old = urlsplit(member.endpoint)
+    old_peer = urlsplit(f"//{member.peer_endpoint}")
     endpoint = member.endpoint if address is None else address
     try:
         if "://" not in endpoint:
@@ -126,7 +129,8 @@ def contradiction(configuration: Configuration, environment: Environment) -> str
     member = configuration.named(environment.server_name)
     if member is None or not environment.is_located:
         return ""
-    stated, own = urlsplit(environment.server_endpoint), urlsplit(member.endpoint)
+    stated = urlsplit(environment.server_endpoint)
+    own = urlsplit(member.endpoint)
     if stated.hostname != own.hostname or stated.port not in (own.port, None):
         return f"is at {member.endpoint} in its zone, but ONED_SERVER_ENDPOINT is {stated.geturl()}"
     peer = environment.server_peer

@@ -54,7 +54,8 @@ class Address(Repeated[Facts]):
     ) -> None:
         super().__init__(leads, now)
         self._hooks = hooks
-        self._doubt, self._doubted_at = "", 0.0
+        self._doubt = ""
+        self._doubted_at = 0.0
         self._asked: set[str] = set()
         self._passed: set[str] = set()
 

@@ -50,7 +50,8 @@ class ApiPort(Probe[Facts]):
     shares = Facts
 
     def __init__(self, server: str, configuration: Callable[[], Configuration]) -> None:
-        self._server, self._configuration = server, configuration
+        self._server = server
+        self._configuration = configuration
         self._peers: set[str] = set()
         self._failures: dict[str, int] = {}
 

@@ -30,7 +30,9 @@ class Conditions(Probe[None]):
         report: Callable[[], Mapping[str, Any]],
         is_readable: Callable[[], bool],
     ) -> None:
-        self._services, self._report, self._is_readable = services, report, is_readable
+        self._services = services
+        self._report = report
+        self._is_readable = is_readable
 
     def judge(self, _peers: Mapping[str, None]) -> Iterator[Finding]:
         if troubles := self._services.database.troubles():
@@ -44,7 +46,8 @@ class Conditions(Probe[None]):
 
     def _of_tables(self, status: Mapping[str, Any]) -> Iterator[Finding]:
         services = self._services
-        zone_id, reader = services.zone_id, services.database.reader
+        zone_id = services.zone_id
+        reader = services.database.reader
         if services.zone_disabled:
             remedy = f"When the maintenance is over, run 'onezone enable {zone_id}'."
             text = "The zone is disabled: it refuses changes, and runs no schedules"

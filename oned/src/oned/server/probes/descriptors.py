@@ -23,6 +23,7 @@ class Descriptors(Probe[None]):
 
     def judge(self, _peers: Mapping[str, None]) -> Iterator[Finding]:
         if shortage := descriptors.shortage():
-            self._shortage, self._until = shortage, time.monotonic() + LINGER_SECONDS
+            self._shortage = shortage
+            self._until = time.monotonic() + LINGER_SECONDS
         if time.monotonic() < self._until:
             yield DESCRIPTORS.found(f"has run out of file descriptors: {self._shortage}")

@@ -48,7 +48,8 @@ class Watched(Generic[T]):
     """What ``read`` makes of a file, which may be missing."""
 
     def __init__(self, path: Path, read: Callable[[Path], T]) -> None:
-        self._path, self._read = path, read
+        self._path = path
+        self._read = read
         self._known: tuple[object, T] | None = None
 
     def value(self) -> T:

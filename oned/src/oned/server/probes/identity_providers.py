@@ -91,7 +91,8 @@ class Ldap(_ProviderProbe):
         return f"cannot reach the LDAP directory at {listed(silent)}" if silent else ""
 
     def _is_needed(self) -> bool:
-        config, database = self._services.config, self._services.database
+        config = self._services.config
+        database = self._services.database
         if config.creates_ldap_users or config.ldap_auth_conf is not None:
             return True
         if (version := database.table_version(User.KIND.table)) != self._users_version:
@@ -102,7 +103,8 @@ class Ldap(_ProviderProbe):
                 stored,
                 lambda user: user.enabled and user.driver == LDAP_DRIVER,
             )
-            self._users_version, self._has_users = version, any(users)
+            self._users_version = version
+            self._has_users = any(users)
         return self._has_users
 
 

@@ -61,14 +61,17 @@ class Keys(Repeated[Facts]):
     ) -> None:
         super().__init__(leads)
         self._is_readable = is_readable
-        self._services, self._certificates, config = services, certificates, services.config
+        self._services = services
+        self._certificates = certificates
+        config = services.config
         self._ssh_key = environment.ssh_directory / ssh.KEY
         self._ldap = Watched(config.ldap_file, _is_ldap_file) if config.uses_ldap() else None
         self._files: Background[tuple[AttributeCipher | None, dict[str, str]]] = Background()
         self._archives: Background[dict[str, str]] = Background()
         self._fingerprint = self._notice = ""
         self._others: dict[str, str] = {}
-        self._has_hosts, self._searched_at = False, -math.inf
+        self._has_hosts = False
+        self._searched_at = -math.inf
 
     async def check(self) -> Mapping[str, str]:
         if (found := await self._files.result(self._look)) is None:
@@ -79,7 +82,8 @@ class Keys(Repeated[Facts]):
         if "ssh" in faults and not self._needs_ssh():
             del faults["ssh"]
         faults |= {"one_key": self._key_fault(cipher), "api": self._certificate_fault()}
-        config, follows = self._services.config, self._services.is_read_only
+        config = self._services.config
+        follows = self._services.is_read_only
         wanted = {"ARCHIVE": config.archive, "STANDBY": config.standby if follows else None}
         if places := {name: it.location for name, it in wanted.items() if it}:
             faults |= await self._archives.result(
@@ -114,10 +118,8 @@ class Keys(Repeated[Facts]):
         differing = [name for name, it in self._others.items() if it != own]
         if is_in_use or not differing:
             return ""
-        counts, text = (
-            Counter([own, *self._others.values()]),
-            f"has another one_key than {listed(differing)}",
-        )
+        counts = Counter([own, *self._others.values()])
+        text = f"has another one_key than {listed(differing)}"
         if counts[own] < max(counts.values()):
             return text
         if counts[own] * 2 <= counts.total():
@@ -126,7 +128,8 @@ class Keys(Repeated[Facts]):
 
     def _needs_ssh(self) -> bool:
         if self.now() - self._searched_at >= HOSTS_SECONDS:
-            reader, self._searched_at = self._services.database.reader, self.now()
+            reader = self._services.database.reader
+            self._searched_at = self.now()
             real = [name for name, it in DRIVERS.items() if it == SSH]
             self._has_hosts = any(
                 any(search.matching(reader, Host, stored, lambda it: it.vm_mad in real))
@@ -137,7 +140,8 @@ class Keys(Repeated[Facts]):
     def _certificate_fault(self) -> str:
         if self._certificates is None:
             return ""
-        report, now = self._certificates.report(), self._services.sources.shown_time()
+        report = self._certificates.report()
+        now = self._services.sources.shown_time()
         if now >= datetime.fromisoformat(report["not_after"]).timestamp():
             return f"has an API certificate that expired at {report['not_after']}"
         if now < datetime.fromisoformat(report["not_before"]).timestamp():

@@ -54,7 +54,8 @@ class Cpu(pace.CpuProbe):
         while not stop.is_set():
             # At random, or the timer could keep step with a throttled process's turns.
             seconds = pace.WAKE_SECONDS * (0.5 + random.random())  # noqa: S311
-            due, used = time.monotonic() + seconds, time.process_time()
+            due = time.monotonic() + seconds
+            used = time.process_time()
             time.sleep(seconds)
             self.woke(time.monotonic() - due, time.process_time() - used)
 
@@ -68,7 +69,8 @@ class Disk(pace.DiskProbe):
 
     def __init__(self, database: Path, is_working: Callable[[], bool] = lambda: True) -> None:
         super().__init__(time.monotonic)
-        self._database, self._directory = database, database.parent
+        self._database = database
+        self._directory = database.parent
         self._is_deleted = False
         self._inode: int | None = None
         self._shortage = ""
@@ -111,7 +113,8 @@ class Disk(pace.DiskProbe):
         inode = self._database.stat().st_ino if self._database.exists() else None
         if self._is_deleted or inode != self._inode:
             deleted = f"{self._database.resolve()} (deleted)"
-            self._inode, self._is_deleted = inode, deleted in _open_files()
+            self._inode = inode
+            self._is_deleted = deleted in _open_files()
 
     def _sync(self) -> None:
         file = os.open(self._directory / SYNC_FILE, os.O_WRONLY | os.O_CREAT, 0o600)
@@ -130,7 +133,8 @@ def _open_files() -> Iterator[str]:
 
 def shortage(disk: os.statvfs_result) -> str:
     """Say what is left on a disk that is nearly full; "" for any other."""
-    free, size = disk.f_bavail * disk.f_frsize, disk.f_blocks * disk.f_frsize
+    free = disk.f_bavail * disk.f_frsize
+    size = disk.f_blocks * disk.f_frsize
     if free < min(FREE_SHARE * size, FREE_BYTES):
         return f"{free >> 20} MiB of {size >> 20} MiB are free"
     if disk.f_favail < min(FREE_SHARE * disk.f_files, FREE_INODES):

@@ -115,7 +115,9 @@ class Names(Probe[Facts]):
 
     def _lasting_failures(self) -> list[str]:
         """Return the peers' names that keep failing. A dead pod's name is expected to be gone."""
-        now, before, lasting = time.monotonic(), self._failing_since, set()
+        now = time.monotonic()
+        before = self._failing_since
+        lasting = set()
         self._failing_since = {}
         for member in self._configuration().members:
             if member.name == self._environment.server_name:

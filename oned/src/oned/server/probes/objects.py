@@ -18,7 +18,8 @@ class Objects(Probe[None]):
     name = "objects"
 
     def __init__(self, index: ProblemIndex, is_readable: Callable[[], bool]) -> None:
-        self._index, self._is_readable = index, is_readable
+        self._index = index
+        self._is_readable = is_readable
         self._version = 0
         self._findings: list[Finding] = []
 

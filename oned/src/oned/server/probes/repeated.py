@@ -45,7 +45,8 @@ class Repeated(Probe[F]):
     def __init__(
         self, leads: Callable[[], bool], now: Callable[[], float] = time.monotonic
     ) -> None:
-        self.leads, self.now = leads, now
+        self.leads = leads
+        self.now = now
         self.failing: tuple[str, ...] = ()
         self._counts: dict[str, int] = {}
         self._recent: dict[str, tuple[float, str]] = {}
@@ -65,7 +66,8 @@ class Repeated(Probe[F]):
 
     async def step(self) -> None:
         """Check once, and record the result."""
-        faults, now = await self.check(), self.now()
+        faults = await self.check()
+        now = self.now()
         needed = self.leader_failures if self.leads() else FAILURES
         self._counts = {name: self._counts.get(name, 0) + 1 for name in faults}
         self.failing = tuple(name for name, count in self._counts.items() if count >= needed)

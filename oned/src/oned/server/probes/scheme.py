@@ -44,7 +44,9 @@ class Scheme(Probe[str]):
     is_prompt = True
 
     def __init__(self, server: str, config: Config, changes: Changes) -> None:
-        self._server, self._config, self._changes = server, config, changes
+        self._server = server
+        self._config = config
+        self._changes = changes
         self._database = changes.services.database
         self._heard: dict[str, str] = {}
         self._is_own_host = False

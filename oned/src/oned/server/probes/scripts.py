@@ -70,7 +70,8 @@ class Scripts(Repeated[Facts]):
         leads: Callable[[], bool],
     ) -> None:
         super().__init__(leads)
-        self._hooks, self._directory = hooks, directory
+        self._hooks = hooks
+        self._directory = directory
         self._known: object = None
         self._files: dict[Need, Watched[str]] = {}
         self._digests: dict[str, str] = {}
@@ -88,7 +89,8 @@ class Scripts(Repeated[Facts]):
         return faults
 
     def _look(self) -> tuple[dict[str, str], dict[str, str]]:
-        faults, digests = {}, {}
+        faults = {}
+        digests = {}
         for (program, is_run, hook), file in self._files.items():
             why_not = why_not_executable if is_run else why_unreadable
             if trouble := why_not(self._directory / program):

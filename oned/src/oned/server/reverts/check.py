@@ -166,7 +166,8 @@ class RevertCheck:
 
     async def _read_future(self, kept: int) -> Future:
         """Return what the archive has beyond entry ``kept``. The hosts tell the rest."""
-        store, config = self._node.store, self._changes.services.config
+        store = self._node.store
+        config = self._changes.services.config
         warnings: list[str] = []
         search = later_data.Search(store, warnings)
         future = search.future = Future.after(store, kept)

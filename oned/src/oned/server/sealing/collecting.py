@@ -60,7 +60,8 @@ class Collector:
 
     def add_server_files(self) -> None:
         """Take all but the CA."""
-        machine, folders = self._machine, self._machine.folders
+        machine = self._machine
+        folders = self._machine.folders
         self._add_credentials()
         self._add(layout.SETTINGS, machine.config.path)
         self._add(layout.VARIABLES, machine.etc / environment_file.NAME)
@@ -81,7 +82,8 @@ class Collector:
             self._add("etc", machine.etc, skipped=[*folders.values(), *others])
 
     def _add_credentials(self) -> None:
-        config, environment = self._machine.config, self._machine.environment
+        config = self._machine.config
+        environment = self._machine.environment
         default = self._machine.folders["credentials"]
         places = stored_settings.key_files(config, environment)
         folders = [default]

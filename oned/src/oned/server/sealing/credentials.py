@@ -49,8 +49,10 @@ def create_login(machine: Layout, store: Store, changes: Replacements) -> Iterat
 
 def create_certificate(machine: Layout, changes: Replacements) -> Iterator[str]:
     """Issue this server's certificate, from a new CA if there is none here, and yield notes."""
-    environment, owner = machine.environment, machine.owner()
-    folder, peers = machine.folders["ca"], machine.folders["peers"]
+    environment = machine.environment
+    owner = machine.owner()
+    folder = machine.folders["ca"]
+    peers = machine.folders["peers"]
     if not os.path.lexists(folder / pki.AUTHORITY_KEY):
         zone_uuid = str(uuid.uuid4())
         created = Authority(zone_uuid, *generate(zone_uuid))
@@ -64,7 +66,8 @@ def create_certificate(machine: Layout, changes: Replacements) -> Iterator[str]:
             " clients that trusted the former CA need the new ca.crt."
         )
     authority = pki.load_authority(folder)
-    name, key = environment.server_name, pki.create_key()
+    name = environment.server_name
+    key = pki.create_key()
     hosts = [host_of(environment.server_endpoint), host_of(f"//{environment.server_peer}")]
     certificate = pki.sign_server(authority, name, hosts=hosts, key=key.public_key())
     changes.put(peers / pki.AUTHORITY_CERTIFICATE, File(authority.trusted_pem, PUBLIC), owner)

@@ -83,7 +83,8 @@ def accept(machine: Layout, shared: dict[str, bytes]) -> list[Path]:
     """Store what the CA's server has sent, and return the keys that changed; raises OnedError."""
     changed = []
     for name in (AUTHORITY, keys.SEALING_KEY, keys.RECOVERY_KEY):
-        path, content = _path(machine, name), shared.get(name)
+        path = _path(machine, name)
+        content = shared.get(name)
         if content and not (path.exists() and read_file(path) == content):
             _write(machine, name, content)
             changed += [] if name == AUTHORITY else [path]
@@ -95,7 +96,8 @@ def build_manifest(machine: Layout) -> Manifest:
     collector = Collector(machine)
     collector.add_authority(machine.folders["ca"])
     collector.add_server_files()
-    files, left_out = collector.files, collector.left_out
+    files = collector.files
+    left_out = collector.left_out
     for name, path in collector.denied.items():
         if _is_deposited(machine, path):
             del left_out[name]

@@ -149,7 +149,8 @@ def add_missing_files(manifest: Manifest, machine: Layout, changes: Replacements
     takes_authority = _may_take_authority(manifest, machine)
     differing = []
     for name, file in manifest.files.items():
-        path, folder = machine.path(name), name.partition("/")[0]
+        path = machine.path(name)
+        folder = name.partition("/")[0]
         if path is None or path in per_server or (folder == "ca" and not takes_authority):
             continue
         if folder == "ca" or (folder not in ("etc", "named") and not os.path.lexists(path)):

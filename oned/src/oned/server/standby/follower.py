@@ -47,7 +47,9 @@ class Follower:
     """Does nothing unless this server leads a standby. It answers ``standby.ARCHIVE_QUERY``."""
 
     def __init__(self, node: Node, changes: Changes, archiver: Archiver) -> None:
-        self._node, self._changes, self._archiver = node, changes, archiver
+        self._node = node
+        self._changes = changes
+        self._archiver = archiver
         self._settings = settings = changes.services.config.standby
         self._stored = Followed(node, attributes.TABLE, standby.read)
         location = settings.location if settings else ""
@@ -151,7 +153,8 @@ class Follower:
     async def _run(self, interval_seconds: int) -> None:
         while True:
             self._is_wanted.clear()
-            caught_up, self._caught_up = self._caught_up, asyncio.Event()
+            caught_up = self._caught_up
+            self._caught_up = asyncio.Event()
             while (position := self._position()) and await self._round(position):
                 pass
             caught_up.set()
@@ -193,7 +196,8 @@ class Follower:
 
     def _lacking_shared_values(self) -> Standby | None:
         """Return the position if a promotion could not give the federation its values back."""
-        position, is_federated = self._position(), self._changes.services.membership.epoch
+        position = self._position()
+        is_federated = self._changes.services.membership.epoch
         return position if position and is_federated and not position.knows_primary else None
 
     async def _start_again(self, after: Standby, reason: str, *, takes_any: bool = False) -> bool:

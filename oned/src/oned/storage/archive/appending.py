@@ -89,15 +89,19 @@ class Appender:
         end = history.runs[-1].end if history.runs else None
         with local_log.opened(self._database) as log:
             own = log.point(end.at) if end else None
-            purged, applied, newest = log.base, log.applied, log.point(log.applied)
+            purged = log.base
+            applied = log.applied
+            newest = log.point(log.applied)
         assert newest is not None
         # A deposed leader is behind the archive, too, but is never confirmed again once it has seen
         # that.
-        has_gone_back, self._seen_end = applied < self._seen_end, end.at if end else 0
+        has_gone_back = applied < self._seen_end
+        self._seen_end = end.at if end else 0
         if confirmed_us is not None and (has_gone_back or (end and own and not own.matches(end))):
             branch = history.name._replace(branch=history.name.branch + 1)
             history = self._history = History(branch, [])
-            end, self._seen_end = None, 0
+            end = None
+            self._seen_end = 0
         if end and end.at > applied and confirmed_us is not None:
             return Progress(has_more=True)
         if end and own:
@@ -146,7 +150,8 @@ class Appender:
             history.add(segment)
             if is_last:
                 return
-            end, self._left = segment.end, self._left - 1
+            end = segment.end
+            self._left = self._left - 1
 
     def _store(self, name: Name, previous: Point, entries: list[Timed], time_us: int) -> Segment:
         path = self._scratch / "segment"
@@ -168,7 +173,9 @@ class Appender:
                 run.segments.remove(segment)
 
     def _progress(self, history: History, purged: int) -> Progress:
-        now, windows, gaps = timestamps.now(), history.windows, history.gaps
+        now = timestamps.now()
+        windows = history.windows
+        gaps = history.gaps
         gap_us = gaps[-1][1].since_us if gaps else 0
         if abs(now - gap_us) < GAP_SECONDS * timestamps.SECOND:
             self._list_at_us = now

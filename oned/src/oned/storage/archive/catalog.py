@@ -10,7 +10,9 @@ from typing import NamedTuple, Self
 
 from oned.storage.archive import timestamps
 
-_NUMBER, _TIME, _SHA = r"([0-9]{1,20})", r"([0-9]{1,17})", r"([0-9a-f]{64})"
+_NUMBER = r"([0-9]{1,20})"
+_TIME = r"([0-9]{1,17})"
+_SHA = r"([0-9a-f]{64})"
 _BASE = re.compile(rf"base/{_NUMBER}-{_NUMBER}-{_TIME}-{_SHA}\.bck")
 _SEGMENT = re.compile(
     rf"log/{_NUMBER}-{_NUMBER}-{_NUMBER}-([0-9a-f]{{8}})-{_TIME}-{_SHA}\.jsonl\.gz"

@@ -41,7 +41,8 @@ class LocalLog:
             raise StorageError("the database holds no zone yet")
         self.reader = Frozen(connection)
         self.name = Name.of(state.zone_uuid, zone_history.read(self.reader))
-        self.base, self.applied = state.base_index, state.applied
+        self.base = state.base_index
+        self.applied = state.applied
 
     def point(self, index: int) -> Point | None:
         """Identify an applied entry; None if it is purged or not applied."""
@@ -66,7 +67,8 @@ class LocalLog:
         Raises:
             DatabaseDamaged: one is missing or corrupt.
         """
-        rows, size = [], 0
+        rows = []
+        size = 0
         for row in self._connection.execute(
             f"SELECT timestamp, {records.COLUMNS} FROM logdb"  # noqa: S608
             " WHERE log_index>? AND log_index<=? ORDER BY log_index",
@@ -77,7 +79,8 @@ class LocalLog:
             if size >= SEGMENT_BYTES:
                 break
         entries = list(records.look_through((row[1:] for row in rows), Index(after)))
-        found, following = [], None
+        found = []
+        following = None
         for row, entry in zip(reversed(rows), reversed(entries), strict=True):
             if stamp := stamp_of(entry.data):
                 time_us = following = stamp.time_us

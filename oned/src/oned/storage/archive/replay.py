@@ -46,7 +46,8 @@ def replay(archive: Archive, route: Route, target: Target, store: Store, scratch
 
 def batches(archive: Archive, route: Route, target: Target, scratch: Path) -> Iterator[list[Timed]]:
     """Yield each entry after the base once, in batches. Files beyond the target are not read."""
-    end, damage = route.base.end, None
+    end = route.base.end
+    damage = None
     for segment in route.run.segments:
         if target.index == end.at:
             return

@@ -52,7 +52,8 @@ class Restart:
     def __init__(
         self, location: str, database: Path, scratch: Path, keyring: Keyring = NO_KEYS
     ) -> None:
-        self._archive, self._database = Archive(location, keyring), database
+        self._archive = Archive(location, keyring)
+        self._database = database
         self._folder = scratch / "restart"
         self._copy = self._folder / "one.db"
         self._batches: Generator[Batch, None, None] | None = None
@@ -146,14 +147,18 @@ class Restart:
         with frozen(self._copy) as copy:
             statements, keys = self._compare(copy, after)
             last = _take_last(keys, membership.zone_id(copy))
-            history, size = str(route.history.name), 0
+            history = str(route.history.name)
+            size = 0
             # The mark tells the positions of this attempt from those of another leader's.
-            count, mark = after.term + 1, int(SYSTEM.token(4), 16)
+            count = after.term + 1
+            mark = int(SYSTEM.token(4), 16)
             for statement in _statements(copy, keys):
                 if size > BATCH_CHARACTERS:
                     entry = Archived(PARTIAL, count, mark, 0, tuple(statements))
                     yield Batch((entry,), is_behind=True, history=history)
-                    statements, size, count = [], 0, count + 1
+                    statements = []
+                    size = 0
+                    count = count + 1
                 statements.append(statement)
                 size += len(statement.sql) + sum(len(str(it)) for it in statement.parameters)
             entry = Archived(*end, route.base.time_us, (*statements, *_statements(copy, last)))
@@ -207,7 +212,8 @@ def _only_in(reader: Reader, table: str, one: str, other: str) -> set[Row]:
 def _statements(copy: Reader, keys: _Keys) -> Iterator[Statement]:
     """Delete before inserting, since rows may have exchanged unique values."""
     for table, (deleted, inserted) in keys.items():
-        columns, marks = ", ".join(names := tables.REPLICATED[table]), ", ".join("?" * len(names))
+        columns = ", ".join(names := tables.REPLICATED[table])
+        marks = ", ".join("?" * len(names))
         where = " AND ".join(f"{column} = ?" for column in _key(table))
         for key in sorted(deleted):
             yield Statement(f"DELETE FROM {table} WHERE {where}", key)

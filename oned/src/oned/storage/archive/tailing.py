@@ -136,7 +136,8 @@ def _run_at(history: History | None, point: Point) -> Run | None:
 
 def _checked(timed: Timed) -> Archived:
     """Decode an entry. One that this release cannot apply would stop all servers of the standby."""
-    index, data = timed.entry.index, timed.entry.data
+    index = timed.entry.index
+    data = timed.entry.data
     try:
         statements = entry.decode(data).statements if data else ()
     except ValueError as error:

@@ -94,7 +94,9 @@ def main() -> None:
     if not (first := sys.stdin.buffer.readline()):
         return
     setup = msgspec.json.decode(first, type=Setup)
-    database, scratch, appender = Path(setup.database), Path(setup.scratch), None
+    database = Path(setup.database)
+    scratch = Path(setup.scratch)
+    appender = None
     tail = restart = None
     jobs: msgspec.json.Decoder[Job] = msgspec.json.Decoder(Job)
     for job in map(jobs.decode, sys.stdin.buffer):
@@ -125,7 +127,9 @@ def main() -> None:
                     keyring=setup.keyring,
                 )
         except (StorageError, OSError) as error:
-            appender, tail, reply.error = None, None, str(error)[:_ERROR_CHARACTERS]
+            appender = None
+            tail = None
+            reply.error = str(error)[:_ERROR_CHARACTERS]
         with suppress(BrokenPipeError):  # the server was killed
             unsent = memoryview(msgspec.json.encode(reply) + b"\n")
             while unsent:

@@ -84,7 +84,8 @@ def build_backup_report(zone: OneZone, observed: ObservedZone, now: datetime) ->
     The deadline is the second scheduled time after the newest good backup began. Until one has
     succeeded, it counts from the oldest scheduled one.
     """
-    verdict, schedule = judge_backups(zone, observed, now), zone.spec.backup
+    verdict = judge_backups(zone, observed, now)
+    schedule = zone.spec.backup
     if schedule is None or verdict.status == "Unknown":
         return BackupReport()
     if verdict.reason in {"BadSchedule", "Failing"}:

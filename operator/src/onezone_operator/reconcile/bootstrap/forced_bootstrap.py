@@ -146,10 +146,8 @@ def _begin(
         return check
     server = _choose_server(zone, observed, diagnosis, task)
     message = f"Rebuilding the zone from {server}"
-    location, history = (
-        _source(zone, observed, task),
-        point_in_time.pinned_history(task, diagnosis.leader),
-    )
+    location = _source(zone, observed, task)
+    history = point_in_time.pinned_history(task, diagnosis.leader)
     return start(
         task, message, now, server=server, preview=sentences, location=location, history=history
     )

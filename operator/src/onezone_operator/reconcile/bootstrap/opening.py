@@ -27,7 +27,8 @@ def preview(zone: OneZone, observed: ObservedZone, task: OneZoneTask) -> tuple[s
     named = [report for report in reports if task.spec.server in (None, report.name)]
     if not named:
         return f"Waiting for {task.spec.server or 'a server'} to answer with a copied database", []
-    chosen, newest = named[0], reports[0]
+    chosen = named[0]
+    newest = reports[0]
     silent = sorted(pod.name for pod in observed.pods if pod.name not in observed.reports)
     voters = sum(member.voter for member in newest.members)
     if task.spec.server is None and (silent or len(reports) < majority(voters)):

@@ -105,7 +105,8 @@ def inherit(
         Invalid: the result is not a valid spec.
     """
     assert zone.restore is not None
-    saved, stated = saved_part(bundle.spec), _stated(live)
+    saved = saved_part(bundle.spec)
+    stated = _stated(live)
     ignored = [tuple(field.split(".")) for field in zone.restore.ignore or ()]
     left_out = [
         f"{_name(path)}: to be ignored, but not in the backup"

@@ -52,7 +52,8 @@ ENDS_SOON_PART = 12
 It is usually renewed at a third.
 """
 
-_API, _PEER = "api", "peer"
+_API = "api"
+_PEER = "peer"
 
 _CERT_MANAGER_MISSING = (
     "cert-manager is not installed in this cluster: install cert-manager, or create a Secret and "
@@ -66,7 +67,8 @@ def plan_peers_certificates(
     """Issue missing or expiring certificates for ``servers`` servers, and update the CA bundle."""
     assert observed.authority is not None
     wanted = [naming.server_name(zone.name, ordinal) for ordinal in range(servers)]
-    ends, may_renew = observed.certificates, not find_skew(observed, now)
+    ends = observed.certificates
+    may_renew = not find_skew(observed, now)
     if may_renew and (end := observed.authority.not_after) is not None and end <= now:
         # No server runs that could confirm a rotation, or this date. So a person decides.
         secret = naming.authority_secret_name(zone.name)

@@ -55,7 +55,8 @@ def _should_run(zone: OneZone, diagnosis: Diagnosis) -> bool:
 
 def is_ready(workload: Manifest) -> bool:
     """Whether all pods of a Deployment or StatefulSet are current and ready."""
-    status, wanted = workload.get("status") or {}, workload["spec"].get("replicas", 1)
+    status = workload.get("status") or {}
+    wanted = workload["spec"].get("replicas", 1)
     is_seen = status.get("observedGeneration", -1) >= workload["metadata"].get("generation", 0)
     counts = (status.get(each, 0) for each in ("replicas", "updatedReplicas", "readyReplicas"))
     return is_seen and all(count == wanted for count in counts)
@@ -68,7 +69,8 @@ def plan_companions(
     runs = _should_run(zone, diagnosis)
     yield from _plan_spare(zone, observed, runs=runs)
     wanted = [it for it in COMPANIONS if it.spec(zone) is not None and runs]
-    access, leader = observed.companions.access, diagnosis.leader
+    access = observed.companions.access
+    leader = diagnosis.leader
     if not wanted or access is None or leader is None:
         return
     if taken := _find_taken(zone, observed, [("Secret", naming.companion_keys_name(zone.name))]):
@@ -128,7 +130,8 @@ def _find_taken(zone: OneZone, observed: ObservedZone, keys: Iterable[ObjectKey]
 def _find_problem(
     zone: OneZone, observed: ObservedZone, companion: Companion, link: Link
 ) -> Wait | None:
-    spec, path = companion.spec(zone), f"spec.{companion.field}.settings"
+    spec = companion.spec(zone)
+    path = f"spec.{companion.field}.settings"
     assert spec is not None
     if problem := companion.find_problem(zone, link):
         return Wait("EndpointUnusable", problem, is_slow=True)

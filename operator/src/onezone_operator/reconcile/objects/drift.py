@@ -26,7 +26,8 @@ def plan_drift(zone: OneZone, observed: ObservedZone, wanted: Iterable[Manifest]
     reasons: list[str] = []
     refused: dict[str, Step] = {}
     for manifest in wanted:
-        kind, name = manifest["kind"], manifest["metadata"]["name"]
+        kind = manifest["kind"]
+        name = manifest["metadata"]["name"]
         live = observed.objects.get((kind, name))
         if live is not None and is_dispensable(zone, (kind, name)) and is_foreign(zone, live):
             continue

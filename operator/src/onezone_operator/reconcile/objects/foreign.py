@@ -42,7 +42,8 @@ def plan_foreign(zone: OneZone, observed: ObservedZone) -> Step | None:
 
 def _is_provided(zone: OneZone, name: str, secret: Manifest) -> bool:
     """Whether somebody else creates this Secret for the zone, or may."""
-    tls, credentials = zone.spec.tls, zone.spec.credentials_secret_ref
+    tls = zone.spec.tls
+    credentials = zone.spec.credentials_secret_ref
     if zone.has_api_certificate and not tls.is_own and name == api_secret_name(zone):
         # cert-manager would overwrite any Secret of that name, and the servers would mount it.
         return zone.api_secret_ref is not None or has_zone_label(zone, secret)

@@ -32,7 +32,8 @@ def judge_fitness(
     message = " ".join(verdict.message.splitlines())
     known = zone.status.condition(CONDITION)
     if known is not None and known.reason == verdict.reason:
-        before, after = without_figures(known.message), without_figures(message)
+        before = without_figures(known.message)
+        after = without_figures(message)
         is_cut = len(known.message) == _MESSAGE_MAX
         # The cut may have gone through a figure, so the last word does not count.
         if after.startswith(before.rpartition(" ")[0]) if is_cut else after == before:
@@ -50,7 +51,8 @@ def explain_fitness(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis)
         return None
     if zone.spec.hibernated:
         return Verdict("Unknown", "Hibernated", "The zone is hibernated (spec.hibernated)")
-    servers, leader = read_fitness(observed, diagnosis), diagnosis.leader
+    servers = read_fitness(observed, diagnosis)
+    leader = diagnosis.leader
     if not servers:
         return Verdict("Unknown", "FitnessUnknown", "No server reports its fitness")
     lines = [line for name, each in servers.items() for line in _lines(name, each)]

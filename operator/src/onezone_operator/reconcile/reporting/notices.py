@@ -49,7 +49,8 @@ def notices_of_change(before: OneZoneStatus, after: OneZoneStatus) -> tuple[Noti
             Notice("Normal", "LeaderElected", f"{after.leader} leads in term {after.term}")
         )
     for kind, (when_true, when_false, when_unknown) in CHANGES.items():
-        old, new = before.condition(kind), after.condition(kind)
+        old = before.condition(kind)
+        new = after.condition(kind)
         if new is None or (old is None and new.status != "True"):
             continue
         if old is not None and old.status == new.status:
@@ -62,11 +63,13 @@ def notices_of_change(before: OneZoneStatus, after: OneZoneStatus) -> tuple[Noti
             Notice("Normal" if is_good else "Warning", reason, new.message or new.reason)
         )
     for kind, reasons in ((VOLUMES, REFUSALS), (FEDERATION, NEEDS_A_PERSON), (SPREAD, CROWDED)):
-        old, new = before.condition(kind), after.condition(kind)
+        old = before.condition(kind)
+        new = after.condition(kind)
         if new is not None and new.reason in reasons:
             if old is None or (old.reason, old.message) != (new.reason, new.message):
                 notices.append(Notice("Warning", new.reason, new.message))
-    old, new = before.condition(ADMITTED), after.condition(ADMITTED)
+    old = before.condition(ADMITTED)
+    new = after.condition(ADMITTED)
     if new is not None and new.status == "False" and (old is None or old.reason != new.reason):
         notices.append(Notice("Warning", new.reason, new.message))
     return tuple(notices)

@@ -111,7 +111,8 @@ def build_unobserved_status(live: Manifest, message: str, now: datetime) -> Mani
 
 
 def _build_patch(live: Manifest, verdicts: dict[str, Verdict], now: datetime) -> Manifest | None:
-    generation, status = live["metadata"]["generation"], live.get("status") or {}
+    generation = live["metadata"]["generation"]
+    status = live.get("status") or {}
     known = {each["type"]: each for each in status.get("conditions") or []}
     before = [Condition.model_validate(known[kind]) for kind in verdicts if kind in known]
     after = as_conditions(verdicts, before, generation, now)

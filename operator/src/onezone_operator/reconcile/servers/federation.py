@@ -22,7 +22,8 @@ NEEDS_A_PERSON = frozenset({"MasterWaiting", "OutOfFederation"})
 
 def plan_join(zone: OneZone, diagnosis: Diagnosis, token: str = "") -> JoinFederation | None:
     """Join with the token of spec.federation, whose hash is ``token``, unless it was used."""
-    wanted, leader = zone.spec.federation, diagnosis.leader
+    wanted = zone.spec.federation
+    leader = diagnosis.leader
     if wanted is None or wanted.token_secret_ref is None or token == zone.status.used_token:
         return None
     if leader is None or not leader.configuration_committed or leader.activation != "active":
@@ -34,7 +35,8 @@ def plan_join(zone: OneZone, diagnosis: Diagnosis, token: str = "") -> JoinFeder
 
 def used_token(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> str | None:
     """The hash of the token that the Secret had when the zone was last known to be a member."""
-    known, leader = zone.status.used_token, diagnosis.leader
+    known = zone.status.used_token
+    leader = diagnosis.leader
     if leader is None or (place := leader.federation) is None or place.is_out:
         return known
     # A zone that hears no master may be out already, and the token may be meant for its return.

@@ -22,7 +22,8 @@ def plan_level(zone: OneZone, diagnosis: Diagnosis) -> HoldLevel | None:
     This must be planned before a rollout. A leader without levels cannot hold one, but it is
     replaced last, after its successor has set the hold, and until then the level cannot rise.
     """
-    wanted, leader = zone.spec.update_strategy.hold_level, diagnosis.leader
+    wanted = zone.spec.update_strategy.hold_level
+    leader = diagnosis.leader
     if wanted is None or leader is None or leader.level is None:
         return None
     if leader.level.is_held == wanted or not leader.configuration_committed:

@@ -70,7 +70,8 @@ _AMBIGUOUS, _RELEASE_0_2 = Version(0, 1, 0), Version(0, 2, 0)
 
 def judge_path(running: Version, wanted: Version) -> str | None:
     """Return why ``wanted`` may not follow ``running``, or None if it may."""
-    before, after = (running.major, running.minor), (wanted.major, wanted.minor)
+    before = (running.major, running.minor)
+    after = (wanted.major, wanted.minor)
     if before == after:
         return None
     if after < before:

@@ -85,7 +85,8 @@ def _size(volume: ObservedVolume) -> str:
 
 
 def _is_less(size: str, than: str) -> bool:
-    left, right = amount(size), amount(than)
+    left = amount(size)
+    right = amount(than)
     return left is not None and right is not None and left < right
 
 
@@ -111,7 +112,8 @@ def _shrink_refusal(
     Going back to a size that some server still has only cancels an unfinished expansion, and the
     larger volumes stay. A volume that was enlarged by hand does not count either.
     """
-    template, size = _template(zone, observed), zone.spec.storage.size
+    template = _template(zone, observed)
+    size = zone.spec.storage.size
     if template is None or not _is_less(size, template[0]):
         return None
     sizes = [known for volume in volumes if (known := _size(volume))]

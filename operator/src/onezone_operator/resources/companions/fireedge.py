@@ -33,7 +33,9 @@ _TRAEFIK = "traefik.ingress.kubernetes.io/service.sticky.cookie"
 class FireEdge(Companion):
     """A failover does not restart it, since that would log its users out."""
 
-    name, title, field = "fireedge", "FireEdge", "fireEdge"
+    name = "fireedge"
+    title = "FireEdge"
+    field = "fireEdge"
     kind = "Deployment"
     port = naming.FIREEDGE_PORT
     settings_file = "fireedge-server.conf"
@@ -66,7 +68,8 @@ class FireEdge(Companion):
         )
 
     def own_settings(self, zone: OneZone, link: Link) -> Json:
-        endpoint, flow = self.api_url(zone, link), OneFlow()
+        endpoint = self.api_url(zone, link)
+        flow = OneFlow()
         name = link.zones[link.zone_id][0]
         settings = {
             "host": naming.ANY_ADDRESS[zone.address_type],

@@ -14,7 +14,9 @@ from onezone_operator.resources.companions.base import Companion, Json, Link, ev
 class OneFlow(Companion):
     """Two at once would create each VM of a service twice."""
 
-    name, title, field = "oneflow", "OneFlow", "oneFlow"
+    name = "oneflow"
+    title = "OneFlow"
+    field = "oneFlow"
     # Unlike a Deployment, a StatefulSet creates no pod while the old one may still run.
     kind = "StatefulSet"
     port = naming.ONEFLOW_PORT

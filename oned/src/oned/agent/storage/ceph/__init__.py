@@ -43,16 +43,19 @@ class CephBackend(Backend):
             await attempt.system.facet(CEPH)(cluster, attempt.lock).provide_secret()
 
     async def measure(self, mounts: Mounts, query: Measure) -> Result:
-        cluster, pool = mounts.system.facet(CEPH)(cluster_of(query)), query["directory"]
+        cluster = mounts.system.facet(CEPH)(cluster_of(query))
+        pool = query["directory"]
         result = Result(outcome="done", space=await cluster.space(pool))
         if "vms" in query:
-            names, known = await cluster.names(pool), {"", *map(str, query["vms"])}
+            names = await cluster.names(pool)
+            known = {"", *map(str, query["vms"])}
             unknown = (it for it in names if ".aside-" in it or vm_of_volume(it) not in known)
             result["orphans"] = sorted(unknown)[:ORPHANS_MAX]
         return result
 
     async def diagnose(self, mounts: Mounts, place: Measure) -> list[str]:
-        health, cluster = mounts.system.facet(HEALTH), cluster_of(place)
+        health = mounts.system.facet(HEALTH)
+        cluster = cluster_of(place)
         await health.require_qemu_protocol("rbd")
         await mounts.system.facet(CEPH)(cluster).space(place["directory"])
         if health.has_apparmor() and not re.fullmatch(

@@ -36,7 +36,9 @@ async def claim(attempt: Attempt, location: Location) -> None:
 
 async def move_checkpoint(attempt: Attempt, volume: Location, directory: str) -> None:
     """Turn the RBD image with a guest's memory into the checkpoint file in its directory."""
-    system, image, path = attempt.system, RbdImage(attempt, volume), f"{directory}/{CHECKPOINT}"
+    system = attempt.system
+    image = RbdImage(attempt, volume)
+    path = f"{directory}/{CHECKPOINT}"
     checkpoints = system.facet(CHECKPOINTS)
 
     async def write(temporary: str) -> None:

@@ -37,7 +37,8 @@ class RbdReplacement:
     """Overwrites the image in place. A snapshot brings the former content back."""
 
     def __init__(self, attempt: Attempt, location: Location) -> None:
-        self._attempt, self._image = attempt, RbdImage(attempt, location)
+        self._attempt = attempt
+        self._image = RbdImage(attempt, location)
 
     async def begin(self) -> None:
         await self._image.begin_overwrite()

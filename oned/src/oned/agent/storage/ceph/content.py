@@ -14,7 +14,8 @@ from oned.agent.storage.guest import Guest
 
 class RbdContent:
     def __init__(self, attempt: Attempt, location: Location, guest: Guest | None) -> None:
-        self._attempt, self._guest = attempt, guest
+        self._attempt = attempt
+        self._guest = guest
         self._image = RbdImage(attempt, location)
         self._name, self._cluster = self._image.name, self._image.cluster
 
@@ -34,7 +35,8 @@ class RbdContent:
         return sorted(map(int, filter(str.isdecimal, names)))
 
     async def create_snapshot(self, number: int) -> None:
-        attempt, name = self._attempt, f"{self._name}@{number}"
+        attempt = self._attempt
+        name = f"{self._name}@{number}"
         await self._finish_revert()
         # A restored zone gives out IDs again.
         if not attempt.noted("vacated"):

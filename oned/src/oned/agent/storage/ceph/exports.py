@@ -17,8 +17,10 @@ from oned.agent.protocol.disks import MB
 from oned.agent.storage.ceph.facet import Converter
 from oned.agent.system import Lock
 
-_IMAGE, _DIFFS = b"rbd image v2\n", b"rbd image diffs v2\n"
-_DIFF_V1, _DIFF_V2 = b"rbd diff v1\n", b"rbd diff v2\n"
+_IMAGE = b"rbd image v2\n"
+_DIFFS = b"rbd image diffs v2\n"
+_DIFF_V1 = b"rbd diff v1\n"
+_DIFF_V2 = b"rbd diff v2\n"
 _OF_BACKUP = b"one_backup_"
 _STEP_BYTES = 4 * MB
 _NAME_BYTES_MAX = 4096
@@ -57,7 +59,9 @@ def _steps(paths: Sequence[str], target: str) -> Generator[bool, None, None]:
 
 class _Export:
     def __init__(self, file: BinaryIO, disk: BinaryIO) -> None:
-        self._file, self._disk, self._snapshot = file, disk, b""
+        self._file = file
+        self._disk = disk
+        self._snapshot = b""
 
     def apply(self) -> Iterator[bool]:
         banner = self._line()

@@ -15,7 +15,8 @@ from oned.agent.storage.files import images
 
 
 async def import_file(attempt: Attempt, work: Work) -> Result:
-    image, path = RbdImage(attempt, work["volume"]), work["path"]
+    image = RbdImage(attempt, work["volume"])
+    path = work["path"]
 
     async def write(new: str) -> None:
         if not attempt.noted("image"):  # Without the journal, a staged file's format is unknown.

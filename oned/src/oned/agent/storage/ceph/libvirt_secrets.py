@@ -15,7 +15,8 @@ _ANSWER_SECONDS = 20
 async def provide(ceph: Ceph) -> None:
     """Define the secret, or renew its value. One that an administrator defined stays as it is."""
     uuid = ceph["secret"]
-    usage, listed = f"onezone-{uuid}", await libvirt.query("secret-list")
+    usage = f"onezone-{uuid}"
+    listed = await libvirt.query("secret-list")
     if uuid in listed and usage not in listed:
         return
     key = await _read_key(ceph)

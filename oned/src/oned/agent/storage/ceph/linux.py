@@ -30,7 +30,8 @@ _NO_IMAGE = r"(error opening image \S+|delete error): \(2\)"
 
 class Cluster:
     def __init__(self, ceph: Ceph, lock: Lock | None = None) -> None:
-        self._ceph, self._lock = ceph, lock
+        self._ceph = ceph
+        self._lock = lock
         options = {
             "id": ceph["user"],
             "conf": ceph["config"],
@@ -48,7 +49,8 @@ class Cluster:
         data_pool = self._ceph["data_pool"] or pool
         if missing := {pool, data_pool} - stats.keys():
             raise Failed(f"Ceph has no pool {min(missing)}. See: ceph osd pool ls")
-        used, free = stats[data_pool]["stored"], stats[data_pool]["max_avail"]
+        used = stats[data_pool]["stored"]
+        free = stats[data_pool]["max_avail"]
         if quota := stats[data_pool].get("quota_bytes"):
             free = max(0, min(free, quota - used))
         return Space(total_mb=(used + free) // MB, used_mb=used // MB, free_mb=free // MB)
@@ -154,7 +156,8 @@ class Cluster:
         await self._rbd("export", "--no-progress", image, path, seconds=None)
 
     async def back_up(self, snapshot: str, since: str, path: str) -> None:
-        source, lock = self.qemu_name(snapshot), self._lock
+        source = self.qemu_name(snapshot)
+        lock = self._lock
         assert lock is not None
         if since:
             await extents.copy(source, "raw", await self._changes(snapshot, since), path, lock)

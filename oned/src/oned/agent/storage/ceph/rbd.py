@@ -77,7 +77,9 @@ class RbdImage:
 
     async def remove_former_snapshot(self, snapshot: str) -> None:
         """Its clones get their own copy of its data. Its image goes with its last snapshot."""
-        attempt, cluster, image = self._attempt, self.cluster, snapshot.partition("@")[0]
+        attempt = self._attempt
+        cluster = self.cluster
+        image = snapshot.partition("@")[0]
         for child in await cluster.children(snapshot):
             await attempt.say(f"Copying {snapshot} into {child}")
             await attempt.check()
@@ -89,7 +91,9 @@ class RbdImage:
 
     async def publish(self, write: Callable[[str], Awaitable[None]]) -> None:
         """Have ``write`` create a temporary image and rename that, unless the image exists."""
-        attempt, cluster, found = self._attempt, self.cluster, await self.metadata()
+        attempt = self._attempt
+        cluster = self.cluster
+        found = await self.metadata()
         if self.is_owned(found):
             return
         if found is not None:
@@ -111,7 +115,8 @@ class RbdImage:
 
     async def create(self, disk: Disk, scratch: str) -> None:
         """Create a thin clone, a copy or an empty image. A file system is built in ``scratch``."""
-        cluster, source = self.cluster, disk["source"]
+        cluster = self.cluster
+        source = disk["source"]
 
         async def write(new: str) -> None:
             await self._attempt.say(f"Creating {self.name}")
@@ -148,7 +153,9 @@ class RbdImage:
 
         If it has snapshots that the order does not expect of ``disk``, it is renamed instead.
         """
-        attempt, cluster, found = self._attempt, self.cluster, await self.metadata()
+        attempt = self._attempt
+        cluster = self.cluster
+        found = await self.metadata()
         if found and self.is_owned(found) and (kept := await self._unexpected_snapshots(disk)):
             await unexpected.report(attempt, [f"@{name}" for name in kept], f"{self.name}.aside-*")
             await self.set_aside(found)
@@ -228,7 +235,8 @@ class RbdImage:
         return [name for name in names if not (name in own or CHECKPOINT_NAME.fullmatch(name))]
 
     async def _format(self, image: str, disk: Disk, scratch: str) -> None:
-        system, lock = self._attempt.system, self._attempt.lock
+        system = self._attempt.system
+        lock = self._attempt.lock
         await system.make_directory(dirname(scratch))
         path = f"{scratch}.part-format"
         try:

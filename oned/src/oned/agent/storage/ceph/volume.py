@@ -26,7 +26,9 @@ _EVICTION_SECONDS = 30 * 24 * 3600
 
 class RbdVolume(Volume):
     def __init__(self, attempt: Attempt, machine: Machine, disk: Disk) -> None:
-        self._attempt, self._machine, self._disk = attempt, machine, disk
+        self._attempt = attempt
+        self._machine = machine
+        self._disk = disk
         self._image = RbdImage(attempt, disk["volume"])
         self._name, self._cluster = self._image.name, self._image.cluster
         self._is_link = disk.get("kind") == "link"
@@ -85,7 +87,8 @@ class RbdVolume(Volume):
 
     async def activate(self, *, is_open: bool) -> None:
         """Reject earlier epochs from now on. Unless the guest has it open, nobody else may."""
-        found, key = await self.require(), f"{self._prefix}{self._machine['epoch']}"
+        found = await self.require()
+        key = f"{self._prefix}{self._machine['epoch']}"
         if self._disk.get("is_cdrom"):
             return
         if not is_open:

@@ -79,7 +79,8 @@ class FileBackend(Backend):
             await disks.publish(attempt, disks.local(work["path"]), write)
 
     async def adopt_image(self, attempt: Attempt, work: Work) -> None:
-        path, layers = work["image"]["path"], work["snapshots"]
+        path = work["image"]["path"]
+        layers = work["snapshots"]
         if work["front_ends"]:
             await fetching.image(attempt, path, work["front_ends"], layers)
         if layers is not None:

@@ -18,7 +18,9 @@ class TrackedFile:
     exports_checkpoint = False
 
     def __init__(self, attempt: Attempt, file: DiskFile) -> None:
-        self.file, self._lock, self._qemu = file, attempt.lock, attempt.system.facet(BACKUPS)
+        self.file = file
+        self._lock = attempt.lock
+        self._qemu = attempt.system.facet(BACKUPS)
         self.open_file = file if file.uuid else None
 
     async def checkpoints(self) -> dict[str, bool] | None:
@@ -39,14 +41,20 @@ class FileReplacement:
     """Writes a new file beside the disk, and renames it."""
 
     def __init__(self, attempt: Attempt, disk: Disk, path: str) -> None:
-        self._attempt, self._system, self._disk, self._path = attempt, attempt.system, disk, path
+        self._attempt = attempt
+        self._system = attempt.system
+        self._disk = disk
+        self._path = path
 
     async def begin(self) -> None:
         """The disk stays untouched until the rename."""
 
     async def write(self, chain: list[str]) -> str:
-        system, disk, lock = self._system, self._disk, self._attempt.lock
-        qemu, path = system.facet(BACKUPS), f"{self._path}.part-{self._attempt.unique_name()}"
+        system = self._system
+        disk = self._disk
+        lock = self._attempt.lock
+        qemu = system.facet(BACKUPS)
+        path = f"{self._path}.part-{self._attempt.unique_name()}"
         if disk["source"] and disk.get("kind") == "thin":  # The domain names its backing file.
             base = disk["source"]["path"]
             await system.facet(VOLUMES).create_overlay(path, base, disk["size_mb"], lock)

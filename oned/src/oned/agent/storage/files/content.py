@@ -25,8 +25,11 @@ from oned.agent.storage.guest import Guest
 
 class FileContent:
     def __init__(self, attempt: Attempt, path: str, disk_format: str, guest: Guest | None) -> None:
-        self._attempt, self._system = attempt, attempt.system
-        self._path, self._format, self._guest = path, disk_format, guest
+        self._attempt = attempt
+        self._system = attempt.system
+        self._path = path
+        self._format = disk_format
+        self._guest = guest
         self._directory = snapshot_files.directory(path)
         self._qemu = attempt.system.facet(DISK_FILES)
 
@@ -48,7 +51,8 @@ class FileContent:
         return [it for it in numbers if not await self._is_current(self._snapshot(it))]
 
     async def create_snapshot(self, number: int) -> None:
-        attempt, path = self._attempt, self._snapshot(number)
+        attempt = self._attempt
+        path = self._snapshot(number)
         if await self._is_current(path):
             raise Failed(f"{path} is a link to the disk. Create the snapshot again")
         # A restored zone gives out IDs again.
@@ -115,7 +119,8 @@ class FileContent:
 
     async def _duplicate(self, source: str, target: str) -> None:
         await self._attempt.say(f"Copying {source}")
-        info, lock = await self._qemu.describe(source, self._format), self._attempt.lock
+        info = await self._qemu.describe(source, self._format)
+        lock = self._attempt.lock
         if info.internal:
             await self._qemu.convert(source, target, info.backing, lock)
         else:

@@ -54,7 +54,9 @@ async def stat(mounts: Mounts, origin: Origin) -> Result:
 
 
 async def import_file(attempt: Attempt, work: Import) -> Result:
-    system, path, limit_mb = attempt.system, work["path"], work["size_mb"]
+    system = attempt.system
+    path = work["path"]
+    limit_mb = work["size_mb"]
 
     async def write(temporary: str) -> None:
         source = await _permitted_source(attempt.mounts, work["origin"], dirname(dirname(path)))
@@ -96,7 +98,8 @@ async def create(attempt: Attempt, work: Create) -> Result:
 
 
 async def remove(attempt: Attempt, work: Remove) -> Result:
-    system, path = attempt.system, work["path"]
+    system = attempt.system
+    path = work["path"]
     if await system.names(path):
         raise Failed(f"{path} is a directory, not an image")
     # No list shows the leftovers of an image's file, so the image stays and tells of them.

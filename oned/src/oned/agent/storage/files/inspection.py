@@ -23,7 +23,8 @@ async def require_kind(system: System, machine: Machine, disk: Disk) -> None:
         await require_own(system, path)
     elif await system.exists(path):
         await require_link(system, path)
-        image, found = disk["source"]["path"], await system.real_path(path)
+        image = disk["source"]["path"]
+        found = await system.real_path(path)
         if found != await system.real_path(image):
             raise Failed(f"{path} is a link to {found}, but the VM's disk is the image {image}")
 

@@ -15,12 +15,14 @@ async def purge(attempt: Attempt, work: Work) -> Result:
 
     A failure is only a warning, because a damaged disk must still be saved or deleted.
     """
-    result, system = Result(outcome="done"), attempt.system
+    result = Result(outcome="done")
+    system = attempt.system
     for disk, names in work.get("system_snapshots", ()):
         # Once the VM's link to an image is gone, that image may belong to another VM.
         if disk["name"] not in await system.names(work["machine"]["directory"]):
             continue
-        store, qemu = storage.of(attempt, work["machine"]), system.facet(DISK_FILES)
+        store = storage.of(attempt, work["machine"])
+        qemu = system.facet(DISK_FILES)
         try:
             await store.require()
             await storage.volume(attempt, work["machine"], disk).verify()

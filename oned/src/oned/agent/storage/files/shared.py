@@ -49,13 +49,16 @@ class SharedStore(LocalStore):
         await self._mark(self.path(f"{self._prefix}{self._epoch}"))
 
     async def create(self, disk: Disk) -> None:
-        source, kind = disk["source"], disk.get("kind", "copy")
+        source = disk["source"]
+        kind = disk.get("kind", "copy")
         if source is None or kind == "copy":
             await super().create(disk)
             return
         await self.require()
-        path, image = self.path(disk["name"]), source["path"]
-        attempt, volumes = self._attempt, self._system.facet(VOLUMES)
+        path = self.path(disk["name"])
+        image = source["path"]
+        attempt = self._attempt
+        volumes = self._system.facet(VOLUMES)
         await inspection.require_kind(self._system, self._machine, disk)
         if await disks.is_published(self._system, path):
             return

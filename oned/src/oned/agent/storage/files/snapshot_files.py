@@ -46,7 +46,8 @@ async def copy(attempt: Attempt, source: Location, target: Location, wanted: Ite
 
 async def save(attempt: Attempt, path: str, image: Location) -> None:
     """Give a persistent image the snapshots of its disk. Its unexpected ones stay too."""
-    system, disk = attempt.system, disks.local(path)
+    system = attempt.system
+    disk = disks.local(path)
     if await system.exists(directory(path)):
         await remove_former_name(attempt, path)
         kept = await numbers(system, disk)

@@ -17,7 +17,10 @@ from oned.agent.storage.interface import Replacement, Store, Tracked, Volume
 
 class FileVolume(Volume):
     def __init__(self, attempt: Attempt, machine: Machine, disk: Disk, store: Store) -> None:
-        self._attempt, self._machine, self._disk, self._store = attempt, machine, disk, store
+        self._attempt = attempt
+        self._machine = machine
+        self._disk = disk
+        self._store = store
 
     async def create(self) -> None:
         await self._store.create(self._disk)

@@ -53,13 +53,15 @@ class LvmBackend(Backend):
         if trouble := ". ".join(health.findings(name, await group.health())):
             result["message"] = trouble
         if "vms" in query:
-            names, known = await group.volumes(), {"", *map(str, query["vms"])}
+            names = await group.volumes()
+            known = {"", *map(str, query["vms"])}
             unknown = (it for it in names if ASIDE in it or vm_of_volume(it) not in known)
             result["orphans"] = sorted(unknown)[:ORPHANS_MAX]
         return result
 
     async def diagnose(self, mounts: Mounts, place: Measure) -> list[str]:
-        inspector, group = mounts.system.facet(diagnosis.LVM_FACTS), place["directory"]
+        inspector = mounts.system.facet(diagnosis.LVM_FACTS)
+        group = place["directory"]
         await inspector.require_tools()
         if (facts := await inspector.facts(group)) is None:
             reason = await diagnosis.absence(inspector, group, is_optional="fallback" in place)

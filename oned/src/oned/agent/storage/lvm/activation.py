@@ -102,7 +102,8 @@ async def reading(handle: VolumeHandle) -> AsyncIterator[Lv]:
 
 @asynccontextmanager
 async def _shared(handle: VolumeHandle, volume: Lv) -> AsyncIterator[None]:
-    attempt, key = handle.attempt, f"was active {handle.path}"
+    attempt = handle.attempt
+    key = f"was active {handle.path}"
 
     async def restore() -> None:
         if not attempt.noted(key):

@@ -20,7 +20,8 @@ async def disk(handle: VolumeHandle, machine: Machine, link: str, *, is_shared: 
 
     With ``is_shared`` it is a CD-ROM's image, which has an order of its own.
     """
-    system, is_placed = handle.attempt.system, not machine.get("is_stored")
+    system = handle.attempt.system
+    is_placed = not machine.get("is_stored")
     volume = _require(handle, await handle.read())
     if is_placed:
         await _check_use(handle, machine, link, volume)
@@ -49,7 +50,8 @@ def _require(handle: VolumeHandle, found: Found) -> Lv:
 
 async def _check_use(handle: VolumeHandle, machine: Machine, link: str, volume: Lv) -> None:
     """The name comes from the database. The link and the guest must agree with it."""
-    system, device = handle.attempt.system, handle.group.device(handle.name)
+    system = handle.attempt.system
+    device = handle.group.device(handle.name)
     if link.rpartition("/")[2] in await system.names(machine["directory"]):
         if (real := await system.real_path(link)) != await system.real_path(device):
             raise Failed(
@@ -68,7 +70,8 @@ async def _mark(handle: VolumeHandle, volume: Lv, *, holds: bool) -> None:
             volume = _require(handle, found)
             if holds and not holding.is_held(handle, found, volume):
                 # Not with ``hold``, which would take the active devices for outdated ones.
-                held, tag = holding.unit(found, volume), tags.HOST + group.host
+                held = holding.unit(found, volume)
+                tag = tags.HOST + group.host
                 await group.retag(held.name, [tag], [])
                 found[held.name] = held._replace(tags=held.tags | {tag})
             for name in filter(None, (volume.pool, handle.name)):  # 7.0.0 lets pools activate too

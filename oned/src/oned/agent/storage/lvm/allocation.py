@@ -32,7 +32,8 @@ async def is_published(handle: VolumeHandle) -> bool:
 
 async def publish(handle: VolumeHandle, size_mb: int, write: Write | None) -> None:
     """Create the missing volume, and leave it held by this host."""
-    attempt, key = handle.attempt, f"complete {handle.path}"
+    attempt = handle.attempt
+    key = f"complete {handle.path}"
     await attempt.say(f"Creating {handle.path}")
     if write is None and handle.pool:
         async with handle.locked() as (group, found):

@@ -21,7 +21,9 @@ class LvmReplacement:
     """Fills a second volume, which then takes the disk's name."""
 
     def __init__(self, handle: VolumeHandle, volume: Lv) -> None:
-        self._handle, self._volume, self._partial = handle, volume, ""
+        self._handle = handle
+        self._volume = volume
+        self._partial = ""
 
     async def begin(self) -> None:
         self._partial = await allocation.begin(

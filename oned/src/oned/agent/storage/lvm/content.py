@@ -22,8 +22,11 @@ class LvmContent:
     def __init__(
         self, handle: VolumeHandle, guest: Guest | None, scratch: str, *, stays: bool
     ) -> None:
-        self._handle, self._attempt = handle, handle.attempt
-        self._guest, self._scratch, self._stays = guest, scratch, stays
+        self._handle = handle
+        self._attempt = handle.attempt
+        self._guest = guest
+        self._scratch = scratch
+        self._stays = stays
 
     async def size_mb(self) -> int:
         return activation.require(self._handle, await self._handle.recent()).size_mb
@@ -36,7 +39,9 @@ class LvmContent:
         return self._handle.snapshots(await self._handle.recent())
 
     async def create_snapshot(self, number: int) -> None:
-        handle, attempt, name = self._handle, self._attempt, self._handle.snapshot(number)
+        handle = self._handle
+        attempt = self._attempt
+        name = self._handle.snapshot(number)
         async with self._active() as volume:
             if not volume.pool:
                 raise Failed(f"{handle.path} is not thin, so it cannot have snapshots")
@@ -51,7 +56,8 @@ class LvmContent:
             await self._capture(volume, name)
 
     async def revert(self, number: int) -> None:
-        handle, name = self._handle, self._handle.snapshot(number)
+        handle = self._handle
+        name = self._handle.snapshot(number)
         if name not in await holding.require_unused(handle, await handle.recent()):
             raise Failed(f"{handle.path} has no snapshot {number}")
         async with self._active() as volume, handle.locked() as (group, found):
@@ -131,7 +137,8 @@ class LvmContent:
 
     async def _mirror(self, volume: Lv) -> str:
         """Have QEMU copy a thick disk to a file on this host."""
-        attempt, path = self._attempt, f"{self._scratch}.part-{self._attempt.unique_name()}"
+        attempt = self._attempt
+        path = f"{self._scratch}.part-{self._attempt.unique_name()}"
         assert self._guest is not None
         await attempt.system.create_disk(path, "raw", volume.size_mb, "", attempt.lock)
         await attempt.interruptible(self._guest.copy_to(path, "raw"))

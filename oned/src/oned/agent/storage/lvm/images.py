@@ -19,7 +19,8 @@ from oned.agent.storage.lvm.handle import VolumeHandle
 
 
 async def import_file(attempt: Attempt, work: Work) -> Result:
-    image, path = VolumeHandle(attempt, work["volume"]), work["path"]
+    image = VolumeHandle(attempt, work["volume"])
+    path = work["path"]
     try:
         if not await allocation.is_published(image):
             if not attempt.noted("image"):  # Without it, a staged file's format is unknown.
@@ -34,7 +35,8 @@ async def import_file(attempt: Attempt, work: Work) -> Result:
 
 
 async def create(attempt: Attempt, work: Work) -> Result:
-    image, disk = VolumeHandle(attempt, work["volume"]), work["disk"]
+    image = VolumeHandle(attempt, work["volume"])
+    disk = work["disk"]
     if not await allocation.is_published(image):
         if disk["source"]:
             await sources.from_image(image, VolumeHandle(attempt, disk["source"]), disk["size_mb"])
@@ -47,7 +49,8 @@ async def create(attempt: Attempt, work: Work) -> Result:
 
 
 async def restore(attempt: Attempt, work: Work, fetch: Fetch) -> None:
-    image, chain = VolumeHandle(attempt, work["volume"]), list[str]()
+    image = VolumeHandle(attempt, work["volume"])
+    chain = list[str]()
 
     async def write(name: str) -> None:
         await overwrite(image, name, chain or (await fetch()).chain)
@@ -63,7 +66,8 @@ async def restore(attempt: Attempt, work: Work, fetch: Fetch) -> None:
 
 async def overwrite(handle: VolumeHandle, name: str, chain: list[str]) -> None:
     """Write a chain of backups to an active volume."""
-    attempt, device = handle.attempt, handle.group.device(name)
+    attempt = handle.attempt
+    device = handle.group.device(name)
     await attempt.system.facet(BACKUPS).overwrite(chain, disks.local(device), "raw", attempt.lock)
 
 

@@ -24,7 +24,8 @@ _ANSWER_SECONDS = 120
 _SECTORS = MB // 512
 _FIELDS = "lv_name,lv_attr,lv_size,lv_tags,pool_lv,origin"
 _POOL_PARTS = ("", "-tpool", "_tdata", "_tmeta")
-_METADATA_MB_MIN, _METADATA_MB_MAX = 8, 15_000
+_METADATA_MB_MIN = 8
+_METADATA_MB_MAX = 15_000
 _NEW = ("--setactivationskip=y", "--activate=n", "--monitor=n")
 """No boot activates a volume, and dmeventd extends no pool: neither would ask other hosts."""
 _ERRORS_AS_TEXT = "--config=log/report_command_log=0"
@@ -38,7 +39,9 @@ class Group:
     def __init__(
         self, group: str, lock: Lock | None = None, group_lock: Lock | None = None
     ) -> None:
-        self._group, self._lock, self._group_lock = group, lock, group_lock
+        self._group = group
+        self._lock = lock
+        self._group_lock = group_lock
 
     @property
     def host(self) -> str:
@@ -47,7 +50,8 @@ class Group:
     async def space(self) -> Space | None:
         if (row := await self.fields("vg_size,vg_free")) is None:
             return None
-        total, free = int(row["vg_size"]) // MB, int(row["vg_free"]) // MB
+        total = int(row["vg_size"]) // MB
+        free = int(row["vg_free"]) // MB
         return Space(total_mb=total, used_mb=total - free, free_mb=free)
 
     async def health(self) -> Health:
@@ -65,7 +69,8 @@ class Group:
             raise
 
     async def volumes(self) -> dict[str, Lv]:
-        rows, devices = await self._report("lvs", "lv", _FIELDS, self._group), _device_names()
+        rows = await self._report("lvs", "lv", _FIELDS, self._group)
+        devices = _device_names()
         return {it["lv_name"]: self._parse(it, devices) for it in rows}
 
     def _parse(self, row: dict[str, str], devices: Collection[str]) -> Lv:
@@ -144,7 +149,8 @@ class Group:
             await self._sudo("dmsetup", "remove", "--retry", device)
 
     async def foreign_devices(self, name: str) -> list[str]:
-        devices, stand_in = _device_names(), self._stand_in(name)
+        devices = _device_names()
+        stand_in = self._stand_in(name)
         names = {kernel: mapped for mapped, kernel in devices.items()}
         holders = (
             os.path.basename(path)

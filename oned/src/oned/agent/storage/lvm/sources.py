@@ -33,8 +33,11 @@ async def staged(handle: VolumeHandle, disk: Disk, scratch: str) -> None:
 
     What must be a file on this host first gets a name that begins with ``scratch``.
     """
-    system, lock, source = handle.attempt.system, handle.attempt.lock, disk["source"]
-    path, disk_format = f"{scratch}.part-staged", disk.get("source_format", "raw")
+    system = handle.attempt.system
+    lock = handle.attempt.lock
+    source = disk["source"]
+    path = f"{scratch}.part-staged"
+    disk_format = disk.get("source_format", "raw")
 
     async def write(name: str) -> None:
         await system.make_directory(dirname(scratch))
@@ -57,7 +60,9 @@ async def to_file(
     handle: VolumeHandle, name: str, target: Location, disk_format: str, scratch: str
 ) -> None:
     """Create or replace a file, which may be on a storage host, with an active volume."""
-    attempt, system, path = handle.attempt, handle.attempt.system, f"{scratch}.part-staged"
+    attempt = handle.attempt
+    system = handle.attempt.system
+    path = f"{scratch}.part-staged"
 
     async def write(temporary: str) -> None:
         await attempt.say(f"Copying {handle.path} to {disks.display(target)}")

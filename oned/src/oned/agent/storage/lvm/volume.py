@@ -25,7 +25,9 @@ _STAND_IN_SECTOR_BYTES = 512
 
 class LvmVolume(Volume):
     def __init__(self, attempt: Attempt, machine: Machine, disk: Disk) -> None:
-        self._attempt, self._machine, self._disk = attempt, machine, disk
+        self._attempt = attempt
+        self._machine = machine
+        self._disk = disk
         self._is_link = disk.get("kind") == "link"
         location = disk["volume"]
         if self._is_link and (image := disk["source"]) and image["path"] == location["path"]:
@@ -38,7 +40,8 @@ class LvmVolume(Volume):
         self._scratch = f"{machine['directory']}.{disk['name']}" if self._is_stored else self._link
 
     async def create(self) -> None:
-        handle, disk = self._handle, self._disk
+        handle = self._handle
+        disk = self._disk
         if not (self._is_link or await allocation.is_published(handle)):
             if not disk["source"] or disk_types.is_file(disk["source"]):
                 await sources.staged(handle, disk, self._scratch)
@@ -91,7 +94,8 @@ class LvmVolume(Volume):
         self._require(await self._handle.read())
 
     async def expect_guest(self) -> None:
-        handle, found = self._handle, await self._handle.read()
+        handle = self._handle
+        found = await self._handle.read()
         volume = self._require(found)
         if self._is_shared(volume):
             await self._share()
@@ -130,7 +134,8 @@ class LvmVolume(Volume):
     async def deactivate(self) -> None:
         if self._is_stored:  # The VM may have resumed on this very host.
             return
-        handle, found = self._handle, await self._group.volumes()
+        handle = self._handle
+        found = await self._group.volumes()
         if (volume := handle.current(found)) and self._is_shared(volume):
             await self._unshare()
             return
@@ -147,7 +152,8 @@ class LvmVolume(Volume):
         await adoption.disk(self._handle, self._machine, self._link, is_shared=is_shared)
 
     async def _activate(self, *, is_open: bool) -> Lv:
-        handle, found = self._handle, await self._handle.read()
+        handle = self._handle
+        found = await self._handle.read()
         volume = self._require(found)
         if self._is_shared(volume):
             await self._share()
@@ -169,7 +175,8 @@ class LvmVolume(Volume):
         return volume
 
     async def _clone(self, image: VolumeHandle) -> None:
-        handle, size_mb = self._handle, self._disk["size_mb"]
+        handle = self._handle
+        size_mb = self._disk["size_mb"]
         origin = activation.require(image, await image.read())
         is_origin = self._disk.get("kind") == "thin" and origin.kind == "thick"
         if not (is_origin and await allocation.clone(handle, image, size_mb)):

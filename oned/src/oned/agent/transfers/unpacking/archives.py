@@ -42,7 +42,8 @@ def find_disk(entry: Entry, member: str, file: BinaryIO | None) -> Generator[Ent
 
     A zip archive needs ``file``, with the entry's content, since its directory is at its end.
     """
-    walk, found = _Walk(), []
+    walk = _Walk()
+    found = []
     is_zip = entry.stream.peek().startswith(_ZIP)
     with closing(walk.zip(file) if file and is_zip else walk.files(entry, 0)) as files:
         for each in files:

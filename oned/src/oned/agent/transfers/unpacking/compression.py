@@ -21,7 +21,8 @@ class _Zstd:
     """Runs the program, because Python has zstd only from version 3.14."""
 
     def __init__(self, stream: Readable) -> None:
-        command, pipe = [programs.find("zstd"), "-dcq", "--memory=256MB"], subprocess.PIPE
+        command = [programs.find("zstd"), "-dcq", "--memory=256MB"]
+        pipe = subprocess.PIPE
         self._process: Any = subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=pipe)  # noqa: S603
         self._thread = ThreadPoolExecutor(1)
         self._feeding = self._thread.submit(self._feed, stream)

@@ -41,7 +41,9 @@ _STATUS = {Code.AUTHORIZATION: 403, Code.NO_EXISTS: 404}
 
 class Routes:
     def __init__(self, services: Services, registry: Registry, dispatcher: Dispatcher) -> None:
-        self._services, self._registry, self._dispatcher = services, registry, dispatcher
+        self._services = services
+        self._registry = registry
+        self._dispatcher = dispatcher
 
     async def answer(self, request: Request, work: Work, *, may_forward: bool) -> Reply:
         services = self._services
@@ -65,7 +67,8 @@ class Routes:
     async def _serve(self, request: Request, work: Work, *, may_forward: bool) -> Reply:
         services = self._services
         vm, owner = self._authenticate(request, work.address)
-        work.account, work.is_authenticated = services.turns.account(owner.uid), True
+        work.account = services.turns.account(owner.uid)
+        work.is_authenticated = True
         try:
             return await self._run(request, vm, owner, may_forward=may_forward)
         except (Refusal, TemplateError) as error:
@@ -100,7 +103,8 @@ class Routes:
         vm = Vm.load(call.reader, int(request.vm)) if _ID.fullmatch(request.vm) else None
         token = gate_tokens.token(call, vm) if vm and vm.lifecycle_state.exists else ""
         if vm and token and request.token.isascii() and hmac.compare_digest(token, request.token):
-            signer, owner = gate_tokens.signer(call, vm), denials.load(call.reader, vm.uid)
+            signer = gate_tokens.signer(call, vm)
+            owner = denials.load(call.reader, vm.uid)
             if signer and owner and denials.add_to(call.reader, signer).enabled and owner.enabled:
                 return vm, replace(gate_tokens.owner_of(owner, vm), address=address, via="onegate")
         self._services.audit.login("", address, via="onegate", way="token", error="AUTHENTICATION")
@@ -126,7 +130,8 @@ class Routes:
     async def _update(self, request: Request, vm: Vm, owner: Caller) -> None:
         """Run ``one.vm.update``, so that its checks, hooks and events apply."""
         update = self._registry.get("one.vm.update")
-        config, data = self._services.config, request.parameters.get("data", "")
+        config = self._services.config
+        data = request.parameters.get("data", "")
         match request.parameters.get("type", "1"):
             case "1":
                 template = updates.parse(data)
@@ -137,7 +142,8 @@ class Routes:
                     return update.handler(call, vm.oid, TemplateArgument(template), APPEND)
 
             case "2":
-                name, text = data.strip().upper(), ""
+                name = data.strip().upper()
+                text = ""
                 updates.check_names(config, [name], "deleted")
 
                 def handler(call: Call, *_: object) -> object:

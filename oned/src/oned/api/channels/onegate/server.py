@@ -28,7 +28,8 @@ _log = structlog.get_logger()
 
 class OneGate:
     def __init__(self, services: Services, routes: Routes) -> None:
-        self._services, self._routes = services, routes
+        self._services = services
+        self._routes = routes
         self._runner: web.ServerRunner | None = None
         self._listener: Listener | None = None
 
@@ -88,7 +89,8 @@ class OneGate:
         return web.Response(status=reply.status, text=reply.text, content_type="application/json")
 
     async def _answer(self, http: web.BaseRequest, request: Request, *, may_forward: bool) -> Reply:
-        turns, address = self._services.turns, self._services.clients.address(http)
+        turns = self._services.turns
+        address = self._services.clients.address(http)
         work = Work(turns.account(address), address=address)
         return await turns.run(work, self._routes.answer(request, work, may_forward=may_forward))
 

@@ -36,7 +36,10 @@ class Views:
     """The documents that the guest of ``source`` may read."""
 
     def __init__(self, services: Services, registry: Registry, call: Call, source: Vm) -> None:
-        self._services, self._registry, self._call, self._source = services, registry, call, source
+        self._services = services
+        self._registry = registry
+        self._call = call
+        self._source = source
 
     def vm(self, oid: int) -> Json:
         """Its own VM, or another one of its virtual router."""
@@ -95,7 +98,8 @@ class Views:
             return self._info(call, "vn", oid)
 
         text = await slicing.read(self._services, self._call.method, self._call.caller, attempt)
-        parser, leases = etree.XMLPullParser(tag="LEASE"), dict[object, list[Json]]()
+        parser = etree.XMLPullParser(tag="LEASE")
+        leases = dict[object, list[Json]]()
         for start in range(0, len(text), SLICE):
             parser.feed(text[start : start + SLICE])
             for _, lease in cast("Iterable[Any]", parser.read_events()):

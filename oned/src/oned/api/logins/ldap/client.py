@@ -23,7 +23,8 @@ with warnings.catch_warnings():
 
 GROUPS_MAX = 4096
 
-_BUSY, _UNAVAILABLE = 51, 52
+_BUSY = 51
+_UNAVAILABLE = 52
 _log = structlog.get_logger()
 
 
@@ -152,7 +153,8 @@ def _find(link: Any, server: ldap.Server, name: str) -> Entry | None:
 
     if server.group and normalize(server.group) not in groups_below(server.group):
         return None
-    groups, admins = groups_below(server.group_base or server.base), server.group_admin_group_dn
+    groups = groups_below(server.group_base or server.base)
+    admins = server.group_admin_group_dn
     is_admin = normalize(admins) in groups if admins else None
     return Entry(user["dn"], groups, is_admin, server.mapping_key, server.mapping_default)
 

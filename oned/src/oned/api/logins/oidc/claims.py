@@ -39,7 +39,8 @@ def verify(
     Raises:
         Rejected: it was not, or has expired.
     """
-    claims, client = _signed_claims(token, keys), settings.client_id
+    claims = _signed_claims(token, keys)
+    client = settings.client_id
     if isinstance(expires := claims.get("exp"), int | float):
         now = min((now, *other_times), key=lambda time: abs(expires - time))
     rules = jwt.JWTClaimsRegistry(
@@ -55,7 +56,8 @@ def verify(
         raise Rejected(f"the ID token's {error.claim} is not valid ({error.error})") from None
     except _MALFORMED:
         raise Rejected("the ID token has malformed claims") from None
-    audience, subject = claims.get("aud"), claims["sub"]
+    audience = claims.get("aud")
+    subject = claims["sub"]
     is_shared = isinstance(audience, list) and client in audience and "azp" in claims
     for name, is_right in {
         "iss": claims.get("iss") == settings.issuer,

@@ -82,7 +82,8 @@ class Provider:
     """One for each server. Its methods raise ``Unavailable``."""
 
     def __init__(self, settings: OidcSettings, sources: Sources) -> None:
-        self._settings, self._sources = settings, sources
+        self._settings = settings
+        self._sources = sources
         self._loading: asyncio.Task[_Setup | Unavailable] | None = None
         self._loaded_at = 0.0
         self._http: aiohttp.ClientSession | None = None
@@ -113,8 +114,10 @@ class Provider:
 
     async def redeem(self, code: str, challenge: Challenge) -> Claims:
         """Exchange a code for the user's verified claims. Raises ``Rejected`` too."""
-        setup, settings = await self._setup(), self._settings
-        description, context = setup.description, setup.context
+        setup = await self._setup()
+        settings = self._settings
+        description = setup.description
+        context = setup.context
         # Fetched for each login, so that a new key counts at once, and a withdrawn one no longer.
         keys = await self._ask("keys", description.jwks_uri, _Keys, context)
         form = {
@@ -142,10 +145,8 @@ class Provider:
 
     def _credentials(self, setup: _Setup) -> tuple[dict[str, str], dict[str, str]]:
         """Return the fields and the headers that identify this client."""
-        client, methods = (
-            self._settings.client_id,
-            setup.description.token_endpoint_auth_methods_supported,
-        )
+        client = self._settings.client_id
+        methods = setup.description.token_endpoint_auth_methods_supported
         if not setup.secret:
             return {"client_id": client}, {}
         if methods and "client_secret_basic" not in methods:
@@ -227,7 +228,8 @@ class Provider:
 
 def read_files(settings: OidcSettings) -> tuple[str, ssl.SSLContext]:
     """Return the client's secret, and a context that trusts the provider's CA. This blocks."""
-    name, file = "CLIENT_SECRET_FILE", settings.client_secret_file
+    name = "CLIENT_SECRET_FILE"
+    file = settings.client_secret_file
     try:
         secret = textfiles.first_line(textfiles.read_text(file, _SECRET_MAX)) if file else ""
         if file and not secret:

@@ -26,7 +26,8 @@ if TYPE_CHECKING:
     from oned.cli.toolkit.session import Session
 
 _HOOK = Resource("hook")
-_RECORDS, _CODE = "HOOKLOG/HOOK_EXECUTION_RECORD", "EXECUTION_RESULT/CODE"
+_RECORDS = "HOOKLOG/HOOK_EXECUTION_RECORD"
+_CODE = "EXECUTION_RESULT/CODE"
 _TIME = click.DateTime(["%m/%d/%y", *reports.TIME.formats])
 _COLUMNS = (
     Column("HOOK", "ID of the hook", 4, text("HOOK_ID"), adjusts=True),

@@ -25,7 +25,8 @@ _MOVABLE = (State.RUNNING, State.POWEROFF, State.SUSPENDED, State.UNKNOWN)
 
 class Flush:
     def __init__(self, session: Session, hosts: list[int]) -> None:
-        self._session, self._hosts = session, hosts
+        self._session = session
+        self._hosts = hosts
         self._marked: set[int] = set()
         self._stuck: set[int] = set()
         self._shown: dict[int, str] = {}

@@ -33,7 +33,9 @@ _BLOCK = 256 << 10
 _ANSWER_BYTES = 4096
 _POLL_SECONDS = 0.3
 _MINE = (-3, -1, -1)
-_LOCKED, _ERROR, _DELETE = ("4", "9", "10"), "5", "7"
+_LOCKED = ("4", "9", "10")
+_ERROR = "5"
+_DELETE = "7"
 
 
 def choose(session: Session, text: str, is_required: bool) -> Template | None:
@@ -93,7 +95,8 @@ def _delete(servers: Servers, oid: int) -> bool:
 
 def _check_archive(file: BinaryIO, template: Template) -> None:
     """Ask for --member before an OVA is uploaded. The host makes all other checks."""
-    stream, kind = Lookahead(file), types.bare(template.get("TYPE")).upper()
+    stream = Lookahead(file)
+    kind = types.bare(template.get("TYPE")).upper()
     if kind in ("KERNEL", "RAMDISK", "CONTEXT") or not contents.is_tar(stream.peek()):
         return
     try:
@@ -117,7 +120,8 @@ class _Upload:
         digest = hashlib.sha256()
         for block in self._read("Computing the checksum", 0, self._length):
             digest.update(block)
-        given, found = types.bare(template.get("SHA256")).lower(), digest.hexdigest()
+        given = types.bare(template.get("SHA256")).lower()
+        found = digest.hexdigest()
         if given not in ("", found):
             raise CommandError(f"The file's SHA256 checksum is {found}, not {given}.")
         template.set("SHA256", found)
@@ -125,7 +129,8 @@ class _Upload:
 
     def allocate(self, server: Session, datastore: int, unchecked: bool) -> int:
         """Create the image, or find the one from an earlier attempt or command."""
-        is_repeated, self._has_allocated = self._has_allocated, True
+        is_repeated = self._has_allocated
+        self._has_allocated = True
         text = self._template.to_text()
         try:
             return int(server.call("one.image.allocate", text, datastore, unchecked))
@@ -195,10 +200,8 @@ def _request(
     token = base64.b64encode(server.client.session.encode()).decode()
     headers = {"Authorization": f"Basic {token}", "Content-Length": str(length)}
     with server.client.answer(method, path, body, headers) as response:
-        status, text = (
-            response.status,
-            response.read(_ANSWER_BYTES).decode(errors="replace").strip(),
-        )
+        status = response.status
+        text = response.read(_ANSWER_BYTES).decode(errors="replace").strip()
     if status == HTTPStatus.OK:
         with suppress(ValueError):
             return json.loads(text)

@@ -30,7 +30,8 @@ _SILENCE_SECONDS = 60
 
 def download(session: Session, oid: int, path: str) -> None:
     """The file is complete and verified, or absent. An existing one is never replaced."""
-    app, target = session.document("one.marketapp.info", oid), Path(path)
+    app = session.document("one.marketapp.info", oid)
+    target = Path(path)
     if TYPE(app) != "IMAGE" or STATE(app) != "rdy":
         raise CommandError(f"App {oid} has no file: it must be an image, and READY.")
     if os.path.lexists(target):
@@ -56,7 +57,8 @@ def _save(url: str, path: Path, checksums: dict[str, str]) -> None:
         urllib.urlopen(url, timeout=_SILENCE_SECONDS, context=system_context()) as response,  # noqa: S310
         path.open("wb") as file,
     ):
-        size, meter = response.length, Meter(response, lambda _count: None, checksums)
+        size = response.length
+        meter = Meter(response, lambda _count: None, checksums)
         while chunk := meter.read(1 << 20):
             file.write(chunk)
         meter.verify(size)
@@ -68,10 +70,8 @@ def _url(session: Session, app: _Element) -> str:
         return source
     if not source.startswith("s3://"):
         raise CommandError("The app's SOURCE is no HTTP or S3 URL.")
-    market, template = (
-        session.document("one.market.info", number(app, "MARKETPLACE_ID")),
-        Template(),
-    )
+    market = session.document("one.market.info", number(app, "MARKETPLACE_ID"))
+    template = Template()
     for each in market.iterfind("TEMPLATE/*"):
         template.set(str(each.tag), each.text or "")
     if not all(map(template.get, attributes.KEYS)):

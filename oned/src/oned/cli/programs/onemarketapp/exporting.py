@@ -30,7 +30,9 @@ class Export:
     """One export into a datastore. ``files`` is the file datastore, or -1 for the first."""
 
     def __init__(self, session: Session, datastore: int, files: int) -> None:
-        self._session, self._datastore, self._files = session, datastore, files
+        self._session = session
+        self._datastore = datastore
+        self._files = files
         self.created = Created(session)
 
     def run(self, app: _Element, name: str, vm_name: str, base: int, *, only_image: bool) -> None:

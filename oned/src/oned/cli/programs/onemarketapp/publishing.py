@@ -50,7 +50,8 @@ def choose_market(session: Session, given: int) -> int:
 
 def publish(session: Session, oid: int, market: int, name: str, *, with_images: bool) -> None:
     """Print the IDs of the new apps. After an error, none is left."""
-    template, created = session.document("one.template.info", oid), Created(session)
+    template = session.document("one.template.info", oid)
+    created = Created(session)
     own: list[_Attribute] = []
     disks: list[_Attribute] = []
     parents = {it.text for it in template.iterfind("TEMPLATE/NIC_ALIAS/PARENT")}
@@ -110,7 +111,8 @@ def _image(session: Session, template: _Element, disk: dict[str, str]) -> _Eleme
 
 def _publish_image(created: Created, image: _Element, market: int, position: int) -> dict[str, str]:
     """Return the items of the DISK that names the new app."""
-    name, kind = _unique(image), _IMAGE_TYPE(image)
+    name = _unique(image)
+    kind = _IMAGE_TYPE(image)
     own = _encoded(("TYPE", kind), ("DEV_PREFIX", image.findtext("TEMPLATE/DEV_PREFIX") or "vd"))
     text = template_text(
         *(("NAME", name), ("TYPE", "IMAGE"), ("ORIGIN_ID", image.findtext("ID", ""))),

@@ -43,7 +43,8 @@ def without_secrets(
         return False
 
     for element in template.iterfind("TEMPLATE/*"):
-        tag, items = str(element.tag), {str(it.tag): it.text or "" for it in element}
+        tag = str(element.tag)
+        items = {str(it.tag): it.text or "" for it in element}
         if not items:
             if keeps(tag, element.text or ""):
                 yield tag, element.text or ""

@@ -56,7 +56,8 @@ def vnc(session: Session, vmid: str, viewer: str | None, local_port: int | None)
     from oned.cli.programs.onevm import connections
 
     default = _VIEWER if not local_port and shutil.which(_VIEWER) else ""
-    path, command = f"{session.identify(_VM, vmid)}/vnc", _words("--vnc", viewer or default)
+    path = f"{session.identify(_VM, vmid)}/vnc"
+    command = _words("--vnc", viewer or default)
     connections.check(session.client, path)
     raise click.exceptions.Exit(connections.forward(session.client, path, local_port or 0, command))
 

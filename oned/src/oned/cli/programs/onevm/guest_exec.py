@@ -79,7 +79,8 @@ def _result(session: Session, vm: int) -> dict[str, str]:
             if not is_outage(error) or (failures := failures + 1) > _FAILED_POLLS_MAX:
                 raise
         else:
-            found, failures = {str(each.tag): each.text or "" for each in items}, 0
+            found = {str(each.tag): each.text or "" for each in items}
+            failures = 0
             if found.get("STATUS", "EXECUTING") != "EXECUTING":
                 return found
         time.sleep(_POLL_SECONDS)

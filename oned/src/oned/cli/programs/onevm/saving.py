@@ -20,7 +20,8 @@ if TYPE_CHECKING:
 
     from oned.cli.toolkit.session import Session
 
-_IMAGE_LOCKED, _IMAGE_ERROR = (4, 9, 10), 5
+_IMAGE_LOCKED = (4, 9, 10)
+_IMAGE_ERROR = 5
 
 
 def save(session: Session, oid: int, name: str, *, persistent: bool) -> int:
@@ -67,7 +68,8 @@ def _delete(session: Session, noun: str, oids: Iterable[int]) -> None:
 
 def _disks(template: _Element, vm: _Element, images: dict[str, int]) -> str:
     """Give the template's disks, which are in the order of the VM's, their new images."""
-    found, originals = template.findall("TEMPLATE/DISK"), vm.findall("TEMPLATE/DISK")
+    found = template.findall("TEMPLATE/DISK")
+    originals = vm.findall("TEMPLATE/DISK")
     if [it.findtext("IMAGE_ID") for it in found] != [it.findtext("IMAGE_ID") for it in originals]:
         raise CommandError("The VM's disks have changed meanwhile. Try again.")
     disks = []

@@ -70,7 +70,9 @@ def create_chart(session: Session, vmid: str) -> None:
     from oned.cli.client import ApiError  # noqa: PLC0415 (as above)
 
     charter = layouts.setting("onevm", "charters", _read_charter) or _DEFAULT_CHARTER
-    vm, due, added = session.identify(_VM, vmid), int(time.time()), []
+    vm = session.identify(_VM, vmid)
+    due = int(time.time())
+    added = []
     try:
         for action, seconds, notice in charter:
             due += seconds

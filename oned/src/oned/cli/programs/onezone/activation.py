@@ -52,7 +52,8 @@ def activate(
     it overrules a host's word that another zone has taken over, or else repeats the adoptions that
     have failed.
     """
-    zone, options = session.identify(ZONE, zoneid), Template()
+    zone = session.identify(ZONE, zoneid)
+    options = Template()
     for name, values in (("FRONT_ENDS", front_ends), ("SKIP", skip)):
         if values:
             options.set(name, " ".join(values))
@@ -64,7 +65,8 @@ def activate(
             lambda: session.document("one.zone.activate", zone, check_only, options.to_text())
         )
 
-    answer, shown = ask(check_only=check), ""
+    answer = ask(check_only=check)
+    shown = ""
     for note in answer.iterfind("NOTE"):
         echo(f"Note: {note.text}")
     deadline = time.monotonic() + (0 if check else wait)

@@ -80,7 +80,8 @@ def audit(
     objects.
     """
     uid = -1 if by is None else session.identify(USER, by)
-    following, printed = str(after), 0
+    following = str(after)
+    printed = 0
     while following and printed != limit:
         page = session.call("one.zone.audit", following, uid, *subject, since, until)
         following, *lines = str(page).split("\n")

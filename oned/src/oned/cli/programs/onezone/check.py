@@ -174,7 +174,8 @@ def _print_concerns(result: _Result, server: str, *, indent: str) -> None:
 
 
 def _summary(result: _Result) -> str:
-    problems, notices = result.problems, len(result.concerns) - result.problems
+    problems = result.problems
+    notices = len(result.concerns) - result.problems
     text = f"{problems or 'no'} {'problem' if problems == 1 else 'problems'} found"
     if others := problems - result.of_failover().problems:
         text += f" ({others} not about a failover)"

@@ -154,7 +154,8 @@ class _Admin:
     """oneadmin during a join: their password changes at some point of it."""
 
     def __init__(self, session: Session, password: str) -> None:
-        self._session, self._joined = session, session.of("oneadmin", password)
+        self._session = session
+        self._joined = session.of("oneadmin", password)
 
     def do(self, step: Callable[[Session], T]) -> T:
         try:
@@ -225,7 +226,8 @@ def _status(session: Session) -> _Element:
 
 def _follow(read: Callable[[], _Element], progress: Callable[[_Element], str], wait: float) -> bool:
     """Print the progress until there is none. Return False if ``wait`` seconds pass first."""
-    deadline, shown = time.monotonic() + wait, ""
+    deadline = time.monotonic() + wait
+    shown = ""
     while line := progress(outages.through_outages(read)):
         if line != shown:
             echo(shown := line)
@@ -247,11 +249,13 @@ def show_status(session: Session, xml: bool) -> None:
         echo(session.call("one.federation.status"))
         return
     status = _status(session)
-    zone, role = status.findtext("ZONE_ID"), status.findtext("ROLE")
+    zone = status.findtext("ZONE_ID")
+    role = status.findtext("ROLE")
     if role == "standalone":
         echo(f"Zone {zone} is in no federation.")
         return
-    epoch, index = status.findtext("EPOCH"), status.findtext("INDEX")
+    epoch = status.findtext("EPOCH")
+    index = status.findtext("INDEX")
     echo(
         f"Zone {zone} is {'the' if role == 'master' else 'a'} {role}: epoch {epoch}, index {index}."
     )

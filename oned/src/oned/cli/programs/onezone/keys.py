@@ -56,7 +56,8 @@ def replace_key(session: Session, *, wait: int) -> None:
     A zone refuses the old key as soon as it has learned the new one. One that is cut off learns it
     at its next contact. Unused tokens of this zone stop working.
     """
-    zone, deadline = session.call("one.federation.replacekey"), time.monotonic() + wait
+    zone = session.call("one.federation.replacekey")
+    deadline = time.monotonic() + wait
     echo(f"Zone {zone} has a new key. Back the zone up: earlier backups have the old one.")
     while (unaware := _unaware(session)) and time.monotonic() < deadline:
         time.sleep(outages.POLL_SECONDS / 4)

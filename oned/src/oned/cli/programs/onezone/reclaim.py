@@ -114,7 +114,8 @@ def _is_confirmed(*, confirm: bool) -> bool:
 
 def _wait_for_comparison(session: Session, zone: int, seconds: int) -> _Element:
     """Return the list of differences once every host has answered or failed, or the time is up."""
-    deadline, has_said = time.monotonic() + seconds, False
+    deadline = time.monotonic() + seconds
+    has_said = False
     while True:
         listing = outages.through_outages(partial(session.document, "one.zone.differences", zone))
         if listing.findtext("STATE") != "COMPARING" or time.monotonic() >= deadline:

@@ -51,7 +51,8 @@ def resume(session: Session, roll_back: bool, yes: bool) -> None:
 
 
 def _preview(found: _Element, *, roll_back: bool) -> Iterator[str]:
-    rows, source = found.findall("DIFFERENCE"), found.findtext("SOURCE_ID")
+    rows = found.findall("DIFFERENCE")
+    source = found.findtext("SOURCE_ID")
     if (master := found.findtext("MASTER_ID")) != found.findtext("ZONE_ID"):
         yield f"Zone {master} was promoted after the backup. This zone will become its slave."
     elif not rows:

@@ -171,7 +171,8 @@ def _sync_scripts(server: str, *, keep_ha: bool, dry_run: bool) -> int:
     except CommandError as error:  # The settings are still worth copying.
         echo(f"Hook scripts that were not copied: all: {error}", err=True)
         return 1
-    scripts, keep = hook_scripts.checked(found), _raft_scripts(folder) if keep_ha else ()
+    scripts = hook_scripts.checked(found)
+    keep = _raft_scripts(folder) if keep_ha else ()
     changed, _ = hook_scripts.install(
         var, scripts, backup_suffix=f".{_backup_name()}", keep=keep, dry_run=dry_run
     )
@@ -195,7 +196,8 @@ def _raft_scripts(folder: Path) -> list[str]:
 
 def install_keys(directory: Path, keys: Mapping[str, bytes], *, dry_run: bool) -> list[Change]:
     """Write keys that only the owner of the state directory can read, and return the changes."""
-    owner, old = directory.parent.stat(), read(directory, keys)
+    owner = directory.parent.stat()
+    old = read(directory, keys)
     found = [
         Change(name, old.get(name), File(content, KEY_MODE))
         for name, content in keys.items()
@@ -281,7 +283,8 @@ def _members(server: str, content: bytes) -> Iterator[tuple[str, int, bytes]]:
     try:
         with tarfile.open(fileobj=io.BytesIO(content)) as archive:
             for entry in archive:
-                path, mode = str(PurePosixPath(entry.name)), entry.mode & 0o777
+                path = str(PurePosixPath(entry.name))
+                mode = entry.mode & 0o777
                 if entry.isreg():
                     file = archive.extractfile(entry)
                     assert file is not None
@@ -315,7 +318,8 @@ def write(directory: Path, found: Iterable[Change], *, owner: os.stat_result | N
     kept = directory / _backup_name()
     kept.mkdir(mode=0o700, exist_ok=True)
     for change in found:
-        path, temporary = directory / change.path, directory / f"{change.path}.new"
+        path = directory / change.path
+        temporary = directory / f"{change.path}.new"
         try:
             owned = owner or (path if change.old else directory).stat()
             if change.old:

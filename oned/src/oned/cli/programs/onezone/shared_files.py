@@ -133,7 +133,8 @@ def changes(
     for path, file in sorted(remote.items()):
         if service(path) is None:
             continue
-        old, new = local.get(path), file
+        old = local.get(path)
+        new = file
         if path == ONED_CONF and old is not None:
             text = with_attributes(configuration(file), configuration(old), keep)
             new = File(text.encode(), file.mode)

@@ -25,7 +25,8 @@ def handover(session: Session, *, zoneid: str) -> None:
     The zone becomes inactive and read-only; its VMs keep running. Next, run "onezone promote" on
     the standby. Until then, "onezone activate" cancels the handover.
     """
-    zone, deadline = session.identify(ZONE, zoneid), time.monotonic() + FLUSH_SECONDS
+    zone = session.identify(ZONE, zoneid)
+    deadline = time.monotonic() + FLUSH_SECONDS
     while not outages.through_outages(lambda: session.call("one.zone.handover", zone)):
         if time.monotonic() > deadline:
             raise CommandError(

@@ -44,7 +44,8 @@ class Answer:
 def ask(client: Client, endpoint: str, *, fitness: bool = True) -> Answer:
     """Ask one server, and do not wait long."""
     caller = client.at(endpoint, timeout_seconds=STATUS_TIMEOUT_SECONDS)
-    session, status = Session(lambda: caller), {}
+    session = Session(lambda: caller)
+    status = {}
     try:
         status = {str(it.tag): it.text or "" for it in session.document("one.zone.raftstatus")}
         if not fitness:

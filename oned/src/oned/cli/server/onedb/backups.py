@@ -152,7 +152,9 @@ def write_backup(  # noqa: PLR0917 - an option each
                 written = _download(
                     server, path, form, require_deposit or "", require_current=require_current
                 )
-            header, checksum, size = written.header, written.checksum, written.size
+            header = written.header
+            checksum = written.checksum
+            size = written.size
             is_sealed = envelope.is_sealed(path)
             if verify and not is_sealed:
                 examine(path, Path(made))

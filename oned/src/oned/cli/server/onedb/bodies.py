@@ -168,7 +168,9 @@ def change_body(  # noqa: PLR0917 - an option each
     """
     if delete == (value is not None) or (delete and append):
         raise click.UsageError("Give either a value or --delete")
-    client, progress, changed = live.connect(endpoint), live.Progress(), 0
+    client = live.connect(endpoint)
+    progress = live.Progress()
+    changed = 0
     filters = _filter(xpath, None), _filter(None, expr)
 
     def change(number: int, body: str) -> bool:

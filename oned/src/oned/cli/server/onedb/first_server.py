@@ -54,7 +54,8 @@ class FirstServer:
         current = None
         with suppress(OnedError):  # An empty machine has no settings.
             current = self.machine()
-        environ, install = dict(os.environ), installing.replace_files
+        environ = dict(os.environ)
+        install = installing.replace_files
         if current and installing.is_server_of(current, manifest):
             environ["ONED_SERVER_NAME"] = current.environment.server_name
             install = install if replace_files else installing.add_missing_files
@@ -78,7 +79,8 @@ class FirstServer:
         """Make this server the only member: see ``restoring.Rebuild``."""
         machine = self.machine()
         machine = replace(machine, environment=credentials.locate(machine, store, self._author))
-        config, environment = machine.config, machine.environment
+        config = machine.config
+        environment = machine.environment
         members = store.configurations()[-1][1].members
         self._lost_hosts = {credentials.host_of(member.endpoint) for member in members}
         self._lost_hosts.discard(credentials.host_of(environment.server_endpoint))
@@ -100,8 +102,11 @@ class FirstServer:
 
     def finish(self, database: Path, zone_id: int) -> list[str]:
         """Do what needs the database in its place, and return the lines for the user."""
-        machine, notes = self.machine(), self._notes
-        config, environment, authority = machine.config, machine.environment, machine.folders["ca"]
+        machine = self.machine()
+        notes = self._notes
+        config = machine.config
+        environment = machine.environment
+        authority = machine.folders["ca"]
         if self._is_new or self._author:
             try:
                 if not config.federation.solo and os.access(authority / "ca.key", os.R_OK):

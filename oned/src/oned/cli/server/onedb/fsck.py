@@ -155,7 +155,8 @@ def _on_a_slave(finding: Finding) -> Finding:
 def _copy(client: Client, scratch: Path) -> Iterator[tuple[Path, Path]]:
     """Provide a server's backup, and a database with its content."""
     with ends_in_order(), scratch_directory(scratch) as made:
-        fetched, database = Path(made) / f"zone{locations.SUFFIX}", Path(made) / "one.db"
+        fetched = Path(made) / f"zone{locations.SUFFIX}"
+        database = Path(made) / "one.db"
         client.fetch_backup(fetched)
         backup.restore(fetched, database)
         yield fetched, database
@@ -213,7 +214,8 @@ class _Sender:
     """Sends the repairs from one check. The next check finds any that were not sent."""
 
     def __init__(self, client: Client, token: str) -> None:
-        self._client, self._token = client, token
+        self._client = client
+        self._token = token
         self.applied = self.refused = 0
 
     def send_all(self, wanted: Sequence[tuple[Finding, Repair]]) -> None:

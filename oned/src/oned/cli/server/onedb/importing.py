@@ -167,7 +167,8 @@ def _deliver(result: Result, options: _Options, key: str, path: Path) -> None:
         locations.place(options.destination).put(path, replace=options.force)
         return
     config, environment = settings(options.config_path)
-    database, name = environment.var / "one.db", str(int(time.time()))
+    database = environment.var / "one.db"
+    name = str(int(time.time()))
 
     def finish(store: Any) -> None:
         forced_bootstrap.rebuild(store, config, environment)

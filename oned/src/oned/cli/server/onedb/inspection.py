@@ -49,7 +49,8 @@ def _versions(place: Path) -> tuple[list[_Version], int]:
         raise StorageError(f"there is no database {place}")
     with read_only(place) as connection:
         sql = "SELECT version, timestamp, comment FROM db_versioning ORDER BY oid"
-        found, level = [_Version(*row) for row in connection.execute(sql)], levels.level(connection)
+        found = [_Version(*row) for row in connection.execute(sql)]
+        level = levels.level(connection)
     if not found:
         echo(f"{place} holds no zone yet.", err=True)
     return found, level

@@ -34,13 +34,15 @@ def _purge(
     vm_id: int = _ALL_VMS,
 ) -> int:
     """Send batches until the last one, and return how much they deleted."""
-    session, progress = Session(partial(live.connect, endpoint)), live.Progress()
+    session = Session(partial(live.connect, endpoint))
+    progress = live.Progress()
     now = int(time.time()) + 1
     period = [
         str(int(given.timestamp()) if given else default)
         for given, default in ((start, 0), (end, now))
     ]
-    cursor, deleted = "", 0
+    cursor = ""
+    deleted = 0
     call = partial(session.document, "one.zone.purge", kind, *period)
     answer = call(cursor, vm_id)  # If the zone is down from the start, say so at once.
     while True:

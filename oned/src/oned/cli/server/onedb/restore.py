@@ -207,14 +207,16 @@ def restore_backup(
     again, including oneadmin's password. To give all zones those of the backup, restore the master
     with --first-server and --roll-back-accounts.
     """
-    keyring, target = Keyring.of(config_path, recovery_key), targets.parse(**point)
+    keyring = Keyring.of(config_path, recovery_key)
+    target = targets.parse(**point)
     _require_key(location, keyring)
     if keyring.given and not (database or target):  # The backup will bring oned.conf.
         place = load_environment(Config()).var / "one.db"
         first_server = first_server or not has_peers(place)
         scratch = next(filter(os.path.isdir, place.parents))
     else:
-        place, scratch = database_path(database, config_path), None
+        place = database_path(database, config_path)
+        scratch = None
     if target and not (first_server or dry_run or database):
         raise click.UsageError(
             "A restore from an archive rebuilds the zone: stop all servers and give --first-server,"

@@ -52,7 +52,8 @@ def check_restore(
     location: str, scratch: Path, *, recovery_key: Path | None, to_secret: str | None, **point: Any
 ) -> None:
     """Verify that a backup, or a point in an archive, can be restored. It needs no oned.conf."""
-    keyring, target = Keyring.of(default_path(), recovery_key), targets.parse(**point)
+    keyring = Keyring.of(default_path(), recovery_key)
+    target = targets.parse(**point)
     manifest = None
     with ends_in_order(), scratch_directory(scratch) as directory:
         if target is None:

@@ -59,7 +59,8 @@ def seal(
     """
     if bool(new_key) == bool(recovery_key):
         raise click.UsageError("Give either --new-key FILE or --recovery-key FILE")
-    machine, keyring = Layout(*settings(config_path)), Keyring.of(config_path)
+    machine = Layout(*settings(config_path))
+    keyring = Keyring.of(config_path)
     if not os.access(keyring.folder if keyring.seals() else machine.etc, os.W_OK):
         raise StorageError(f"{keyring.folder} cannot be written: run 'onedb seal' as root")
     if authority:

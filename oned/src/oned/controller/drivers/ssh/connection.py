@@ -149,7 +149,8 @@ class AgentConnection:
                 raise self._failure()
             call.changed.clear()
             await call.changed.wait()
-        reply, call.reply = call.reply, None
+        reply = call.reply
+        call.reply = None
         if "error" in reply:
             raise NoAnswer(f"The agent on {self._host} has no answer: {reply['error']}")
         return reply
@@ -164,7 +165,8 @@ class AgentConnection:
 
     async def _ping(self) -> None:
         """Ping the agent, not sshd, which also answers while the agent hangs."""
-        loop, factor = asyncio.get_running_loop(), self._timeouts.factor("ssh")
+        loop = asyncio.get_running_loop()
+        factor = self._timeouts.factor("ssh")
         most = round((UNANSWERED_MAX + 1) * factor) - 1
         await _until_next_ping()
         while self._unanswered < most:
@@ -179,7 +181,9 @@ class AgentConnection:
             self.on_quiet()
 
     async def _read(self) -> None:
-        is_greeted, now, due = False, asyncio.get_running_loop().time, 0.0
+        is_greeted = False
+        now = asyncio.get_running_loop().time
+        due = 0.0
         try:
             while line := await self._process.stdout.readline():
                 # Throttle, so that a host that floods its output cannot monopolise the event loop.

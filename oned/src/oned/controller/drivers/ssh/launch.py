@@ -119,7 +119,8 @@ class Launcher:
             ssh.abort()
 
     async def run_script(self, host: str, script: str) -> str:
-        ssh, output = await self._login.connect(host), b""
+        ssh = await self._login.connect(host)
+        output = b""
         try:
             process = await ssh.create_process(
                 "exec sh -s", encoding=None, input=script.encode(), stderr=asyncssh.DEVNULL

@@ -85,7 +85,8 @@ class _Dialer:
 
 class Login:
     def __init__(self, directory: Path, seconds: float = LOGIN_SECONDS) -> None:
-        self._directory, self._seconds = directory, seconds
+        self._directory = directory
+        self._seconds = seconds
         self._pace = Pace(SPACING_SECONDS)
         self._reader = ThreadPoolExecutor(_READERS, "ssh-settings")
         self._known_hosts = KnownHosts(b"")

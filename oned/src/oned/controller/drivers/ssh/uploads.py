@@ -105,7 +105,9 @@ class _Upload:
     async def _send(
         self, reader: asyncssh.SSHReader[bytes], writer: asyncssh.SSHWriter[bytes]
     ) -> None:
-        expected, descriptor, sent = f"GET /{self.secret} ".encode(), self._file.fileno(), 0
+        expected = f"GET /{self.secret} ".encode()
+        descriptor = self._file.fileno()
+        sent = 0
         # The host detects a truncated file by its Content-Length.
         with suppress(OSError, EOFError, asyncssh.Error):
             if not secrets.compare_digest(await reader.readexactly(len(expected)), expected):

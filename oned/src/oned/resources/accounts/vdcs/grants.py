@@ -48,7 +48,8 @@ GRANTS = Table("vdc_grants", Grant, key=6, level=Level.OPERATIONS, shared=True)
 
 
 def _rights(config: Config, kind: ObjectType) -> dict[ObjectType, str]:
-    given, types = config.group_rights, (ObjectType.HOST, ObjectType.NET, ObjectType.DATASTORE)
+    given = config.group_rights
+    types = (ObjectType.HOST, ObjectType.NET, ObjectType.DATASTORE)
     if kind is ObjectType.CLUSTER:
         return dict(zip(types, (given.hosts, given.networks, given.datastores), strict=True))
     return {kind: (given.host, given.network, given.datastore)[types.index(kind)]}
@@ -70,7 +71,8 @@ def update(draft: Draft, vdc: Vdc, gids: Iterable[int]) -> None:
     call = draft.call
     reasons = {(vdc.oid, kind.value, *it) for kind in MEMBERS for it in vdc.members(kind)}
     for gid in gids:
-        is_member, held = gid in vdc.groups, GRANTS.find(call.reader, group_id=gid)
+        is_member = gid in vdc.groups
+        held = GRANTS.find(call.reader, group_id=gid)
         kept = {it for it in held if it.vdc_id != vdc.oid or (is_member and it.reason() in reasons)}
         known = {it.reason() for it in kept}
         due = wanted(call.config, vdc, gid) if is_member else ()

@@ -108,7 +108,8 @@ def _allocate(call: Call, given: TemplateArgument, _cluster_id: int) -> int:
 
 
 def _change_group(call: Call, oid: int, gid: int, *, adds: bool) -> int:
-    vdc, group = call.load(Vdc, oid), call.load(Group, gid)
+    vdc = call.load(Vdc, oid)
+    group = call.load(Group, gid)
     call.authorize(needs(Right.ADMIN, vdc, Vdc.KIND), needs(Right.ADMIN, group, Group.KIND))
     if adds == (gid in vdc.groups):
         raise internal_error(
@@ -166,8 +167,11 @@ def _change_member(
     adds: bool,
     prepared: str = "",
 ) -> int:
-    vdc, zone, kind = call.load(Vdc, oid), call.load(Zone, zone_id), model.KIND
-    member, members = Member(zone_id, member_id), vdc.members(kind.type)
+    vdc = call.load(Vdc, oid)
+    zone = call.load(Zone, zone_id)
+    kind = model.KIND
+    member = Member(zone_id, member_id)
+    members = vdc.members(kind.type)
     wanted = needs(Right.ADMIN, vdc, Vdc.KIND), needs(Right.ADMIN, zone, Zone.KIND)
     if prepared == _CHECKED:
         call.authorize(*wanted)
@@ -209,7 +213,8 @@ def _remove_group(draft: Draft, group: Group) -> None:
 
 
 def _remove_member(draft: Draft, deleted: PoolObject) -> None:
-    call, kind = draft.call, deleted.KIND
+    call = draft.call
+    kind = deleted.KIND
     if call.membership.writes_shared:
         remove_member(draft, kind, call.zone_id, deleted.oid)
     elif _listing(call, kind, Member(call.zone_id, deleted.oid)):

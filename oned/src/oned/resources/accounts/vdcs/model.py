@@ -29,7 +29,8 @@ class Member(NamedTuple):
 
 
 def _members(name: str) -> Element:
-    outer, tag = name.upper(), name.upper().removesuffix("S")
+    outer = name.upper()
+    tag = name.upper().removesuffix("S")
     return Element(
         name,
         outer,

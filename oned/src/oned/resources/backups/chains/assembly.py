@@ -41,7 +41,8 @@ def _ending_in(
     A merge stands in for the increment with its number. It comes first even if that increment
     still exists, because the former leader may have ordered its deletion.
     """
-    chain, merged = [last], dict[int, Stored]()
+    chain = [last]
+    merged = dict[int, Stored]()
     while (child := chain[-1]).parent:
         for label in (child.label, child.parent):
             if merge := merges.get(label):

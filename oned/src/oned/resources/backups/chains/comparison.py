@@ -76,7 +76,8 @@ def record(
         raise transient("Its backups have changed during the survey")
     images = [image for image in _images(call, directory) if image.state != State.DELETE]
     names = {backup.origin.vm: backup.origin.name for backup in later if backup.origin}
-    draft, last_vm = Draft(call), NO_OID
+    draft = Draft(call)
+    last_vm = NO_OID
     for oid in sorted({*names, *map(backups.saved_vm, images)}):
         if directory.name.isdecimal() and directory.name != str(oid):
             continue
@@ -184,7 +185,9 @@ def _remaining(image: Image, labels: Mapping[str, str]) -> Iterator[Stored]:
 
 def _describe(image: Image, chain: Sequence[Stored]) -> str:
     """Say what has happened to an image whose files are ``chain``; empty if nothing has."""
-    listed, first, last = backups.chain(image), chain[0].increment, chain[-1].increment
+    listed = backups.chain(image)
+    first = chain[0].increment
+    last = chain[-1].increment
     if [link["source"] for link in listed] == [backup.increment.source for backup in chain]:
         return "is complete again" if image.has_failed else ""
     events = {

@@ -47,7 +47,8 @@ def reclaim(draft: Draft, difference: ChainDifference) -> None:
     Raises:
         Failure: a backup is being restored.
     """
-    call, current = draft.call, rows.delete(draft, difference)
+    call = draft.call
+    current = rows.delete(draft, difference)
     vm = None
     if current and objects.exists(call.reader, Vm.KIND, current.vm):
         vm = draft.edit(Vm, current.vm)
@@ -90,7 +91,8 @@ def relink(draft: Draft, vm: Vm) -> None:
 
 def _owner(call: Call, origin: Origin) -> tuple[User, Group]:
     """Return the accounts that still have their ID and name. Another may have the ID by now."""
-    user, group = User.load(call.reader, origin.user.oid), Group.load(call.reader, origin.group.oid)
+    user = User.load(call.reader, origin.user.oid)
+    group = Group.load(call.reader, origin.group.oid)
     if user is None or user.name != origin.user.name:
         return call.view(User, ONEADMIN), call.view(Group, ONEADMIN)
     return user, group if group and group.name == origin.group.name else call.view(Group, user.gid)
@@ -100,7 +102,10 @@ def _add(draft: Draft, difference: ChainDifference, origin: Origin, date: int) -
     user, group = _owner(draft.call, origin)
     datastore = draft.edit(Datastore, difference.datastore)
     image = images.build(difference.vm, datastore, date)
-    image.uid, image.uname, image.gid, image.gname = user.oid, user.name, group.oid, group.name
+    image.uid = user.oid
+    image.uname = user.name
+    image.gid = group.oid
+    image.gname = group.name
     if not difference.directory.isdecimal():
         image.template.set("BACKUP_JOB_ID", difference.directory.removeprefix("job_"))
     usage.charge(draft, image.uid, image.gid, image.usage(), check=False)

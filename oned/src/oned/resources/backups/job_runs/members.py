@@ -26,7 +26,9 @@ from oned.template import Template
 
 def follow(draft: Draft, job: BackupJob, former: Template) -> None:
     """Add and remove VMs after a change of the template, if the caller may use what it names."""
-    call, before, after = draft.call, set(VMS.read(former.get("BACKUP_VMS"), ())), set(job.vms)
+    call = draft.call
+    before = set(VMS.read(former.get("BACKUP_VMS"), ()))
+    after = set(job.vms)
     _join(draft, job, after - before)
     leave(draft, job, before - after)
     if job.template.get("DATASTORE_ID") != former.get("DATASTORE_ID"):
@@ -49,7 +51,8 @@ def run(draft: Draft, job: BackupJob) -> None:
     if ended := {oid for oid, it in found.items() if it.has_ended}:
         leave(draft, job, ended)
         job.template.set("BACKUP_VMS", VMS.format(tuple(it for it in job.vms if it not in ended)))
-    job.updated_vms, job.last_backup_time = set(), draft.call.now
+    job.updated_vms = set()
+    job.last_backup_time = draft.call.now
     _enqueue(draft, job, job.vms, found)
 
 
@@ -62,7 +65,8 @@ def cancel(draft: Draft, job: BackupJob) -> None:
     for oid in sorted(job.outdated_vms | job.backing_up_vms):
         if (backup := draft.get(BACKUPS, oid)) and backup.job == job.oid:
             backup_queue.cancel(draft, backup)
-    job.outdated_vms, job.backing_up_vms = set(), set()
+    job.outdated_vms = set()
+    job.backing_up_vms = set()
 
 
 def _join(draft: Draft, job: BackupJob, vms: set[int]) -> None:
@@ -77,7 +81,8 @@ def _join(draft: Draft, job: BackupJob, vms: set[int]) -> None:
         """A job does not keep a VM from another if it does not list it, or may not back it up."""
         if (other := BackupJob.load(call.reader, oid)) is None:
             return lambda _member: False
-        listed, refusal_of = set(other.vms), _refusals(call, other.uid, other.egid)
+        listed = set(other.vms)
+        refusal_of = _refusals(call, other.uid, other.egid)
         return lambda member: member.header.oid in listed and not refusal_of(member)
 
     for oid, member in found.items():
@@ -94,13 +99,16 @@ def _join(draft: Draft, job: BackupJob, vms: set[int]) -> None:
 def _enqueue(
     draft: Draft, job: BackupJob, vms: Collection[int], found: Mapping[int, Member]
 ) -> None:
-    call, egid = draft.call, callers.group_for(draft.call, job)
+    call = draft.call
+    egid = callers.group_for(draft.call, job)
     if is_narrowed := egid != job.egid:
         _check_datastore(call, job)
     job.error_vms = set()
     job.template.remove("ERROR")
-    reset, store = int(checks.is_yes(job.template, "RESET")), _datastore(job)
-    refusal_of, errors = _refusals(call, job.uid, egid), dict[int, str]()
+    reset = int(checks.is_yes(job.template, "RESET"))
+    store = _datastore(job)
+    refusal_of = _refusals(call, job.uid, egid)
+    errors = dict[int, str]()
     for oid in vms:
         if (member := found.get(oid)) is None:
             errors[oid] = not_found(Vm.KIND.word, oid).text

@@ -57,7 +57,8 @@ def members(call: Call, job: BackupJob, oids: Collection[int]) -> dict[int, Memb
     """Describe those that exist. After a pause, this begins again if the job has changed."""
     if not oids:
         return {}
-    wanted, stored = tuple(sorted(oids)), objects.read_body(call.reader, job.KIND, job.oid)
+    wanted = tuple(sorted(oids))
+    stored = objects.read_body(call.reader, job.KIND, job.oid)
     return call.sliced((wanted, stored and stored[1]), partial(_read, wanted))
 
 

@@ -53,7 +53,8 @@ def pack(counts: Mapping[Size, int], free: Iterable[Size]) -> int:
             if memory_kb < least.memory_kb or cpu < least.cpu:
                 break
             fitting = min(left[size], memory_kb // size.memory_kb, cpu // max(size.cpu, 1))
-            memory_kb, cpu = memory_kb - fitting * size.memory_kb, cpu - fitting * size.cpu
+            memory_kb = memory_kb - fitting * size.memory_kb
+            cpu = cpu - fitting * size.cpu
             left[size] -= fitting
             if not left[size]:
                 del left[size]

@@ -35,7 +35,9 @@ def aim(draft: Draft, fence: Fence, job: Job, action: str) -> None:
     if job.action != action:
         _withdraw(draft, fence, job)
         job.action, job.is_done, job.must_drain = action, False, job is fence.blocklist
-        job.failures, job.retry_at, job.error = 0, 0, ""
+        job.failures = 0
+        job.retry_at = 0
+        job.error = ""
 
 
 def hold(draft: Draft, fence: Fence, objection: str) -> None:
@@ -91,7 +93,8 @@ def attempt(draft: Draft, fence: Fence, job: Job, executors: Sequence[int]) -> N
 def finish(draft: Draft, sent: OpenOrder, result: Result) -> None:
     """Record the result of an order, unless it was finished or withdrawn meanwhile."""
     name = _name(sent.oid, sent.purpose, sent.host_id)
-    stored, fence = draft.get(orders.ROWS, name), fences.load(draft.call.reader, sent.oid)
+    stored = draft.get(orders.ROWS, name)
+    fence = fences.load(draft.call.reader, sent.oid)
     if not (fence and stored and OpenOrder.parse(stored.body).order["id"] == sent.order["id"]):
         return
     draft.delete(orders.ROWS, name)
@@ -99,7 +102,9 @@ def finish(draft: Draft, sent: OpenOrder, result: Result) -> None:
     if sent.order["work"]["action"] == WITHDRAW:
         job.withdrawing.remove(sent.host_id)
     elif result["outcome"] == "done":
-        job.executor, job.is_done, job.error = None, True, ""
+        job.executor = None
+        job.is_done = True
+        job.error = ""
     else:
         job.retry_at = draft.call.now + min(job.failures**2, RETRY_SECONDS_MAX)
         job.executor, job.failures = None, job.failures + 1

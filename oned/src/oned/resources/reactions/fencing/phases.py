@@ -43,7 +43,8 @@ class Contact(NamedTuple):
 
 def advance(call: Call, host_id: int, contact: Contact) -> None:
     """Take the next step for a host that is silent or fenced, if there is one."""
-    host, fence = Host.load(call.reader, host_id), fences.load(call.reader, host_id)
+    host = Host.load(call.reader, host_id)
+    fence = fences.load(call.reader, host_id)
     if host is None or not call.has(FENCES.level):
         return
     may_fence = (
@@ -51,7 +52,8 @@ def advance(call: Call, host_id: int, contact: Contact) -> None:
     )
     if may_fence and (fence is None or fence.is_returning) and _is_worth_fencing(call, host):
         fence = fence or Fence(host_id, host.name, call.now)
-        fence.is_returning, fence.since = False, call.now
+        fence.is_returning = False
+        fence.since = call.now
     if fence is None:
         return
     with Draft(call) as draft:
@@ -72,7 +74,8 @@ def advance(call: Call, host_id: int, contact: Contact) -> None:
 
 def is_to_be_fenced(call: Call, host_id: int) -> bool:
     """Whether ``advance`` would act against a host that is not off yet, if it may."""
-    host, fence = Host.load(call.reader, host_id), fences.load(call.reader, host_id)
+    host = Host.load(call.reader, host_id)
+    fence = fences.load(call.reader, host_id)
     if host is None or not call.has(FENCES.level):
         return False
     if fence is None or fence.is_returning:
@@ -84,7 +87,8 @@ def is_to_be_fenced(call: Call, host_id: int) -> bool:
 def declare_off(draft: Draft, host: Host) -> None:
     """Record an administrator's confirmation that a host is off."""
     fence = fences.load(draft.call.reader, host.oid) or Fence(host.oid, host.name, draft.call.now)
-    fence.is_declared, fence.is_returning = True, False
+    fence.is_declared = True
+    fence.is_returning = False
     jobs.aim(draft, fence, fence.power, "")
     fences.save(draft, fence)
 
@@ -114,7 +118,8 @@ def _saved_by_blocklist(call: Call, host: Host) -> list[Vm]:
 
 
 def _isolate(draft: Draft, host: Host, fence: Fence) -> None:
-    call, has_agent = draft.call, bool(host.template.get("FENCE_AGENT"))
+    call = draft.call
+    has_agent = bool(host.template.get("FENCE_AGENT"))
     if fence.phase is Phase.FENCED:
         return
     jobs.aim(draft, fence, fence.power, POWER_OFF if has_agent else "")
@@ -141,7 +146,8 @@ def begin_return(draft: Draft, host: Host, fence: Fence) -> None:
         job = fence.blocklist
         if job.action == BLOCK and (job.is_done or job.has_orders):
             fence.disconnected = sorted(host.vms)
-        fence.is_returning, fence.is_declared = True, False
+        fence.is_returning = True
+        fence.is_declared = False
         jobs.aim(draft, fence, fence.power, "")
         jobs.aim(draft, fence, job, UNBLOCK if fence.clusters else "")
 

@@ -12,7 +12,8 @@ from oned.template.types import Integer, Size
 _MOST = 10**15
 """QEMU's maximum, also for a burst's rate times its length."""
 
-_BYTES, _COUNT = Size(1, _MOST, "B"), Integer(1, _MOST)
+_BYTES = Size(1, _MOST, "B")
+_COUNT = Integer(1, _MOST)
 _TYPES = {
     key: _BYTES if key.endswith(("BYTES_SEC", "BYTES_SEC_MAX", "SIZE_IOPS_SEC")) else _COUNT
     for key in IO_LIMITS

@@ -73,7 +73,8 @@ class Selection:
 
     def __init__(self, call: Call, flag: int) -> None:
         require_complete(call)
-        self._reader, self._now = call.reader, call.now
+        self._reader = call.reader
+        self._now = call.now
         self._leaps = Leaps(call)
         self._filter = lists.by_filter(call, flag)
         usable = access.visible(call.caller, Vm.KIND, call.rules, call.reader)
@@ -89,7 +90,8 @@ class Selection:
 
     def overlapping(self, start: int, end: int) -> Iterator[list[tuple[Account, Vm]]]:
         """Yield a period's records by VM and sequence, in short runs that may be empty."""
-        start, end = self._leaps.recorded(start), self._leaps.recorded(end)
+        start = self._leaps.recorded(start)
+        end = self._leaps.recorded(end)
         matching = (
             "SELECT oid FROM vm_accounting NOT INDEXED"
             " WHERE oid IN (SELECT value FROM json_each(?))"
@@ -98,7 +100,8 @@ class Selection:
         )
         values = end, start, *self._filter.parameters, *self._visible.parameters
         for keys in self._candidates(start, end):
-            run, size = list[tuple[Account, Vm]](), 0
+            run = list[tuple[Account, Vm]]()
+            size = 0
             for key in self._reader.rows(matching, (json.dumps(keys), *values)):
                 row: Any = next(iter(self._reader.rows(_READ, key)), None)
                 if row is None:  # It was purged while an earlier run was sent.
@@ -106,16 +109,19 @@ class Selection:
                 run.append((Account(*row[:-1]), self._dated(Vm.parse(row[-1]))))
                 if (size := size + len(row[-1])) >= _RUN_CHARACTERS:
                     yield run
-                    run, size = [], 0
+                    run = []
+                    size = 0
             yield run
 
     def _dated(self, vm: Vm) -> Vm:
         """Limit the times of a parsed VM: none is in the future, and no start is after its end."""
         record = vm.current_history
         for target, phase in ((vm, ""), (record, ""), (record, "p"), (record, "r"), (record, "e")):
-            start, end = getattr(target, f"{phase}stime"), getattr(target, f"{phase}etime")
+            start = getattr(target, f"{phase}stime")
+            end = getattr(target, f"{phase}etime")
             if self._leaps.valid or max(start, end) > self._now or 0 < end < start:
-                start, end = self._limited(start), self._limited(end)
+                start = self._limited(start)
+                end = self._limited(end)
                 setattr(target, f"{phase}stime", min(start, end or NEVER))
                 setattr(target, f"{phase}etime", end)
         return vm
@@ -144,7 +150,8 @@ class Selection:
         if len(keys) <= SORTED_MAX:
             yield from (keys[at : at + _BATCH] for at in range(0, len(keys), _BATCH))
             return
-        following, keys = "SELECT oid FROM vm_accounting WHERE oid > ? ORDER BY oid LIMIT ?", [-1]
+        following = "SELECT oid FROM vm_accounting WHERE oid > ? ORDER BY oid LIMIT ?"
+        keys = [-1]
         while keys := self._keys(following, keys[-1], _BATCH):
             yield keys
 

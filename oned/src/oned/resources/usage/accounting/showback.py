@@ -31,7 +31,8 @@ from oned.template import types
 _YEARS = range(1970, 3000)
 _MONTHS = range(12 * _YEARS.start, 12 * _YEARS.stop)
 _PERIOD = tuple(integer(f"{at}_{unit}") for at in ("start", "end") for unit in ("month", "year"))
-_CENT, _ROUNDING = Decimal("0.01"), Context(prec=60, rounding=ROUND_HALF_UP)
+_CENT = Decimal("0.01")
+_ROUNDING = Context(prec=60, rounding=ROUND_HALF_UP)
 _NUMBER = types.Number(most=2**63)
 _PURGED = "ONED_ACCOUNTING_PURGED"
 
@@ -95,7 +96,8 @@ def register(registry: Registry) -> None:
 def _calculate(call: Call, *period: int) -> str:
     if not call.caller.is_admin:
         raise unauthorized(call.caller.uid, "Action reserved for group 0 only")
-    wanted, settings = _months(*period), call.config.usage
+    wanted = _months(*period)
+    settings = call.config.usage
     records.require_complete(call)
     cost = settings.default_cost
     terms = f"{cost.cpu:f}", f"{cost.memory:f}", f"{cost.disk:f}", int(settings.only_running)
@@ -161,7 +163,8 @@ def months(call: Call) -> dict[int, int | None]:
 
 
 def _showback(call: Call, flag: int, *period: int) -> Stream:
-    wanted, selection = _months(*period), Selection(call, flag)
+    wanted = _months(*period)
+    selection = Selection(call, flag)
 
     def parts() -> Parts:
         calculated = {month.oid: month for month in _calculated(call)}
@@ -199,7 +202,8 @@ class _Bill:
         self._sums: defaultdict[str, Decimal] = defaultdict(Decimal)
 
     def add(self, row: Account, vm: Vm) -> None:
-        month, record = self._month, vm.current_history
+        month = self._month
+        record = vm.current_history
         placed = self._seconds(record.stime, record.etime)
         running = self._seconds(record.rstime, record.retime)
         charged = running if month.only_running else placed

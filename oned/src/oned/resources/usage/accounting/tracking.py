@@ -12,7 +12,8 @@ from oned.resources.vms.history import ledger, transitions
 from oned.resources.vms.history.ledger import LEDGER
 from oned.resources.vms.model import HistoryRecord, Vm
 
-_CHOWN, _RESIZE = 31, 35
+_CHOWN = 31
+_RESIZE = 35
 _RECORDS_PER_ENTRY = 16
 _UNACCOUNTED = rows.loose(
     series.HISTORY.table,
@@ -23,7 +24,8 @@ _UNACCOUNTED = rows.loose(
 
 @WRITTEN.of(Vm)
 def _track(draft: Draft, vm: Vm) -> None:
-    call, record = draft.call, vm.record
+    call = draft.call
+    record = vm.record
     if record is None or not call.has(LEDGER.level):
         return
     if record.etime:
@@ -44,12 +46,15 @@ def _track(draft: Draft, vm: Vm) -> None:
 
 def _split(draft: Draft, vm: Vm, action: int) -> None:
     """Begin a new record, so that a change does not apply to the past. Open phases continue."""
-    call, former = draft.call, vm.current_history
+    call = draft.call
+    former = vm.current_history
     record = replace(former, stime=call.now)
     for name in ("pstime", "petime", "rstime", "retime", "estime", "eetime"):
         if getattr(former, name):
             setattr(record, name, call.now)
-    former.action, former.uid, former.gid = action, call.caller.uid, call.caller.gid
+    former.action = action
+    former.uid = call.caller.uid
+    former.gid = call.caller.gid
     transitions.open_record(draft, vm, record)
 
 

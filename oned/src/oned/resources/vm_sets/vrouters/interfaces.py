@@ -39,7 +39,8 @@ DERIVED = (ROUTER_NIC_ID, UNCOUNTED, "PCI_ID", *(f"VROUTER_{key}" for key in _LE
 
 def add(draft: Draft, router: VirtualRouter, given: Items) -> Vector:
     """Add a validated NIC to a router of the draft, but not to its VMs."""
-    call, nic = draft.call, checks.given(given, without=DERIVED)
+    call = draft.call
+    nic = checks.given(given, without=DERIVED)
     if nic.get("NETWORK_MODE") == "auto":
         raise internal_error("Virtual Router is incompatible with auto mode")
     if "NETWORK" not in nic and "NETWORK_ID" not in nic:

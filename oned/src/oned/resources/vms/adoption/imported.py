@@ -68,7 +68,8 @@ def _disks(vm: Vm, view: View) -> Iterator[tuple[dict[str, str], Image | None, D
 
 def bound_disks(vm: Vm, view: View) -> list[dict[str, str]]:
     """Return each DISK of a deployed VM without obstacles, as its adoption records it."""
-    system, found = view(Datastore, vm.current_history.ds_id), list[dict[str, str]]()
+    system = view(Datastore, vm.current_history.ds_id)
+    found = list[dict[str, str]]()
     for disk, image, home in _disks(vm, view):
         imported_disks.bind(disk, vm.oid, image, home, system)
         if image is None:
@@ -128,7 +129,8 @@ def complete(draft: Draft, vm: Vm, *, is_deployed: bool) -> None:
     _replace(vm, "NIC", own)
     if not is_deployed:
         return
-    record, disks = vm.current_history, bound_disks(vm, view)
+    record = vm.current_history
+    disks = bound_disks(vm, view)
     system = view(Datastore, record.ds_id)
     if BY_TM_MAD.get(record.tm_mad) != system.backend:
         record.tm_mad = system.tm_mad
@@ -140,7 +142,8 @@ def complete(draft: Draft, vm: Vm, *, is_deployed: bool) -> None:
 
 def _update_image(draft: Draft, vm: Vm, disk: dict[str, str]) -> None:
     """Here a persistent image has the format, size and snapshots of its disk at all times."""
-    disk_id, image = int(disk["DISK_ID"]), draft.edit(Image, int(disk["IMAGE_ID"]))
+    disk_id = int(disk["DISK_ID"])
+    image = draft.edit(Image, int(disk["IMAGE_ID"]))
     if not backends.of_disk(disk).only_format:  # Otherwise it is converted on its way back.
         image.format = disk.get("FORMAT", image.format)
     original = {"ORIGINAL_NEXT_SNAPSHOT": str(image.snapshots.next_id or "")}
@@ -153,7 +156,8 @@ def _update_image(draft: Draft, vm: Vm, disk: dict[str, str]) -> None:
 def apply(draft: Draft, vm: Vm, found: Findings) -> None:
     """Record what the host has found."""
     for disk in vm.spec.vectors("DISK"):
-        disk_id, device = int(disk["DISK_ID"]), disk["TARGET"]
+        disk_id = int(disk["DISK_ID"])
+        device = disk["TARGET"]
         if known := found.get("formats", {}).get(device):
             records.edit(vm, "DISK", disk_id, FORMAT=known, DRIVER=known)
             if "PERSISTENT" in disk:

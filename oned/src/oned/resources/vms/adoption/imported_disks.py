@@ -88,10 +88,12 @@ def is_plain_cdrom(disk: Items) -> bool:
 
 def obstacles(disk: Items, home: Datastore | None, system: Datastore) -> Iterator[tuple[str, str]]:
     """Yield why an updated DISK cannot stay as it is. ``home`` is the datastore of its image."""
-    name, driver = f"DISK {disk['DISK_ID']}", disk.get("TM_MAD", system.tm_mad)
+    name = f"DISK {disk['DISK_ID']}"
+    driver = disk.get("TM_MAD", system.tm_mad)
     if DUMMY in (driver, system.tm_mad) or system.read_only or (home and home.read_only):
         return
-    backend, place = backends.of_disk(disk), home or system
+    backend = backends.of_disk(disk)
+    place = home or system
     formats = (backend.only_format,) if backend.only_format else FORMATS
     is_copy = disk.get("TM_MAD_SYSTEM", "").lower() in _COPYING
     if driver.lower() not in BY_TM_MAD or disk["TYPE"].upper() not in _TYPES:

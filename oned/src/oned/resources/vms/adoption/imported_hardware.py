@@ -142,7 +142,8 @@ def _address(vm: Vm, domain: Node, device: Node) -> Address | None:
         }
     except ValueError:
         return None
-    found, bus = None, _value(device, "target/@bus") or "scsi"
+    found = None
+    bus = _value(device, "target/@bus") or "scsi"
     if _value(device, "address/@type") == "drive":
         port = at["controller"] * bus_addresses.SATA_PORTS + at["unit"]
         if bus == "sata" or (bus == "scsi" and not port):

@@ -207,7 +207,8 @@ def items(name: str, vector: Mapping[str, str]) -> dict[str, str]:
 
 
 def _items(name: str, given: tuple[tuple[str, str], ...]) -> dict[str, str]:
-    fields, values = VECTORS[name].fields, VECTORS[name].canonical(dict(given))
+    fields = VECTORS[name].fields
+    values = VECTORS[name].canonical(dict(given))
     if not any(map(bare, values.values())):
         return {}
     return {key: it for key, it in values.items() if (it if key in fields else bare(it))}

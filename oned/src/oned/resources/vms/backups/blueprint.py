@@ -85,7 +85,8 @@ def build(
     """Build the template. ``new_images`` has the image that replaces a disk's, by DISK_ID."""
     if not has_nics:
         vm = _without_nics(vm)
-    template, notes = Template(), list[str]()
+    template = Template()
+    notes = list[str]()
     for name, value, _ in vm.spec:
         if isinstance(value, str) and not _OF_SERVER.fullmatch(name):
             template.add(name, value)
@@ -157,7 +158,8 @@ def _boot(vm: Vm) -> list[str]:
     if ordered or hardware.BOOT_DISKS not in hardware.section(vm, "OS"):
         return [name for _, name in ordered]
     # A disk that was attached later must not come first now.
-    former, found = hardware.section(vm, "OS")[hardware.BOOT_DISKS].split(), vm.spec.vectors("DISK")
+    former = hardware.section(vm, "OS")[hardware.BOOT_DISKS].split()
+    found = vm.spec.vectors("DISK")
     ranked = sorted(range(len(found)), key=lambda at: found[at]["DISK_ID"] not in former)
     fixed = [
         at for at in ranked if found[at]["DISK_ID"] in former and not disks.is_cdrom(found[at])

@@ -43,9 +43,11 @@ def reserve(draft: Draft, vm: Vm, backup: Backup) -> Backup:
     Raises:
         Failure: the datastore or a quota has no room. The draft is unchanged then.
     """
-    call, disks = draft.call, settings.selected(vm)
+    call = draft.call
+    disks = settings.selected(vm)
     datastore = draft.edit(Datastore, backup.datastore)
-    ids, size_mb = {int(it["DISK_ID"]) for it in disks}, sum(int(it["SIZE"]) for it in disks)
+    ids = {int(it["DISK_ID"]) for it in disks}
+    size_mb = sum(int(it["SIZE"]) for it in disks)
     _check(call, vm, datastore, size_mb)
     tracks = vm.backups.is_incremental and not settings.obstacle(vm, call)
     if tracks and not backup.reset and (image := _chain(draft, vm, datastore, ids)):
@@ -68,7 +70,8 @@ def reserve(draft: Draft, vm: Vm, backup: Backup) -> Backup:
 
 def attributes(call: Call, vm: Vm, disk_ids: set[int]) -> dict[str, str]:
     """Return the attributes that say which of a VM's disks a backup holds."""
-    image, eligible = Image(name=""), settings.eligible(vm)
+    image = Image(name="")
+    eligible = settings.eligible(vm)
     saved = [disk for disk in eligible if int(disk["DISK_ID"]) in disk_ids]
     contents.record(call, image, saved)
     if any("IMAGE_ID" in disk and disk not in saved for disk in eligible):
@@ -130,7 +133,10 @@ def _chain(draft: Draft, vm: Vm, datastore: Datastore, disk_ids: set[int]) -> Im
 
 def _create(draft: Draft, vm: Vm, datastore: Datastore, size_mb: int) -> Image:
     image = build(vm.oid, datastore, draft.call.now)
-    image.uid, image.uname, image.gid, image.gname = vm.uid, vm.uname, vm.gid, vm.gname
+    image.uid = vm.uid
+    image.uname = vm.uname
+    image.gid = vm.gid
+    image.gname = vm.gname
     image.size = size_mb
     usage.charge(draft, vm.uid, vm.gid, image.usage())
     insert(draft, image, vm.oid, datastore)
@@ -158,7 +164,8 @@ def build(vm: int, datastore: Datastore, date: int) -> Image:
 
 def insert(draft: Draft, image: Image, vm: int, datastore: Datastore) -> None:
     """Add a backup's image to its datastore, under a name that its owner does not use yet."""
-    call, drafted = draft.call, draft.row("names of new backups", set[str], lambda _: None)
+    call = draft.call
+    drafted = draft.row("names of new backups", set[str], lambda _: None)
     draft.insert(image)
     namesake = objects.named(call.reader, Image.KIND, image.name, image.uid)
     if namesake is not None or image.name in drafted:

@@ -81,7 +81,8 @@ class Turns:
             return -max(head.priority, DEFAULT_PRIORITY), *share, -head.priority, head.turn
 
         # A job does not start while one of a higher priority waits.
-        zone_floor, floors = 0, Counter[int]()
+        zone_floor = 0
+        floors = Counter[int]()
         for head in sorted(map(_Head._make, found), key=place):
             is_job = head.job >= 0
             if is_job and head.priority < max(zone_floor, floors[head.uid]):

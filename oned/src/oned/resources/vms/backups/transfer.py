@@ -49,7 +49,8 @@ def begin(draft: Draft, backup: Backup, host: Target, staging: str, size_mb: int
 
 def finish(draft: Draft, order: OpenOrder, result: Result) -> None:
     """Apply the result of an order whose purpose is one of ``backups.PURPOSES``."""
-    image, is_done = draft.edit(Image, order.oid), result["outcome"] == "done"
+    image = draft.edit(Image, order.oid)
+    is_done = result["outcome"] == "done"
     backup = draft.get(BACKUPS, backups.saved_vm(image))
     if order.purpose == STORE:
         assert backup is not None
@@ -81,7 +82,8 @@ def cancel(draft: Draft, backup: Backup, error: str | None) -> None:
 
 
 def _add(draft: Draft, image: Image, backup: Backup, source: str) -> None:
-    image.source, image.modtime = image.source or source, draft.call.now
+    image.source = image.source or source
+    image.modtime = draft.call.now
     vm = _vm(draft, backup.vm) or Vm(name="", stime=0)
     is_tracked = vm.backups.chain == image.oid  # A revert may have ended the chain meanwhile.
     if image.increments or is_tracked:
@@ -140,7 +142,8 @@ def _delete_older(draft: Draft, found: list[Image], keep: int) -> None:
 
 
 def _merge(draft: Draft, image: Image, label: str, keep: int) -> None:
-    call, label = draft.call, f"{label}{MERGED}"
+    call = draft.call
+    label = f"{label}{MERGED}"
     work = Merge(
         action="merge-backups",
         repository=backups.repository(call, image),
@@ -153,7 +156,8 @@ def _merge(draft: Draft, image: Image, label: str, keep: int) -> None:
 
 
 def _replace_merged(draft: Draft, image: Image, order: OpenOrder, result: Result) -> None:
-    merged, image.source = order.order["work"]["chain"], result["details"]["source"]
+    merged = order.order["work"]["chain"]
+    image.source = result["details"]["source"]
     last, *later = image.increments[len(merged) - 1 :]
     image.increments = (last._replace(source=image.source, size=result["size_mb"]), *later)
     images.resize(draft, image, sum(each.size for each in image.increments) - image.size)

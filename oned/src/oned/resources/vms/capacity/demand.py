@@ -87,11 +87,13 @@ def _usage(standing: _Standing, spec: Template) -> Usage:
 @contextmanager
 def recounted(draft: Draft, vm: Vm, *, check: bool) -> Iterator[None]:
     """Charge or refund the difference that changes of the VM inside this block make."""
-    standing, spec = _standing(vm), vm.spec.copy()
+    standing = _standing(vm)
+    spec = vm.spec.copy()
     yield
     if _standing(vm) == standing and vm.spec.to_xml() == spec.to_xml():
         return  # as after most steps of an operation
-    before, after = _usage(standing, spec), usage(vm)
+    before = _usage(standing, spec)
+    after = usage(vm)
     difference = {key: after.get(key, 0) - before.get(key, 0) for key in {**before, **after}}
     charge(draft, vm.uid, vm.gid, {key: it for key, it in difference.items() if it}, check=check)
 
@@ -105,7 +107,8 @@ def check_running_quota(draft: Draft, vm: Vm) -> None:
 
 def check_cluster_quota(draft: Draft, vm: Vm, cluster_id: int) -> None:
     """Refuse if the VM does not fit into its owners' quotas for another cluster."""
-    record, own = vm.current_history, vm.current_history.cid
+    record = vm.current_history
+    own = vm.current_history.cid
     with recounted(draft, vm, check=True):
         record.cid = cluster_id
     with recounted(draft, vm, check=False):

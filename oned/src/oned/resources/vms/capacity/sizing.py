@@ -50,7 +50,8 @@ def plugs_memory(vm: Vm) -> bool:
 
 def check_live(vm: Vm, new: Size) -> None:
     """Refuse a size that the VM's template does not allow while it runs."""
-    old, switches = size_of(vm), vm.template.vector("HOT_RESIZE") or Vector()
+    old = size_of(vm)
+    switches = vm.template.vector("HOT_RESIZE") or Vector()
     for name, switch, before, after in (
         ("VCPU", "CPU_HOT_ADD_ENABLED", old.vcpus, new.vcpus),
         ("MEMORY", "MEMORY_HOT_ADD_ENABLED", old.memory_mb, new.memory_mb),
@@ -84,7 +85,8 @@ def check_live(vm: Vm, new: Size) -> None:
 
 def _topology(vm: Vm, vcpus: int, *, is_live: bool) -> dict[str, int]:
     """Return the item of TOPOLOGY that changes: CORES, or SOCKETS for a running guest."""
-    found, old = hardware.section(vm, "TOPOLOGY"), hardware.vcpus(vm)
+    found = hardware.section(vm, "TOPOLOGY")
+    old = hardware.vcpus(vm)
     key = "SOCKETS" if is_live else "CORES"
     if key not in found:
         return {}

@@ -66,7 +66,8 @@ def assign_second(draft: Draft, vm: Vm, host: int) -> int:
 
 def assign_next(draft: Draft, vm: Vm) -> int | None:
     """Take the next free port on the VM's host; None if it asked for its own, or none is free."""
-    host, old = vm.current_history.hid, port_of(vm)
+    host = vm.current_history.hid
+    old = port_of(vm)
     if old is None or was_requested(draft, vm, old):
         return None
     new = _search(draft, host, old + 1)

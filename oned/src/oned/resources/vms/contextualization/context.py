@@ -71,7 +71,8 @@ def resolve(
 
 def update(draft: Draft, vm: Vm, wanted: Mapping[str, str]) -> None:
     """Replace the context of an existing VM. Only new and changed items are expanded."""
-    old, given = hardware.section(vm, "CONTEXT"), attributes.VECTORS["CONTEXT"].canonical(wanted)
+    old = hardware.section(vm, "CONTEXT")
+    given = attributes.VECTORS["CONTEXT"].canonical(wanted)
     if not old:
         if any(given.values()):
             raise internal_error("Virtual machine does not have context, cannot add a new one.")
@@ -111,7 +112,8 @@ def add_nic(draft: Draft, vm: Vm, nic: Mapping[str, str]) -> None:
 def remove_nic(vm: Vm, nic: Mapping[str, str]) -> None:
     """Remove the settings of a NIC that was removed from the VM."""
     if describes_nics(vm):
-        prefix, items = _prefix(nic), hardware.section(vm, "CONTEXT").items()
+        prefix = _prefix(nic)
+        items = hardware.section(vm, "CONTEXT").items()
         _replace(vm, {key: value for key, value in items if not key.startswith(prefix)})
 
 
@@ -170,7 +172,8 @@ def _as_items(nics: dict[str, dict[str, str]]) -> dict[str, str]:
 def _settings(draft: Draft, nic: Mapping[str, str]) -> dict[str, str]:
     if "NETWORK_ID" not in nic:  # until the scheduler has chosen one
         return dict.fromkeys((*_OF_NIC, *_OF_NETWORK), "")
-    network, range_id = draft.edit(Network, int(nic["NETWORK_ID"])), int(nic["AR_ID"])
+    network = draft.edit(Network, int(nic["NETWORK_ID"]))
+    range_id = int(nic["AR_ID"])
     own = {key: nic.get(key, "") for key in _OF_NIC}
     own["IP6"] = own["IP6"] or nic.get("IP6_GLOBAL", "")
     own["VROUTER_IP6"] = nic.get("VROUTER_IP6_GLOBAL", own["VROUTER_IP6"])

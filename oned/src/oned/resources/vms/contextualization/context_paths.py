@@ -70,7 +70,8 @@ def for_host(call: Call, vm: Vm) -> list[ContextPath]:
     entries = _entries(hardware.section(vm, "CONTEXT").get("FILES", ""))
     if not entries or not call.has(Level.SAFEGUARDS):
         return []
-    found, datastores = [], _datastores(call)
+    found = []
+    datastores = _datastores(call)
     for entry in entries:
         source, datastore = _source(entry, datastores)
         if datastore and not (datastore.bridge or datastore.backend.shares_directories):

@@ -186,7 +186,8 @@ class Variables:
     @cached_property
     def _secrets(self) -> dict[str, str]:
         """The VM's plain attributes that are stored encrypted."""
-        given, paths = self._vm.template, sealing.encrypted_paths(self._draft.call, Vm.KIND)
+        given = self._vm.template
+        paths = sealing.encrypted_paths(self._draft.call, Vm.KIND)
         return {name: given.get(name) for name in paths if name in given}
 
     @cached_property

@@ -37,7 +37,8 @@ def allocate(draft: Draft, template: Template, *, hold: bool, origin: Origin | N
 
     Restricted attributes are not checked here: a VM template may have them.
     """
-    call, origin = draft.call, origin or Origin()
+    call = draft.call
+    origin = origin or Origin()
     call.authorize(create(Vm.KIND))
     comparison.wait_for_answers(call)  # They may show that the next ID is in use.
     usage.wait_for_quotas(call)

@@ -29,14 +29,16 @@ def tidy(call: Call, new: Template, old: Template) -> None:
     """Reduce the devices of such an update to what was set on them. It grants nothing."""
     if new.get(_MARK) in ("", old.get(_MARK)) or len(new.vectors("NIC")) > attributes.NICS_MAX:
         return
-    found, originals = new.vectors("DISK"), old.vectors("DISK")
+    found = new.vectors("DISK")
+    originals = old.vectors("DISK")
     new.remove("DISK")
     for at, disk in enumerate(found):
         items = checks.given(disk, without=disks.DERIVED)
         if at < len(originals) and _MANAGED in originals[at]:
             items.setdefault(_MANAGED, originals[at][_MANAGED])
         new.add("DISK", Vector(items))
-    found, unused = new.vectors("NIC"), _networks(call, old)
+    found = new.vectors("NIC")
+    unused = _networks(call, old)
     new.remove("NIC")
     for at, nic in enumerate(found):
         items = _nic(call, nic, unused, new.vector("NIC_DEFAULT") or {})

@@ -33,7 +33,8 @@ _IGNORED_SHOWN = 10
 
 def update(run: Run, given: Template, *, appends: bool) -> None:
     """Replace the vectors in ``NAMES``, or merge their items. An omitted CONTEXT stays."""
-    call, vm = run.call, run.vm
+    call = run.call
+    vm = run.vm
     old = replace(vm, spec=vm.spec.copy())
     shown = spellings.restore(replace(vm, spec=vm.spec.copy())).spec
     given = _relevant(run, given, shown)
@@ -84,7 +85,8 @@ def _merge(
     call: Call, name: str, old: list[Vector], given: list[Vector], *, appends: bool
 ) -> list[Vector]:
     """Restricted items may be repeated, and stay if they are omitted."""
-    paths, merged = set(verbs.restricted(call, Vm.KIND)), []
+    paths = set(verbs.restricted(call, Vm.KIND))
+    merged = []
 
     def is_restricted(key: str) -> bool:
         return not paths.isdisjoint((name, f"{name}/*", f"{name}/{key}"))
@@ -106,7 +108,8 @@ def _merge(
 
 def _set_machine(run: Run, merged: Template) -> None:
     """Resolve the vectors as for a new VM, and keep what the server has recorded in OS."""
-    vm, system = run.vm, hardware.section(run.vm, "OS")
+    vm = run.vm
+    system = hardware.section(run.vm, "OS")
     for key, value in (merged.vector("OS") or Vector()).items():
         if key.startswith(_FIXED) and not is_off(value) and value != system.get(key):
             raise internal_error(f"OS/{key} cannot be changed", attribute=f"OS/{key}")

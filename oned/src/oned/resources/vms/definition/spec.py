@@ -95,7 +95,8 @@ def resolve(draft: Draft, vm: Vm, origin: Origin) -> None:
         Failure: the template is wrong, or the caller may not use what it names.
     """
     ha_settings.check_level(draft.call, vm.template, Template())
-    given, original = vm.template, Template.stored(vm.template)
+    given = vm.template
+    original = Template.stored(vm.template)
     vm.spec.set("VMID", str(vm.oid))
     for name, value in origin.fixed.items():
         vm.spec.set(name, value)
@@ -188,7 +189,8 @@ def _set_boot_order(vm: Vm, devices: dict[str, list[dict[str, str]]]) -> None:
             raise internal_error(
                 "Wrong OS/BOOT value. It must be a list such as disk0,nic0", attribute="OS/BOOT"
             )
-        kind, number = found[1], int(found[2])
+        kind = found[1]
+        number = int(found[2])
         device = next((it for it in devices[kind] if it[f"{kind}_ID"] == str(number)), None)
         if device is None:
             raise internal_error(

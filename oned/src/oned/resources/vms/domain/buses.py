@@ -41,7 +41,9 @@ def check_disk(vm: Vm, disk: Mapping[str, str]) -> None:
 
 
 def build(domain: Domain) -> None:
-    vm, devices, layout = domain.vm, domain.devices, domain.layout
+    vm = domain.vm
+    devices = domain.devices
+    layout = domain.layout
     if threads := hardware.io_threads(vm):
         add(domain.root, "iothreads", str(threads))
     drives = [it._replace(disk=domain.defaults.complete_disk(it.disk)) for it in domain.drives]

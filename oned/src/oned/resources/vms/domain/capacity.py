@@ -13,7 +13,8 @@ from oned.resources.vms.domain.device_xml import add
 _SHARES = {"1": (1024, 262_144), "2": (100, 10_000)}
 """By version of cgroups: the weight of one CPU, and the highest."""
 
-_SLOTS, _SLOTS_MAX = 16, 256
+_SLOTS = 16
+_SLOTS_MAX = 256
 
 
 def build(domain: Domain) -> None:
@@ -28,7 +29,8 @@ def finish(domain: Domain) -> None:
     """Memory can only be plugged into a NUMA node."""
     root = domain.root
     if root.find("maxMemory") is not None and root.find("cpu/numa") is None:
-        cpus, memory = f"0-{int(root.findtext('vcpu', '')) - 1}", root.findtext("memory")
+        cpus = f"0-{int(root.findtext('vcpu', '')) - 1}"
+        memory = root.findtext("memory")
         add(domain.node("cpu/numa"), "cell", id=0, cpus=cpus, memory=memory, unit="MiB")
 
 
@@ -39,7 +41,9 @@ def shares(host: Host, cpu: Decimal) -> int:
 
 
 def _add_memory(domain: Domain, memory_mb: int) -> None:
-    vm, root, most = domain.vm, domain.root, sizing.maximum(domain.vm, "MEMORY")
+    vm = domain.vm
+    root = domain.root
+    most = sizing.maximum(domain.vm, "MEMORY")
     memory = add(root, "memory", str(memory_mb), unit="MiB")
     if most <= memory_mb:
         return

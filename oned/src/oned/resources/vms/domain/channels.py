@@ -8,7 +8,8 @@ from oned.resources.vms.machine import hardware
 
 
 def build(domain: Domain) -> None:
-    vm, devices = domain.vm, domain.devices
+    vm = domain.vm
+    devices = domain.devices
     # Cloud images boot with console=ttyS0, and some panic if writing to it fails.
     add(devices, "serial", type="pty")
     if hardware.has_guest_agent(vm):

@@ -76,7 +76,8 @@ def _is_32_bit(vm: Vm) -> bool:
 
 
 def _settings(domain: Domain) -> dict[str, str]:
-    vm, found = domain.vm, dict(hardware.section(domain.vm, "CPU_MODEL"))
+    vm = domain.vm
+    found = dict(hardware.section(domain.vm, "CPU_MODEL"))
     for items in () if _keeps_qemu_default(vm) else domain.defaults.layers("CPU_MODEL"):
         if _suits(vm, items.get("MODEL", "")):
             found = items | found
@@ -84,7 +85,8 @@ def _settings(domain: Domain) -> dict[str, str]:
 
 
 def _fallback_model(domain: Domain, *, has_features: bool) -> str:
-    vm, configured = domain.vm, CPU_MODEL.canonical(domain.call.config.default_cpu_model)
+    vm = domain.vm
+    configured = CPU_MODEL.canonical(domain.call.config.default_cpu_model)
     if hardware.is_arm(vm):
         return "host-passthrough" if domain.root.get("type") == "kvm" else "cortex-a72"
     if not (_keeps_qemu_default(vm) or hardware.is_imported(vm)):

@@ -59,7 +59,9 @@ def add_address(node: Node, vm: Vm, address: Address | None) -> None:
 
 
 def build_drive(vm: Vm, drive: Drive, machine: Machine, layout: Layout) -> Node:
-    disk, is_cdrom, bus = drive.disk, disks.is_cdrom(drive.disk), disks.bus(vm, drive.disk)
+    disk = drive.disk
+    is_cdrom = disks.is_cdrom(drive.disk)
+    bus = disks.bus(vm, drive.disk)
     node = etree.Element("disk", device="cdrom" if is_cdrom else "disk")
     queues = disk.get("VIRTIO_BLK_QUEUES") or hardware.effective(vm, "FEATURES").get(
         "VIRTIO_BLK_QUEUES"
@@ -99,7 +101,8 @@ def context_drive(context: Mapping[str, str]) -> Drive:
 
 def build_nic(vm: Vm, nic: Mapping[str, str], layout: Layout) -> Node:
     nic = {**hardware.pinned_defaults(vm, "NIC"), **nic}
-    node, model = etree.Element("interface", type="bridge"), nic.get("MODEL", "virtio")
+    node = etree.Element("interface", type="bridge")
+    model = nic.get("MODEL", "virtio")
     add(node, "source", bridge=nic["BRIDGE"])
     if tags := nic_links.tags(nic):
         add(node, "virtualport", type="openvswitch")

@@ -17,10 +17,12 @@ def check(_call: Call, vm: Vm) -> None:
 
 
 def build(domain: Domain) -> None:
-    vm, directory = domain.vm, domain.machine["directory"]
+    vm = domain.vm
+    directory = domain.machine["directory"]
     if not (kernel := _path(vm, "KERNEL", directory)):
         return
-    node, system = domain.node("os"), section(vm, "OS")
+    node = domain.node("os")
+    system = section(vm, "OS")
     add(node, "kernel", kernel)
     if initrd := _path(vm, "INITRD", directory):
         add(node, "initrd", initrd)

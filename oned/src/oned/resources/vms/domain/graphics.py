@@ -17,7 +17,8 @@ _WITHOUT_RESOLUTION = ("none", "cirrus")
 
 
 def check(_call: Call, vm: Vm) -> None:
-    video, model = hardware.without_disabled("VIDEO", section(vm, "VIDEO")), _video_model(vm)
+    video = hardware.without_disabled("VIDEO", section(vm, "VIDEO"))
+    model = _video_model(vm)
     if "RESOLUTION" in video and model in _WITHOUT_RESOLUTION:
         raise internal_error("VIDEO/RESOLUTION needs TYPE = vga, virtio or qxl")
     for key in _VIRTIO_OPTIONS:
@@ -43,7 +44,8 @@ def build(domain: Domain) -> None:
 
 def finish(domain: Domain) -> None:
     """Add the channel of SPICE's agent, for the clipboard and the size of the screen."""
-    vm, devices = domain.vm, domain.devices
+    vm = domain.vm
+    devices = domain.devices
     if section(vm, "GRAPHICS").get("TYPE") != "SPICE" or hardware.is_legacy(vm):
         return
     if bus_addresses.SERIAL not in domain.layout:
@@ -72,7 +74,8 @@ def _video_model(vm: Vm) -> str:
 def _add_video(domain: Domain) -> None:
     if not (model := _video_model(domain.vm)):
         return
-    video, device = hardware.effective(domain.vm, "VIDEO"), add(domain.devices, "video")
+    video = hardware.effective(domain.vm, "VIDEO")
+    device = add(domain.devices, "video")
     options = {key.lower(): "on" for key in _VIRTIO_OPTIONS if is_yes(video, key)}
     if options and model == "virtio":
         add(device, "driver", **options)
@@ -85,7 +88,8 @@ def _add_video(domain: Domain) -> None:
 
 
 def _add_inputs(domain: Domain) -> None:
-    vm, is_arm = domain.vm, hardware.is_arm(domain.vm)
+    vm = domain.vm
+    is_arm = hardware.is_arm(domain.vm)
     for number, device in enumerate(vm.spec.vectors("INPUT")):
         bus = device.get("BUS", "usb" if is_arm else None)
         node = add(domain.devices, "input", type=device.get("TYPE", "tablet"), bus=bus)

@@ -24,8 +24,10 @@ def build(domain: Domain) -> None:
 
 
 def _add_cells(domain: Domain, *, is_one_to_one: bool) -> None:
-    cells, first = domain.vm.spec.vectors("NUMA_NODE"), 0
-    cputune, numatune = domain.node("cputune"), domain.node("numatune")
+    cells = domain.vm.spec.vectors("NUMA_NODE")
+    first = 0
+    cputune = domain.node("cputune")
+    numatune = domain.node("numatune")
     for number, cell in enumerate(cells):
         count = int(cell["TOTAL_CPUS"])
         cpusets = cell["CPUS"].split(",") if is_one_to_one else [cell["CPUS"]] * count

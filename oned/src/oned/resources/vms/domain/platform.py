@@ -28,7 +28,8 @@ def check(call: Call, vm: Vm) -> None:
 
 
 def build(domain: Domain) -> None:
-    vm, is_arm = domain.vm, hardware.is_arm(domain.vm)
+    vm = domain.vm
+    is_arm = hardware.is_arm(domain.vm)
     features = hardware.effective(vm, "FEATURES")
     architecture = ARM if is_arm else hardware.effective(vm, "OS").get("ARCH")
     machine = hardware.machine_type(vm) or None

@@ -14,7 +14,8 @@ from oned.template.types import Unsupported
 
 
 def check(_call: Call, vm: Vm) -> None:
-    is_arm, tpm = hardware.is_arm(vm), hardware.section(vm, "TPM")
+    is_arm = hardware.is_arm(vm)
+    tpm = hardware.section(vm, "TPM")
     if tpm and "MODEL" not in tpm:
         raise internal_error("TPM needs a MODEL: tpm-crb or tpm-tis")
     if is_arm and tpm.get("MODEL") == "tpm-crb":
@@ -41,10 +42,12 @@ def build(domain: Domain) -> None:
 
 
 def _add_loader(domain: Domain) -> None:
-    vm, system = domain.vm, domain.node("os")
+    vm = domain.vm
+    system = domain.node("os")
     if hardware.firmware(vm) == "UEFI":
         system.set("firmware", "efi")
-        wanted, enabled = add(system, "firmware"), "yes" if hardware.has_secure_boot(vm) else "no"
+        wanted = add(system, "firmware")
+        enabled = "yes" if hardware.has_secure_boot(vm) else "no"
         # Without enrolled keys, a firmware with Secure Boot starts anything.
         for name in ("enrolled-keys", "secure-boot"):
             add(wanted, "feature", name=name, enabled=enabled)

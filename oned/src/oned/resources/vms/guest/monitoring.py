@@ -55,7 +55,8 @@ def compare(call: Call, oid: int, host_id: int, report: Report | None) -> None:
 
 
 def _inspect(draft: Draft, vm: Vm) -> None:
-    found, cause = store.load(draft, vm), "report differs"
+    found = store.load(draft, vm)
+    cause = "report differs"
     if found.awaited:
         return  # an inspection would cancel it
     if found.open is None:

@@ -33,7 +33,8 @@ def start(call: Call, oid: int, host_id: int) -> None:
     Raises:
         Failure: it was powered off, and would exceed a quota; or another zone may run it.
     """
-    vm, draft = call.load(Vm, oid), Draft(call)
+    vm = call.load(Vm, oid)
+    draft = Draft(call)
     if not vm.lifecycle_state.is_on_host or vm.current_history.hid != host_id:
         return
     # After a restore, a VM that is merely in doubt goes on: its boot is held until that ends.

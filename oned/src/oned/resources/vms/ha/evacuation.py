@@ -33,7 +33,8 @@ def has_fenced_home(call: Call, vm: Vm) -> bool:
 
 def settle(call: Call, oid: int) -> None:
     """Do what needs no new host: end retired placements, redirect a move, or recreate."""
-    vm, draft = call.load(Vm, oid), Draft(call)
+    vm = call.load(Vm, oid)
+    draft = Draft(call)
     run = store.load(draft, vm)
     lost = [each for each in run.placements if policy.is_fenced(call, vm, each.host_id)]
     if not lost or is_reported(call.reader) or restore_guard.objection(call, vm, "restart"):
@@ -90,7 +91,8 @@ def move(draft: Draft, vm: Vm, host: Host, *, enforce: bool, by: str) -> None:
     Raises:
         Failure: the VM cannot move, or the host cannot take it.
     """
-    call, found = draft.call, store.load(draft, vm)
+    call = draft.call
+    found = store.load(draft, vm)
     restore_guard.check(call, vm, "restart")
     _check_portable(found)
     datastore = call.view(Datastore, vm.current_history.ds_id)
@@ -109,7 +111,8 @@ def move(draft: Draft, vm: Vm, host: Host, *, enforce: bool, by: str) -> None:
 
 def explain(call: Call, oid: int, reason: str) -> None:
     """Show on a VM why it stays on its fenced host, unless it says so already."""
-    vm, message = call.load(Vm, oid), xml.printable(f"Cannot restart VM elsewhere: {reason}")
+    vm = call.load(Vm, oid)
+    message = xml.printable(f"Cannot restart VM elsewhere: {reason}")
     if has_fenced_home(call, vm) and not vm.template.get("SCHED_MESSAGE").endswith(message):
         with Draft(call) as draft:
             transitions.explain(draft, draft.update(vm), "SCHED_MESSAGE", message)

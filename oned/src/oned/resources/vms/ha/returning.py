@@ -30,7 +30,8 @@ def order_clean_up(draft: Draft, fence: Fence) -> bool:
             engine.transition(run, f"host {fence.hostname} is back"),
         ):
             takeover.revive(run, leftover)
-    batch, fence.disconnected = fence.disconnected[:BATCH], fence.disconnected[BATCH:]
+    batch = fence.disconnected[:BATCH]
+    fence.disconnected = fence.disconnected[BATCH:]
     for oid in batch:
         if objects.exists(draft.call.reader, Vm.KIND, oid):  # It may have ended and been purged.
             _reconnect(draft, draft.edit(Vm, oid), fence)

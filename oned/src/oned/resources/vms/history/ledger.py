@@ -101,7 +101,8 @@ def closed(vm: Vm, record: HistoryRecord, counters: str) -> Account:
 
 def summarize(vm: Vm, record: HistoryRecord | None) -> Vm:
     """Copy a VM without its context and custom attributes, which may be large or confidential."""
-    spec, template = _only(vm.spec, KEPT), _only(vm.template, ("LABELS",))
+    spec = _only(vm.spec, KEPT)
+    template = _only(vm.template, ("LABELS",))
     return replace(vm, spec=spec, template=template, record=record)
 
 

@@ -40,7 +40,9 @@ def placement(vm: Vm) -> Placement:
 
 def operation(run: Run) -> OpenOperation | None:
     """Derive the open operation. Its id is 0, as in its order."""
-    row, at, verdict = run.awaited, run.vm.current_history, -1
+    row = run.awaited
+    at = run.vm.current_history
+    verdict = -1
     action, purpose = (row.order["work"]["action"], row.purpose) if row else ("", "")
     if run.state in _BY_STATE:
         kind, step, began_in = _BY_STATE[run.state]
@@ -52,7 +54,9 @@ def operation(run: Run) -> OpenOperation | None:
         kind = step = "wake" if purpose == _PURPOSES["wake"] else "inspect"
         began_in = run.state
     elif row:
-        kind, step, began_in = "reboot", "reboot", run.state
+        kind = "reboot"
+        step = "reboot"
+        began_in = run.state
     else:
         return None
     since = row.since if row else at.stime
@@ -61,6 +65,7 @@ def operation(run: Run) -> OpenOperation | None:
 
 def order(run: Run, row: OpenOrder) -> OpenOrder:
     """Reduce an order to the fields of 0.2, whose purpose is the name of one of its events."""
-    kind, verdict = run.current.kind, run.current.verdict
+    kind = run.current.kind
+    verdict = run.current.verdict
     purpose = _VERDICTS[verdict] if verdict >= 0 else _PURPOSES.get(kind, kind.upper())
     return OpenOrder(row.kind, row.oid, row.target, row.since, row.order, purpose)

@@ -35,7 +35,9 @@ class Outcome(Enum):
     """Cancel the step's order, and give its handler the host's findings and the verdict."""
 
 
-COMMIT, ABORT, FAIL = Outcome.COMMIT, Outcome.ABORT, Outcome.FAIL
+COMMIT = Outcome.COMMIT
+ABORT = Outcome.ABORT
+FAIL = Outcome.FAIL
 
 
 @dataclass(frozen=True)

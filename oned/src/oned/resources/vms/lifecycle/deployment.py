@@ -35,7 +35,8 @@ def default_datastore(call: Call, vm: Vm, host: Host) -> Datastore:
 
 def check_capacity(vm: Vm, host: Host, booked: Capacity | None = None) -> None:
     """A VM may keep what it has ``booked`` on the host, even if that is overcommitted."""
-    needs, free = demand.capacity(vm), host.free
+    needs = demand.capacity(vm)
+    free = host.free
     if booked:
         free = Capacity(*(own + max(left, 0) for own, left in zip(booked, free, strict=True)))
     for name, needed, left in zip(("CPU", "memory"), needs, free, strict=False):

@@ -60,7 +60,8 @@ def _displaces(run: Run, operation: Operation) -> bool:
     if run.open is None or not operation_of(run).yields_to(run, operation):
         return False
     freed, (state, lcm_state) = copy(run), run.began_in.value
-    freed.open, freed.vm = None, replace(run.vm, state=state, lcm_state=lcm_state)
+    freed.open = None
+    freed.vm = replace(run.vm, state=state, lcm_state=lcm_state)
     return operation.may_begin(freed)
 
 
@@ -85,7 +86,9 @@ def start(draft: Draft, vm: Vm, operation: Operation, *, cause: str = "") -> Non
     Raises:
         Failure: the zone's level, the VM's state, a quota or the operation itself refuses it.
     """
-    call, kind, caller = draft.call, operation.KIND, draft.call.caller
+    call = draft.call
+    kind = operation.KIND
+    caller = draft.call.caller
     call.require(kind.level, f'Action "{kind.name}"')
     if vm.read_only and kind.name != "delete-db":
         raise action_error(f"VM [{vm.oid}] was imported read-only: {vm.read_only}")
@@ -142,7 +145,8 @@ def finish(draft: Draft, sent: OpenOrder, result: Result) -> None:
         if row is None:
             return
         del run.orders[row.host_id]
-        action, outcome = row.order["work"]["action"], result["outcome"]
+        action = row.order["work"]["action"]
+        outcome = result["outcome"]
         if action != "inspect":
             restore_guard.note_action(draft, sent.oid)
         with transition(run, f"{action} on {row.target.host}: order {outcome}"):
@@ -190,7 +194,8 @@ def abandon_interrupted(run: Run) -> None:
 @contextmanager
 def transition(run: Run, cause: str, *, check: bool = False) -> Iterator[None]:
     """Account for the changes in the block, and log them. ``check`` enforces the quotas."""
-    state, orders = run.state, dict(run.orders)
+    state = run.state
+    orders = dict(run.orders)
     with demand.recounted(run.draft, run.vm, check=check):
         yield
     if run.has(Role.HOME):
@@ -308,5 +313,8 @@ def _end(run: Run, state: State) -> None:
     if state is State.RUNNING:
         vm.deploy_id = hardware.section(vm, "OS")["UUID"]
         record = vm.current_history
-        record.action, record.retime, record.uid, record.gid = 0, 0, -1, -1
+        record.action = 0
+        record.retime = 0
+        record.uid = -1
+        record.gid = -1
         record.rstime = record.rstime or run.call.now

@@ -90,7 +90,9 @@ class Run:
     """
 
     def __init__(self, draft: Draft, vm: Vm) -> None:
-        self.draft, self.call, self.vm = draft, draft.call, vm
+        self.draft = draft
+        self.call = draft.call
+        self.vm = vm
         self.open: OpenOperation | None = None
         self.placements: list[Placement] = []
         self.orders: dict[int, OpenOrder] = {}
@@ -160,7 +162,9 @@ class Run:
     def set_reason(self, action: int) -> None:
         """Set the history record's ACTION, by OpenNebula's numbers, and who asked for it."""
         record = self.vm.current_history
-        record.action, record.uid, record.gid = action, self.current.uid, self.current.gid
+        record.action = action
+        record.uid = self.current.uid
+        record.gid = self.current.gid
 
     def new_record(self) -> None:
         """Close the history record, and open the next one at the VM's home."""
@@ -200,7 +204,8 @@ class Run:
         Raises:
             Failure: the host is fenced, has a retired placement, or lacks a resource or quota.
         """
-        draft, vm = self.draft, self.vm
+        draft = self.draft
+        vm = self.vm
         if host.state != MONITORED and fences.load(self.call.reader, host.oid):
             raise action_error(
                 f"Host [{host.oid}] is fenced: see 'onehost show {host.oid}'", attribute="HOST_ID"
@@ -332,7 +337,8 @@ class Run:
     def update_group(self) -> None:
         """Record the VM's hosts in its VM group."""
         hosts = {each.role: each.host_id for each in self.active}
-        home, target = hosts.get(Role.HOME, NOWHERE), hosts.get(Role.TARGET, NOWHERE)
+        home = hosts.get(Role.HOME, NOWHERE)
+        target = hosts.get(Role.TARGET, NOWHERE)
         group_membership.locate(self.draft, self.vm, home, target)
 
     def move_in(self) -> None:

@@ -43,10 +43,14 @@ def editing(draft: Draft, vm: Vm) -> AbstractContextManager[Run]:
 @contextmanager
 def saving(run: Run) -> Iterator[Run]:
     """Save the changes that the block makes to a VM's operation, placements and orders."""
-    draft, vm = run.draft, run.vm
-    had_operation, placements, before = run.open is not None, run.placements, _named_orders(run)
+    draft = run.draft
+    vm = run.vm
+    had_operation = run.open is not None
+    placements = run.placements
+    before = _named_orders(run)
     yield run
-    has_rows, after = draft.call.has(Level.OPERATIONS), _named_orders(run)
+    has_rows = draft.call.has(Level.OPERATIONS)
+    after = _named_orders(run)
     for name in sorted(before.keys() - after.keys()):
         draft.delete(orders.ROWS, name)
     for name, order in after.items():

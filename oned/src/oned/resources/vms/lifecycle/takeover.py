@@ -23,7 +23,9 @@ _MIGRATE = 1
 
 def move(run: Run, host: Host) -> None:
     """Replace the placements on the VM's fenced home. It must have an open operation."""
-    former, home, record = run.active, run.placement(Role.HOME), run.vm.current_history
+    former = run.active
+    home = run.placement(Role.HOME)
+    record = run.vm.current_history
     was_running = record.rstime and not record.retime
     works = [run.control("release")]
     if not run.call.view(Datastore, home.ds_id).backend.shares_directories:
@@ -38,9 +40,11 @@ def move(run: Run, host: Host) -> None:
         renewed = stored._replace(epoch=run.draft.new_id(PLACEMENTS.name))
         run.book([*(each for each in run.placements if each != stored), renewed])
     remember(run, home, works)
-    reason, record.action = (record.action, record.uid, record.gid), _MIGRATE
+    reason = (record.action, record.uid, record.gid)
+    record.action = _MIGRATE
     run.move_in()
-    record, port = run.vm.current_history, run.placement(Role.HOME).port
+    record = run.vm.current_history
+    port = run.placement(Role.HOME).port
     record.action, record.uid, record.gid = reason
     if was_running:
         run.stamp("rstime")

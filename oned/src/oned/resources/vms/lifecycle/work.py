@@ -84,7 +84,8 @@ def take_over(call: Call, vm: Vm, port: int = 0, former_epoch: int = 0) -> TakeO
 
 def boot(call: Call, vm: Vm) -> Boot:
     """Secrets of the context stay encrypted: an order is stored."""
-    where, context = machine(call, vm), hardware.section(vm, "CONTEXT")
+    where = machine(call, vm)
+    context = hardware.section(vm, "CONTEXT")
     # Only the agent of a level 3 server reads these.
     bridges = {
         nic["BRIDGE"]: Bridge(name=nic["BRIDGE"], phydev=nic.get("PHYDEV", ""))

@@ -58,7 +58,8 @@ def to_pin(call: Call, vm: Vm, host: Host) -> dict[str, dict[str, str]]:
     """Return the vectors that ``pin`` would record."""
     if vm.record or hardware.is_legacy(vm) or not call.has(Level.OPERATIONS):
         return {}
-    defaults, own = Defaults(call, vm, host), hardware.section(vm, "OS")
+    defaults = Defaults(call, vm, host)
+    own = hardware.section(vm, "OS")
     found = {name: defaults.vector(name) for name in PINNED}
     system = found["OS"]
     if host.template.get("ARCH") == fields.ARM:

@@ -55,7 +55,8 @@ VARIABLES = "UEFI_VARIABLES"
 BOOTED_MACHINE = "BOOTED_MACHINE"
 """The item of OS with the exact machine type of the last boot, such as pc-i440fx-7.2."""
 
-_NEW, _IMPORTED = "2", "imported"
+_NEW = "2"
+_IMPORTED = "imported"
 _UEFI_ON_Q35 = "3"
 """As ``_NEW``, but UEFI makes q35 the default machine: RHEL has no firmware for pc."""
 
@@ -123,7 +124,8 @@ def section(vm: Vm, name: str) -> Vector:
 
 def effective(vm: Vm, name: str) -> dict[str, str]:
     """A section with its pinned defaults, and without the items that are turned off."""
-    found, own = pinned_defaults(vm, name), vm.spec.vector(name)
+    found = pinned_defaults(vm, name)
+    own = vm.spec.vector(name)
     if own is not None:
         found.update(own.items())
     return found and without_disabled(name, found)
@@ -242,7 +244,8 @@ def _platform(vm: Vm) -> _Platform:
 def _derive_platform(values: tuple[str | None, ...]) -> _Platform:
     own = {key: it for key, it in zip(_PLATFORM_ITEMS, values, strict=True) if it}
     system = {**_parse_defaults(own.pop(_DEFAULTS, ""), "OS"), **own}
-    arm, machine = implies_arm(system), system.get("MACHINE", "")
+    arm = implies_arm(system)
+    machine = system.get("MACHINE", "")
     loader = system.get("FIRMWARE", "UEFI" if arm else "BIOS")
     if loader != "UEFI" and not loader.startswith("/"):  # level 3 stores any spelling of BIOS
         return _Platform(arm, machine=machine or ("virt" if arm else ""))
@@ -313,8 +316,10 @@ def warnings(given: Template) -> list[str]:
 
 def password_warnings(given: Template) -> list[str]:
     """Describe a console's password that does not apply as written."""
-    found, graphics = [], attributes.items("GRAPHICS", given.vector("GRAPHICS") or {})
-    kind, password = graphics.get("TYPE", ""), graphics.get("PASSWD", "")
+    found = []
+    graphics = attributes.items("GRAPHICS", given.vector("GRAPHICS") or {})
+    kind = graphics.get("TYPE", "")
+    password = graphics.get("PASSWD", "")
     if kind in PASSWORD_BYTES and cut_password(kind, password) != password:
         most = PASSWORD_BYTES[kind]
         found.append(f"GRAPHICS/PASSWD is too long: {kind} checks only its first {most} bytes")

@@ -103,7 +103,8 @@ def _action(call: Call, name: str, oid: int) -> int:
 
 def perform(draft: Draft, name: str, oid: int) -> Vm:
     """Begin an action of ``one.vm.action``, if the caller may."""
-    call, operation = draft.call, name.removesuffix("-hard")
+    call = draft.call
+    operation = name.removesuffix("-hard")
     vm = call.load_authorized(Vm, oid, lifecycle.right(call, operation))
     kinds = [each for each in lifecycle.KINDS.values() if name in each.KIND.actions]
     if not kinds:
@@ -160,7 +161,8 @@ def _give_verdict(draft: Draft, vm: Vm, action: str, *, success: bool) -> None:
 
 def _deploy(call: Call, oid: int, host_id: int, enforce: bool, ds_id: int, extra: str) -> int:  # noqa: PLR0917
     with Draft(call) as draft:
-        vm, host = draft.edit(Vm, oid), call.load(Host, host_id)
+        vm = draft.edit(Vm, oid)
+        host = call.load(Host, host_id)
         call.authorize(
             needs(lifecycle.right(call, "deploy"), vm, Vm.KIND),
             needs(Right.MANAGE, host, Host.KIND),

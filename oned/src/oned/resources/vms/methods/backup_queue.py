@@ -65,7 +65,8 @@ def cancel(draft: Draft, backup: Backup, error: str | None = None) -> None:
 
 def visit(call: Call, oid: int) -> None:
     """Start a waiting backup or record why it cannot start; end one whose host is fenced."""
-    backup, vm = BACKUPS.get(call.reader, oid), Vm.load(call.reader, oid)
+    backup = BACKUPS.get(call.reader, oid)
+    vm = Vm.load(call.reader, oid)
     if backup and not backup.is_waiting:
         if fences.is_off(call.reader, backup.host):
             with Draft(call) as draft:
@@ -96,7 +97,8 @@ def _start(draft: Draft, vm: Vm, backup: Backup) -> None:
 
 def _apply_job(draft: Draft, vm: Vm, backup: Backup) -> None:
     """Give a VM the settings of its job, if the job's owner may manage it now."""
-    job, own = draft.edit(BackupJob, backup.job), draft.call.again()
+    job = draft.edit(BackupJob, backup.job)
+    own = draft.call.again()
     own.caller = callers.caller(own, job.uid, job.egid)
     draft.call.deed = Deed(replace(own.caller, via="backupjob"), _BY_JOB, (vm.oid, job.oid))
     own.authorize(needs(Right.MANAGE, vm, Vm.KIND, lock=False))

@@ -166,12 +166,14 @@ def _short_form(call: Call, vm: Vm) -> ShortForm:
 
 
 def _spelling(_call: Call, vm: Vm) -> Spelling | None:
-    stored, shown = vm.spec.to_xml(), _shown_spec(vm).to_xml()
+    stored = vm.spec.to_xml()
+    shown = _shown_spec(vm).to_xml()
     if stored == shown:
         return None
     start = _common_length(stored, shown)
     end = -_common_length(stored[start:][::-1], shown[start:][::-1])
-    old, new = stored[start:end], shown[start:end]
+    old = stored[start:end]
+    new = shown[start:end]
     is_unambiguous = spellings.has_spellings(old) and stored.replace(old, new, 1) == shown
     return Spelling(vm.oid, old, new) if is_unambiguous else Spelling(vm.oid, stored, shown)
 

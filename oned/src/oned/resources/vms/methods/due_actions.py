@@ -39,7 +39,9 @@ def run_due(call: Call, methods: Registry, oid: int) -> None:
     """Start the oldest due action that a VM accepts, and record why older ones are refused."""
     if (vm := Vm.load(call.reader, oid)) is None:
         return
-    draft, due, waiting = Draft(call), list[ScheduledAction](), pending(call, oid)
+    draft = Draft(call)
+    due = list[ScheduledAction]()
+    waiting = pending(call, oid)
     times = {action.id: timing.now_for(call, action.action) for action in waiting}
     for action in waiting:
         if action.time > (now := times[action.id]):
@@ -102,9 +104,12 @@ def _show(draft: Draft, vm: Vm, refusal: str) -> None:
 
 def _start(call: Call, deed: Deed, vm: Vm, action: ScheduledAction) -> tuple[Statement, ...]:
     """Return the change that the user's own call would make now."""
-    own, method = call.again(), deed.method
+    own = call.again()
+    method = deed.method
     assert method is not None
-    own.method, own.caller, own.ids = method.name, deed.caller, call.ids
+    own.method = method.name
+    own.caller = deed.caller
+    own.ids = call.ids
     unlike_users: dict[str, Callable[..., object]] = {
         "one.vm.action": _act,
         "one.vm.backup": _queue_backup,

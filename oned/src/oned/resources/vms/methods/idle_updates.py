@@ -15,7 +15,8 @@ _SHOWN = 10
 @UPDATED.of(Vm)
 def _warn(draft: Draft, vm: Vm) -> None:
     """Clients may repeat the VM's TEMPLATE, and a plain value such as OS = linux is a label."""
-    old, given = draft.call.load(Vm, vm.oid), vm.template
+    old = draft.call.load(Vm, vm.oid)
+    given = vm.template
     changed = [
         name
         for name in given.names()

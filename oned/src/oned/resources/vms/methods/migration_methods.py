@@ -34,7 +34,8 @@ def register(registry: Registry) -> None:
 def _migrate(  # noqa: PLR0917
     call: Call, oid: int, host_id: int, live: bool, enforce: bool, datastore_id: int, mode: int
 ) -> int:
-    host, vm = call.load(Host, host_id), call.load(Vm, oid)
+    host = call.load(Host, host_id)
+    vm = call.load(Vm, oid)
     call.authorize(
         needs(lifecycle.right(call, "migrate"), vm, Vm.KIND), needs(Right.MANAGE, host, Host.KIND)
     )
@@ -54,7 +55,9 @@ def _migrate(  # noqa: PLR0917
             evacuation.move(draft, draft.update(vm), host, enforce=enforce, by=call.caller.uname)
         return oid
     move = choose(vm, live=live, mode=mode)
-    move.host_id, move.datastore_id, move.enforce = host_id, datastore_id, enforce
+    move.host_id = host_id
+    move.datastore_id = datastore_id
+    move.enforce = enforce
     with Draft(call) as draft:
         lifecycle.start(draft, draft.edit(Vm, oid), move)
     return oid

@@ -39,7 +39,8 @@ def _orders(call: Call, oid: int) -> str:
 
 
 def _operations(call: Call, oid: int) -> str:
-    run, shown = _load(call, oid), []
+    run = _load(call, oid)
+    shown = []
     if it := run.open:
         shown.append(
             _operation(
@@ -53,7 +54,8 @@ def _operations(call: Call, oid: int) -> str:
             )
         )
     for retired in (each for each in run.placements if each.role == Role.RETIRED):
-        row, step = run.orders.get(retired.host_id), json.loads(retired.remaining)[0]["action"]
+        row = run.orders.get(retired.host_id)
+        step = json.loads(retired.remaining)[0]["action"]
         since = row.since if row else run.vm.current_history.stime
         shown.append(_operation(run, row, id=0, kind=RETIRE, step=step, since=since, user=""))
     return f"<OPERATIONS>{''.join(shown)}</OPERATIONS>"

@@ -22,7 +22,9 @@ from oned.resources.vms.schedules.model import SCHEDULES, ScheduledAction
 
 def register(registry: Registry) -> None:
     rights = verbs.needed(Right.MANAGE, Vm.KIND)
-    vm, action, given = integer("id"), integer("sched_id"), template("template")
+    vm = integer("id")
+    action = integer("sched_id")
+    given = template("template")
     with registry.since(Level.OPERATIONS):
         registry.write(
             "one.vm.schedadd", _add, vm, given, rights=rights, summary="Schedule an action"
@@ -79,7 +81,8 @@ def _find(draft: Draft, oid: int, sched_id: int) -> ScheduledAction:
 
 
 def _write(draft: Draft, vm: Vm, old: ScheduledAction, given: TemplateArgument) -> int:
-    caller, new = draft.call.caller, given.accept()
+    caller = draft.call.caller
+    new = given.accept()
     verbs.check_restricted(draft.call, RESOURCE, new, called=NAME)
     vectors = new.vectors(NAME)
     if len(vectors) != 1:

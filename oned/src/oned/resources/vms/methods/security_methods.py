@@ -70,7 +70,8 @@ def _update_ports(draft: Draft, vm: Vm, body: str) -> None:
 
 
 def register(registry: Registry) -> None:
-    manage, use = verbs.needed(Right.MANAGE, Vm.KIND), verbs.needed(Right.USE, SecurityGroup.KIND)
+    manage = verbs.needed(Right.MANAGE, Vm.KIND)
+    use = verbs.needed(Right.USE, SecurityGroup.KIND)
     with registry.since(MEMBERS.level):
         for verb, rights, summary in (
             ("attach", (*manage, *use), "Add a security group to a NIC"),

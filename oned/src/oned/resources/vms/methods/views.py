@@ -31,7 +31,9 @@ from oned.resources.vms.methods import display
 from oned.resources.vms.methods.search import Query
 from oned.resources.vms.model import Vm
 
-_ANY, _NOT_DONE, _LAST_STATE = -2, -1, 11
+_ANY = -2
+_NOT_DONE = -1
+_LAST_STATE = 11
 _SEARCHED_AT_ONCE = 128 * 1024
 _RECORDS = BodyPath(Vm.KIND, "HISTORY_RECORDS")
 _STATE = BodyFields(Vm.KIND, "STATE")
@@ -97,7 +99,9 @@ def _pool(  # noqa: PLR0917
     where = Condition() if state in (_ANY, _NOT_DONE) else Condition("+state = ?", (state,))
     page = range(2**31)
     if query and end < lists.TO_END:  # A page of a search counts matches, not rows.
-        page, start, end = page[max(start, 0) :][:-end], lists.FROM_START, lists.TO_END
+        page = page[max(start, 0) :][:-end]
+        start = lists.FROM_START
+        end = lists.TO_END
     chosen = lists.choose(call, Vm.KIND, filter_flag=flag, start=start, end=end, where=where)
     if state not in (_ANY, State.DONE.value[0]):
         chosen = chosen.only_live()
@@ -110,11 +114,14 @@ def _pool(  # noqa: PLR0917
 def _search(
     call: Call, chosen: lists.Chosen, query: Query, page: range, *, extended: bool
 ) -> Parts:
-    found, matches, size = list[str](), 0, 0
+    found = list[str]()
+    matches = 0
+    size = 0
     with closing(call.reader.scan(*chosen.objects())) as rows:
         for key, stored in rows:
             # Searches what the caller would be shown, so that a match reveals no secret.
-            oid, body = int(key or 0), sealing.shown(call, Vm, str(stored))
+            oid = int(key or 0)
+            body = sealing.shown(call, Vm, str(stored))
             if query.matches(full := _with_sample(call, oid, body)):
                 if matches in page:
                     found.append(full if extended else _short(call, oid, body))
@@ -122,7 +129,8 @@ def _search(
                     break
             if (size := size + len(body)) >= _SEARCHED_AT_ONCE:
                 yield "".join(found)
-                found, size = [], 0
+                found = []
+                size = 0
     yield "".join(found)
 
 

@@ -33,7 +33,8 @@ def inherited(call: Call, network: Network, nic: Items, given: Items) -> dict[st
 
     Anybody may set limits in NIC_DEFAULT, so those apply only where the network has none.
     """
-    own, link = [key for key in BANDWIDTH_LIMITS if key in given], _current(call, network, nic)
+    own = [key for key in BANDWIDTH_LIMITS if key in given]
+    link = _current(call, network, nic)
     found = {**nic, **link, **_limits(link, nic), **{key: given[key] for key in own}}
     # A server of level 3 stores limits that are off, and knows no OWN_LIMITS.
     if bandwidth.limits(found) or bandwidth.limits(link):
@@ -73,7 +74,8 @@ def updated(call: Call, network: Network, nic: Items, defaults: Items) -> dict[s
     link = _current(call, network, nic)
     if "PCI_ID" in nic:
         return checks.given({**nic, "VLAN_ID": link.get("VLAN_ID", "")})
-    own, limits = nic.get(OWN_LIMITS, ""), _limits(link, defaults)
+    own = nic.get(OWN_LIMITS, "")
+    limits = _limits(link, defaults)
     found = dict(nic) | {key: it for key, it in limits.items() if _direction(key) not in own}
     found[OVS_FILTERING] = link.get(OVS_FILTERING, "")
     if link["BRIDGE"] == nic["BRIDGE"]:
@@ -83,7 +85,8 @@ def updated(call: Call, network: Network, nic: Items, defaults: Items) -> dict[s
 
 def link(nic: Items) -> Link | None:
     """None if the NIC needs only its bridge."""
-    driver, conf = DRIVERS[nic["VN_MAD"]], OPTIONS.read(nic.get("CONF", ""), dict[str, str]())
+    driver = DRIVERS[nic["VN_MAD"]]
+    conf = OPTIONS.read(nic.get("CONF", ""), dict[str, str]())
     mtu = types.Integer().read(nic.get("MTU") or conf.get(f"{driver.uplink}_mtu", ""), 0)
     version = types.Integer().read(nic.get(VERSION, ""), 0)
     if not (driver.ids or "PHYDEV" in nic or version or mtu > ETHERNET_MTU):
@@ -100,7 +103,8 @@ def link(nic: Items) -> Link | None:
 
 
 def uplink(nic: Items) -> Uplink | None:
-    driver, phydev = DRIVERS[nic["VN_MAD"]], nic.get("PHYDEV", "")
+    driver = DRIVERS[nic["VN_MAD"]]
+    phydev = nic.get("PHYDEV", "")
     found = Uplink(name=phydev, kind=driver.uplink, phydev=phydev, options=[], is_routed=False)
     if not driver.uplink:
         return found if phydev else None

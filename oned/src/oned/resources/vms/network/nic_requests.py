@@ -57,7 +57,8 @@ def own_items(network: Network | None, nic: Items, defaults: Items) -> dict[str,
     for key in FILTERS:
         if key in items and items[key] == defaults.get(key) and not checks.is_yes(items, key):
             del items[key]
-    link, directions = _link(network, nic), nic.get(nic_links.OWN_LIMITS, "").split()
+    link = _link(network, nic)
+    directions = nic.get(nic_links.OWN_LIMITS, "").split()
     for key in BANDWIDTH_LIMITS:
         if key.partition("_")[0] in directions and (key in nic or key in link):
             items[key] = nic.get(key, "0")
@@ -69,7 +70,8 @@ def groups(call: Call, number: int, nic: Items) -> tuple[dict[str, str], list[st
 
     A NIC passes less without a group, but would not start with one that the caller cannot use.
     """
-    wanted, found = filtering.group_ids(nic), set()
+    wanted = filtering.group_ids(nic)
+    found = set()
     for oid in wanted:
         with suppress(Failure):
             call.authorize(needs(Right.USE, call.view(SecurityGroup, oid), SecurityGroup.KIND))

@@ -45,7 +45,8 @@ def resolve(draft: Draft, vm: Vm) -> dict[str, list[dict[str, str]]]:
             )
     if defaults:
         vm.spec.set("NIC_DEFAULT", Vector(defaults))
-    found, wanted = [], attributes.take(vm, "NIC")
+    found = []
+    wanted = attributes.take(vm, "NIC")
     for number, nic in enumerate(wanted):
         with checks.inside(nth("NIC", number, len(wanted))):
             found.append(_first(draft, vm, number, nic))
@@ -144,7 +145,8 @@ def _alias(  # noqa: PLR0917
             attribute="PARENT",
         )
     parent = carrier["NIC_ID"]
-    number, name = _next_id([*nics, *aliases, *devices], "NIC_ID"), given.get("NAME", "")
+    number = _next_id([*nics, *aliases, *devices], "NIC_ID")
+    name = given.get("NAME", "")
     siblings = [alias for alias in aliases if alias["PARENT_ID"] == parent]
     if re.fullmatch(r"NIC[0-9]+_ALIAS[0-9]+", name):
         name = f"_{name}"

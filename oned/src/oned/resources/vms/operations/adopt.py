@@ -37,7 +37,8 @@ from oned.resources.vms.storage import stored_files, volumes
 NAME = "adopt"
 _SECONDS = 7 * 24 * 3600
 """A host copies or merges one disk at a time, so an order may wait for many others."""
-_FAILED, _REFUSED = "ADOPT-VM: ", "Cannot adopt VM: "
+_FAILED = "ADOPT-VM: "
+_REFUSED = "Cannot adopt VM: "
 
 
 class Adopt(Operation):
@@ -73,7 +74,9 @@ class Adopt(Operation):
     @step(None, seconds=_SECONDS)
     def take_over(self, run: Run) -> Work:
         """Mark the VM's volumes, separate its qcow2 layers, and remove its iptables rules."""
-        vm, home, machine = run.vm, run.placement(Role.HOME), work.machine(run.call, run.vm)
+        vm = run.vm
+        home = run.placement(Role.HOME)
+        machine = work.machine(run.call, run.vm)
         origin = activation.read(run.call.reader) or activation.Import()
         order = AdoptVm(
             action="adopt-vm",

@@ -53,7 +53,8 @@ class _Copy(Operation):
     freeze: str = ""
 
     def order(self, run: Run, action: Literal["capture", "discard-capture"]) -> Capture:
-        call, vm = run.call, run.vm
+        call = run.call
+        vm = run.vm
         return Capture(
             action=action,
             machine=work.machine(call, vm),
@@ -121,7 +122,8 @@ class BackUp(_Copy):
     @step(_STATE, seconds=SHOWN_SECONDS)
     def linger(self, run: Run) -> Work:
         """Wait up to five minutes for the copy to reach its datastore. It continues after that."""
-        machine, is_live = work.machine(run.call, run.vm), run.began_in is State.RUNNING
+        machine = work.machine(run.call, run.vm)
+        is_live = run.began_in is State.RUNNING
         return Await(action="await-backup", machine=machine, is_live=is_live)
 
     @linger.result
@@ -169,8 +171,10 @@ class BackUp(_Copy):
     def _reserve(self, run: Run, backup: Backup) -> None:
         backup = images.reserve(run.draft, run.vm, backup)
         rows.put(run.draft, backup)
-        config, chain = run.vm.backups, run.draft.edit(Image, backup.image).increments
-        self.label, self.tracks = backup.label, config.chain == backup.image
+        config = run.vm.backups
+        chain = run.draft.edit(Image, backup.image).increments
+        self.label = backup.label
+        self.tracks = config.chain == backup.image
         self.parent, self.increment = (config.checkpoint, chain[-1].id + 1) if chain else ("", 0)
         self.freeze = config.config.get("FS_FREEZE", "NONE")
 

@@ -51,7 +51,8 @@ class SaveDiskAs(DiskChange):
     def begin(self, run: Run) -> Next:
         if self.image_id >= 0:
             return self.export
-        disk, tree = devices.find(run.vm, "DISK", self.disk_id), self.tree(run)
+        disk = devices.find(run.vm, "DISK", self.disk_id)
+        tree = self.tree(run)
         if disk is None:
             raise internal_error("Cannot use DISK. DISK does not exist.")
         if "IMAGE_ID" not in disk:
@@ -89,7 +90,8 @@ class SaveDiskAs(DiskChange):
 
     def _make_ready(self, run: Run) -> None:
         image = run.draft.edit(Image, self.image_id)
-        image.fs, image.modtime = "", run.call.now
+        image.fs = ""
+        image.modtime = run.call.now
         image.make_ready()
 
     def abort(self, run: Run) -> State:

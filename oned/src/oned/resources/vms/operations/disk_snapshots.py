@@ -28,7 +28,9 @@ _DELETING = {
     State.POWEROFF: State.DISK_SNAPSHOT_DELETE_POWEROFF,
     State.SUSPENDED: State.DISK_SNAPSHOT_DELETE_SUSPENDED,
 }
-_HISTORY_CREATE, _HISTORY_DELETE, _HISTORY_REVERT = 25, 26, 41
+_HISTORY_CREATE = 25
+_HISTORY_DELETE = 26
+_HISTORY_REVERT = 41
 
 
 class CreateDiskSnapshot(DiskChange):
@@ -40,7 +42,8 @@ class CreateDiskSnapshot(DiskChange):
     snapshot_id: int = -1
 
     def begin(self, run: Run) -> Next:
-        disk, tree = self.disk(run), self.tree(run)
+        disk = self.disk(run)
+        tree = self.tree(run)
         if "IMAGE_ID" not in disk:
             raise action_error("Cannot make snapshots on volatile disks", attribute="DISK_ID")
         if disks.is_read_only(disk):
@@ -178,7 +181,8 @@ class DeleteDiskSnapshot(DiskChange):
 
 
 def register(registry: Registry) -> None:
-    name, snapshot = string("name"), integer("snapshot_id")
+    name = string("name")
+    snapshot = integer("snapshot_id")
     for verb, handler, summary, parameters in (
         ("create", _create, "Take a snapshot of a disk, and return its ID", (name,)),
         ("revert", _revert, "Revert a disk of a VM that is powered off", (snapshot,)),

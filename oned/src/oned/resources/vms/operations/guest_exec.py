@@ -62,7 +62,8 @@ class Exec(Operation):
 
     @start.result
     def started(self, run: Run, result: Result) -> Next:
-        draft, vm = run.draft, run.vm
+        draft = run.draft
+        vm = run.vm
         if run.verdict is not None or result["outcome"] != "done":
             guest_commands.fail(
                 draft, vm, result["message"] if run.verdict is None else _INTERRUPTED
@@ -122,7 +123,8 @@ class CancelExec(Operation):
 
 
 def register(registry: Registry) -> None:
-    rights, vm = verbs.needed(Right.MANAGE, Vm.KIND), integer("id")
+    rights = verbs.needed(Right.MANAGE, Vm.KIND)
+    vm = integer("id")
     with registry.since(Level.OPERATIONS):
         registry.write(
             "one.vm.exec",

@@ -65,7 +65,8 @@ class Migrate(Move):
     def saved(self, run: Run, result: Result) -> Next:
         if result["outcome"] != "done":
             return self.inspect
-        self.is_running, self.has_checkpoint = False, True
+        self.is_running = False
+        self.has_checkpoint = True
         run.stamp("retime")
         return self._move(run)
 
@@ -136,7 +137,8 @@ class Migrate(Move):
             power.has_booted(run, result) if self.mode != SAVE else result["outcome"] == "done"
         ):
             return self.inspect if run.current.restarts_guest else FAIL
-        self.is_running, self.has_checkpoint = result.get("running", True), False
+        self.is_running = result.get("running", True)
+        self.has_checkpoint = False
         return self.ending
 
     @step(None)

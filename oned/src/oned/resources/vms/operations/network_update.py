@@ -90,7 +90,8 @@ class UpdateNetwork(Operation):
         return [it for it in run.vm.spec.vectors("NIC") if _is_on(it, self.network_id)]
 
     def _updated(self, run: Run, name: str) -> list[Vector]:
-        defaults, devices = hardware.section(run.vm, "NIC_DEFAULT"), run.vm.spec.vectors(name)
+        defaults = hardware.section(run.vm, "NIC_DEFAULT")
+        devices = run.vm.spec.vectors(name)
         for index, device in enumerate(devices):
             if _is_on(device, self.network_id):
                 network = run.call.view(Network, self.network_id)
@@ -106,7 +107,8 @@ def visit(call: Call, network_id: int, oid: int) -> None:
     """Begin the update of a marked VM if it is idle. A failed one waits until its guest stops."""
     if (mark := MARKS.get(call.reader, network_id, oid)) is None:
         return
-    vm, operation = Vm.load(call.reader, oid), UpdateNetwork(network_id)
+    vm = Vm.load(call.reader, oid)
+    operation = UpdateNetwork(network_id)
     with Draft(call) as draft:
         if (
             vm is None
@@ -119,6 +121,7 @@ def visit(call: Call, network_id: int, oid: int) -> None:
         elif comparison.standing(call.reader, oid) in (Standing.DIFFERS, Standing.ENDED):
             return  # It is visited again when it is reclaimed.
         elif lifecycle.accepts(draft, vm, operation):
-            cause, resched = f"update of virtual network {network_id}", vm.resched
+            cause = f"update of virtual network {network_id}"
+            resched = vm.resched
             lifecycle.start(draft, draft.update(vm), operation, cause=cause)
             vm.resched = resched  # only a user's own operation cancels it

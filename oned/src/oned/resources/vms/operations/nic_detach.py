@@ -14,7 +14,8 @@ from oned.resources.vms.network import routers
 from oned.resources.vms.operations import pci_devices
 from oned.resources.vms.steps.hotplug import devices, methods, orders
 
-_HISTORY_ACTION, _ALIAS_HISTORY_ACTION = 24, 47
+_HISTORY_ACTION = 24
+_ALIAS_HISTORY_ACTION = 47
 
 
 class DetachNic(Operation):

@@ -108,7 +108,8 @@ def _update(call: Call, oid: int, nic_id: int, given: TemplateArgument, how: int
         raise action_error("Action not supported for NIC_ALIAS")
     if (nic := devices.find(vm, "NIC", nic_id)) is None:
         raise action_error(f"VM {oid}: NIC {nic_id} does not exist", attribute="NIC_ID")
-    refusal, wanted = f"Error updating NIC ({nic_id}) for VM {oid}", given.accept()
+    refusal = f"Error updating NIC ({nic_id}) for VM {oid}"
+    wanted = given.accept()
     if (new := wanted.vector("NIC")) is None or len(wanted) != 1:
         raise action_error(f"{refusal}: Wrong NIC definition, give one NIC and nothing else")
     operation = UpdateNic(nic_id, _read(call, nic, new, appends=how == verbs.APPEND))
@@ -127,7 +128,8 @@ def _read(call: Call, old: Vector, given: Vector, *, appends: bool) -> dict[str,
     """Return the NIC's new limits. Its other items may be repeated, but not changed."""
     checks.review(call, attributes.VECTORS["NIC"], given, old)
     new = attributes.items("NIC", {**old, **given} if appends else given)
-    known, restricted = attributes.items("NIC", old), verbs.restricted(call, Vm.KIND)
+    known = attributes.items("NIC", old)
+    restricted = verbs.restricted(call, Vm.KIND)
     for key in (*BANDWIDTH_LIMITS, *new):
         if new.get(key) == known.get(key):
             continue

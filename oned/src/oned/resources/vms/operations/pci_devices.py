@@ -49,7 +49,8 @@ class DetachPci(Operation):
 
 
 def register(registry: Registry) -> None:
-    device, number = template("template", secret=True, most=SIZE_MAX), integer("pci_id")
+    device = template("template", secret=True, most=SIZE_MAX)
+    number = integer("pci_id")
     methods.declare(registry, "one.vm.attachpci", attach, device, "Add a PCI device to a VM")
     methods.declare(registry, "one.vm.detachpci", detach, number, "Remove a PCI device from a VM")
 

@@ -56,8 +56,10 @@ class _Return(Operation):
     has_checkpoint: bool = False
 
     def begin(self, run: Run) -> Next:
-        call, vm = run.call, run.vm
-        host, datastore = call.view(Host, self.host_id), call.view(Datastore, self.datastore_id)
+        call = run.call
+        vm = run.vm
+        host = call.view(Host, self.host_id)
+        datastore = call.view(Datastore, self.datastore_id)
         if reason := stored_files.host_refusal(vm, host) or stored_files.datastore_refusal(
             vm, datastore
         ):

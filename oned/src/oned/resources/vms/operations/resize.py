@@ -59,7 +59,8 @@ class Resize(Operation):
     enforce: bool = True
 
     def begin(self, run: Run) -> Next:
-        vm, is_live = run.vm, run.began_in is State.RUNNING
+        vm = run.vm
+        is_live = run.began_in is State.RUNNING
         if stored_files.has_memory(vm):
             raise action_error("Cannot resize a VM that is resuming from state STOPPED")
         if self.new == self.old:
@@ -147,7 +148,8 @@ def register(registry: Registry) -> None:
 
 
 def _resize(call: Call, oid: int, given: TemplateArgument, enforce: bool) -> int:
-    vm, wanted = call.load_authorized(Vm, oid, lifecycle.right(call, "resize")), given.accept()
+    vm = call.load_authorized(Vm, oid, lifecycle.right(call, "resize"))
+    wanted = given.accept()
     verbs.check_restricted(call, RESOURCE, wanted)
     old = sizing.size_of(vm)
     operation = Resize(old, _read(call, vm, wanted, old), enforce or not call.caller.is_admin)

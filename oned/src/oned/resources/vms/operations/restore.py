@@ -35,13 +35,15 @@ class RestoreBackup(Operation):
     """Empty for all that the backup has, until the operation begins."""
 
     def begin(self, run: Run) -> Next:
-        vm, image = run.vm, backups.load_readable(run.call, self.image_id, self.increment_id)
+        vm = run.vm
+        image = backups.load_readable(run.call, self.image_id, self.increment_id)
         if backups.is_dummy(image) and vm.current_history.vm_mad != DUMMY:
             raise action_error(f"Backup {image.oid} is from a dummy host, and has no data")
         self.increment_id = backups.chain(image, self.increment_id)[-1]["id"]
         # Older versions of OpenNebula did not record the disks.
         saved = image.backup_disk_ids or {int(it["DISK_ID"]) for it in settings.selected(vm)}
-        is_chosen, self.disk_ids = bool(self.disk_ids), self.disk_ids or sorted(saved)
+        is_chosen = bool(self.disk_ids)
+        self.disk_ids = self.disk_ids or sorted(saved)
         writable = {int(disk["DISK_ID"]) for disk in settings.eligible(vm)}
         for number in self.disk_ids:
             if devices.find(vm, "DISK", number) is None:
@@ -105,7 +107,8 @@ class RestoreBackup(Operation):
         return [it for it in run.vm.spec.vectors("DISK") if int(it["DISK_ID"]) in self.disk_ids]
 
     def _order(self, run: Run, action: Literal["restore-disks", "settle-restore"]) -> Work:
-        call, image = run.call, run.call.view(Image, self.image_id)
+        call = run.call
+        image = run.call.view(Image, self.image_id)
         return RestoreDisks(
             action=action,
             machine=work.machine(call, run.vm),

@@ -51,7 +51,8 @@ class _Leave(Operation):
     @step(None, on=Role.TARGET)
     def reserve(self, run: Run) -> Work:
         """The storage host checks its space and creates a directory, while the guest runs."""
-        machine, stored = work.machine(run.call, run.vm), run.placement(Role.TARGET)
+        machine = work.machine(run.call, run.vm)
+        stored = run.placement(Role.TARGET)
         size_mb = storage.required_mb(run)
         return Reserve(
             action="reserve", machine=machine, is_mounted=not stored.hostname, size_mb=size_mb

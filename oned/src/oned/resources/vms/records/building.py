@@ -78,7 +78,8 @@ class Builder:
         return self._build(vm, vm.body())
 
     def _build(self, vm: Vm, stored: str) -> VmRecord:
-        call, reader = self._call, self._call.reader
+        call = self._call
+        reader = self._call.reader
         has_rows = call.has(Level.OPERATIONS)
         placements = placements_of(call, vm)
         operation = OPERATIONS.get(reader, vm.oid) if has_rows else None
@@ -139,7 +140,8 @@ class Builder:
         if key[1] < 0:
             return None
         if key not in self._references:
-            kind, oid = kind_of(key[0]), key[1]
+            kind = kind_of(key[0])
+            oid = key[1]
             row = kind.rows.read(self._call.reader, (oid,)) if self._call.has(kind.level) else None
             self._references[key] = reference_to(kind, str(row[2])) if row else None
             if row and kind is Image.KIND:
@@ -181,7 +183,8 @@ def kind_of(root: str) -> Kind:
 
 @cache
 def _identifying(root: str) -> tuple[list[str], BodyFields]:
-    kind, wanted = kind_of(root), ("ID", "NAME", "UID", "UNAME", *FACTS)
+    kind = kind_of(root)
+    wanted = ("ID", "NAME", "UID", "UNAME", *FACTS)
     tags = [element.tag for element in kind.elements if element.tag in wanted]
     return tags, BodyFields(kind, *tags)
 

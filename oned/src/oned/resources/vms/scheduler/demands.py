@@ -42,7 +42,8 @@ def build_request(
     A VM that moves keeps its datastore, and gets another port if its own is taken. ``planned`` has
     the targets of other VMs whose migrations have not begun.
     """
-    moves, may = vm.lifecycle_state.is_on_host, owners.rights(call, owners.of(call, vm))
+    moves = vm.lifecycle_state.is_on_host
+    may = owners.rights(call, owners.of(call, vm))
     port = None if moves else vnc_ports.port_of(vm)
     placed = PLACEMENTS.find(call.reader, vm=vm.oid) if vm.record else ()
     hardware = booking.refusals(call, vm, last_booking(placed), keeps_memory=keeps_memory)

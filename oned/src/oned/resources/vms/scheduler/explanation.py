@@ -68,13 +68,17 @@ class _Survey:
     """Examines every host for one VM."""
 
     def __init__(self, call: Call, vm: Vm) -> None:
-        self._call, self._vm, self._offers = call, vm, Offers()
+        self._call = call
+        self._vm = vm
+        self._offers = Offers()
         self._names: dict[int, str] = {}  # of the hosts that the caller may see or deploy to
         self._reasons: dict[int, str] = {}
         self._best: Placement | None = None
 
     def run(self) -> Sliced[None]:
-        call, vm, offers = self._call, self._vm, self._offers
+        call = self._call
+        vm = self._vm
+        offers = self._offers
         evacuation.check_can_leave(call, vm)
         yield from self._load()
         screening = Screening(call, vm, offers)
@@ -95,7 +99,9 @@ class _Survey:
                 yield
 
     def _load(self) -> Sliced[None]:
-        call, vm, may = self._call, self._vm, owners.rights(self._call, self._call.caller)
+        call = self._call
+        vm = self._vm
+        may = owners.rights(self._call, self._call.caller)
         for store in Datastore.load_all(call.reader, stored_ids(call, Datastore.KIND)):
             self._offers.put_datastore(store.oid, store)
         ids = stored_ids(call, Host.KIND)

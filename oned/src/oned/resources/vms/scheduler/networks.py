@@ -37,7 +37,8 @@ class Candidates:
     """The best networks in each cluster for the NICs of one VM."""
 
     def __init__(self, call: Call, vm: Vm) -> None:
-        self._call, self._vm = call.again(), vm
+        self._call = call.again()
+        self._vm = vm
         self._call.caller = SERVER  # the result must not depend on who asks
         self._nics = {int(nic["NIC_ID"]): nic for nic in nics.unconnected(vm)}
         self._best: defaultdict[tuple[int, int], list[int]] = defaultdict(list)  # by NIC, cluster
@@ -49,7 +50,8 @@ class Candidates:
         return iter(Paced(self._search()))
 
     def _search(self) -> Steps[None]:
-        call, usable = self._call, dict[int, Attributes]()
+        call = self._call
+        usable = dict[int, Attributes]()
         may = owners.rights(call, owners.of(call, self._vm))
         for oid in stored_ids(call, Network.KIND):
             network = Network.load(call.reader, oid)
@@ -61,7 +63,8 @@ class Candidates:
         settings = call.config.network_policy
         default = ("USED_LEASES", "-USED_LEASES", settings.rank, "PRIORITY")[settings.policy]
         for number, nic in self._nics.items():
-            name, rank = "SCHED_REQUIREMENTS", nic.get("SCHED_RANK", default)
+            name = "SCHED_REQUIREMENTS"
+            rank = nic.get("SCHED_RANK", default)
             scores = yield from scoring.score(
                 f"NIC/{name}", nic.get(name, ""), rank, usable.items()
             )
@@ -166,7 +169,8 @@ def read_connections(extra: str) -> Connections:
     """Read the template that ``one.vm.deploy`` takes."""
     if len(extra) > EXTRA_MAX:
         raise action_error(f"The template has {EXTRA_MAX >> 10} KiB at most")
-    given, kind = TemplateArgument.parse(extra).accept(), types.Integer(0)
+    given = TemplateArgument.parse(extra).accept()
+    kind = types.Integer(0)
     if len(given) != len(given.vectors("NIC")):
         raise action_error("The template may only have NIC = [ NIC_ID = ..., NETWORK_ID = ... ]")
     return tuple(

@@ -26,7 +26,8 @@ class Ranking:
 
     def copy(self) -> Ranking:
         other = Ranking()
-        other._by_id, other._sorted = self._by_id.copy(), self._sorted.copy()
+        other._by_id = self._by_id.copy()
+        other._sorted = self._sorted.copy()
         return other
 
     def put(self, oid: int, offer: HostOffer | None) -> None:

@@ -63,7 +63,9 @@ class Optimizer:
 
     def __init__(self, hosts: list[Bin], search: Search, most_moves: int) -> None:
         self.moves: dict[Guest, Bin] = {}
-        self._hosts, self._search, self._most = hosts, search, most_moves
+        self._hosts = hosts
+        self._search = search
+        self._most = most_moves
         self._searches = 0
 
     def balance(self) -> Sliced[None]:

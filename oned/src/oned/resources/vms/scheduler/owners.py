@@ -43,7 +43,8 @@ def rights(call: Call, user: Caller) -> Callable[[Right, PoolObject], bool]:
 @contextmanager
 def acting_for(call: Call, vm: Vm) -> Iterator[None]:
     """Within the block, the call has only the rights of the VM's owner."""
-    caller, call.caller = call.caller, of(call, vm)
+    caller = call.caller
+    call.caller = of(call, vm)
     try:
         yield
     finally:

@@ -56,7 +56,8 @@ def _guests(call: Call, host: Host) -> Iterator[Guest]:
 
 def verify(call: Call, action: Action) -> Sliced[None]:
     """Raise a ``Failure`` if the scheduler would no longer allow a migration."""
-    vm, host = plans.load_movable(call, action.vm, action.source_id), plans.target(call, action)
+    vm = plans.load_movable(call, action.vm, action.source_id)
+    host = plans.target(call, action)
     refusal = yield from _Targets(call, [host]).refusals(vm, {})
     if reason := refusal(host.oid, host.free):
         raise action_error(reason)
@@ -66,7 +67,8 @@ class _Targets:
     """Applies the scheduler's conditions to a snapshot of some hosts."""
 
     def __init__(self, call: Call, hosts: Sequence[Host]) -> None:
-        self._call, self._offers = call, Offers()
+        self._call = call
+        self._offers = Offers()
         self._screenings: dict[str, Screening] = {}
         for host in hosts:
             self._offers.put_host(host.oid, host)
@@ -90,7 +92,9 @@ class _Targets:
         self, vm: Vm, planned: Mapping[int, int]
     ) -> Sliced[Callable[[int, Capacity], str]]:
         """Build a test that says why a host with some free capacity does not suit a VM."""
-        call, offers, key = self._call, self._offers, repr(requirements(vm))
+        call = self._call
+        offers = self._offers
+        key = repr(requirements(vm))
         screening = self._screenings.get(key) or Screening(call, vm, offers)
         yield from screening.slices
         if len(self._screenings) < _SCREENINGS_KEPT:

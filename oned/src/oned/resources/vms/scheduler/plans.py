@@ -120,7 +120,8 @@ def store(call: Call, oid: int, actions: Sequence[Action]) -> None:
 
 def next_action(call: Call, oid: int) -> Action | None:
     """Return an action that may start now, within the limits for its hosts and its cluster."""
-    actions, busy = ACTIONS.find(call.reader, cluster_id=oid), rescheduling.busy_hosts(call)
+    actions = ACTIONS.find(call.reader, cluster_id=oid)
+    busy = rescheduling.busy_hosts(call)
     running = sum(it.state == APPLYING for it in actions)
     if _state(call, oid) != APPLYING or running >= call.config.scheduler.max_per_cluster:
         return None

@@ -85,7 +85,8 @@ def choose_host(
 
 def carry_out(call: Call, oid: int, host_id: int | None) -> None:
     """Begin a planned migration, or forget a VM that is no longer marked."""
-    vm, settings = call.load(Vm, oid), call.config.migration
+    vm = call.load(Vm, oid)
+    settings = call.config.migration
     with Draft(call) as draft:
         if not vm.resched:
             draft.delete(MARKS, oid)
@@ -96,7 +97,8 @@ def carry_out(call: Call, oid: int, host_id: int | None) -> None:
                 evacuation.move(draft, draft.update(vm), host, enforce=True, by="the scheduler")
                 return
             move = migrate.choose(vm, live=bool(settings.live_rescheds), mode=settings.cold_mode)
-            move.host_id, move.enforce = host_id, True
+            move.host_id = host_id
+            move.enforce = True
             if lifecycle.accepts(draft, vm, move):
                 lifecycle.start(draft, draft.edit(Vm, oid), move, cause="migrate by the scheduler")
                 draft.delete(MARKS, oid)
@@ -104,7 +106,8 @@ def carry_out(call: Call, oid: int, host_id: int | None) -> None:
 
 def explain(call: Call, oid: int, reason: str) -> None:
     """Show on a VM why it stays where it is, unless it says so already."""
-    vm, message = call.load(Vm, oid), xml.printable(f"Cannot reschedule VM: {reason}")
+    vm = call.load(Vm, oid)
+    message = xml.printable(f"Cannot reschedule VM: {reason}")
     if vm.resched and not vm.template.get("SCHED_MESSAGE").endswith(message):
         with Draft(call) as draft:
             transitions.explain(draft, draft.edit(Vm, oid), "SCHED_MESSAGE", message)

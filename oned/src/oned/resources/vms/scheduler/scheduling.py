@@ -77,7 +77,8 @@ class Batch:
         Raises:
             Failure: it is the first, and fits nowhere.
         """
-        vm, placement = call.load(Vm, oid), None
+        vm = call.load(Vm, oid)
+        placement = None
         if _is_placeable(vm):
             if not self._admits(vm):
                 return False
@@ -151,7 +152,8 @@ def _carry_out(draft: Draft, oid: int, placement: Placement | None) -> None:
             cause = "image failed" if state.is_failure else "submitted"
             allocation.submit(draft, draft.update(vm), state, cause=cause)
     elif placement and _is_placeable(vm):
-        host, store = draft.edit(Host, placement.host), call.view(Datastore, placement.datastore)
+        host = draft.edit(Host, placement.host)
+        store = call.view(Datastore, placement.datastore)
         if host.state == MONITORED and store.is_enabled and not volumes.refusal(vm, store):
             deployment.check_capacity(vm, host)
             affinity.check(call, vm, host.oid, moves=False)
@@ -161,7 +163,8 @@ def _carry_out(draft: Draft, oid: int, placement: Placement | None) -> None:
 
 def explain(call: Call, oid: int, reason: str) -> None:
     """Show on a VM why it stays pending, unless it says so already."""
-    vm, message = call.load(Vm, oid), xml.printable(f"Cannot dispatch VM: {reason}")
+    vm = call.load(Vm, oid)
+    message = xml.printable(f"Cannot dispatch VM: {reason}")
     if vm.lifecycle_state is State.PENDING and not vm.template.get("SCHED_MESSAGE").endswith(
         message
     ):

@@ -36,7 +36,9 @@ def score(
     Raises:
         Failure: an expression is malformed or too expensive.
     """
-    scores, total, unpaused = {}, Budget(STEPS_MAX), 0
+    scores = {}
+    total = Budget(STEPS_MAX)
+    unpaused = 0
     try:
         accepts, value = expressions.parse(requirement), ranks.parse(rank)
         for oid, attributes in candidates:

@@ -19,7 +19,8 @@ from oned.resources.vms.scheduler.choice import HostOffer
 from oned.resources.vms.scheduler.networks import Candidates
 from oned.resources.vms.scheduler.offers import Offers
 
-HOSTS, DATASTORES = "SCHED_REQUIREMENTS", "SCHED_DS_REQUIREMENTS"
+HOSTS = "SCHED_REQUIREMENTS"
+DATASTORES = "SCHED_DS_REQUIREMENTS"
 RANKS = {HOSTS: "SCHED_RANK", DATASTORES: "SCHED_DS_RANK"}
 
 _PACKING = 0
@@ -48,7 +49,8 @@ class Screening:
         self.networks = Candidates(call, vm) if vm and nics.unconnected(vm) else None
         self.slices = self._screen(call, offers) if vm else iter(())
         self._config = call.config
-        hosts, stores = self._config.host_policy, self._config.datastore_policy
+        hosts = self._config.host_policy
+        stores = self._config.datastore_policy
         # Packing and striping need no expression, which keeps them fast.
         defaults = {
             HOSTS: ("", "", "FREE_CPU", hosts.rank, "PRIORITY")[hosts.policy],
@@ -85,7 +87,8 @@ class Screening:
         stores = ((it.oid, xml.leaves(it.body())) for it in list(offers.datastores.values()))
         hosts = _host_attributes(call, offers, f"{self.wanted.get(HOSTS)} {self._ranks[HOSTS]}")
         for name, candidates in ((HOSTS, hosts), (DATASTORES, stores)):
-            requirement, rank = self.wanted.get(name, ""), self._ranks[name]
+            requirement = self.wanted.get(name, "")
+            rank = self._ranks[name]
             if requirement or rank:
                 self._scores[name] = yield from scoring.score(name, requirement, rank, candidates)
         if self.networks:
@@ -98,12 +101,14 @@ def _host_attributes(call: Call, offers: Offers, named: str) -> Iterator[tuple[i
     Those that are costly to gather are left out unless they occur in ``named``.
     """
     inherited: dict[int, _Attributes] = {}
-    with_sample, with_inventory = _OF_SAMPLE.search(named), _OF_INVENTORY.search(named)
+    with_sample = _OF_SAMPLE.search(named)
+    with_inventory = _OF_INVENTORY.search(named)
     for host in filter(None, map(offers.hosts.get, list(offers.hosts))):  # may change in a pause
         if host.cluster_id not in inherited:
             template = call.load(Cluster, host.cluster_id).template.to_xml("CLUSTER_TEMPLATE")
             inherited[host.cluster_id] = xml.leaves(f"<HOST>{template}</HOST>")
-        own, sample = offers.attributes(host.oid), {}
+        own = offers.attributes(host.oid)
+        sample = {}
         if with_sample:
             sample = xml.leaves(reports.with_sample(call, host.oid, "<HOST><MONITORING/></HOST>"))
         if with_inventory:

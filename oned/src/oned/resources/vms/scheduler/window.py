@@ -9,7 +9,8 @@ class Window:
     """Holds pending VMs back, to schedule them together after a time or once there are enough."""
 
     def __init__(self, settings: SchedulerSettings) -> None:
-        self._seconds, self._most = settings.window_seconds, settings.window_vms
+        self._seconds = settings.window_seconds
+        self._most = settings.window_vms
         self._held: set[int] = set()
         self._passed: set[int] = set()
         self._closes_at = 0.0
@@ -38,7 +39,8 @@ class Window:
         """Let the VMs pass if it is time, and return them."""
         if now < self._closes_at and len(self._held) < self._most:
             return []
-        passing, self._held = self._held, set()
+        passing = self._held
+        self._held = set()
         self._passed |= passing
         return sorted(passing)
 

@@ -43,5 +43,6 @@ def lapse(draft: Draft, vm: Vm, name: str, refused: Iterable[ScheduledAction]) -
 def follow_user(draft: Draft, vm: Vm, name: str) -> None:
     """A user has called ``one.vm.action``."""
     if vm.sched_actions:
-        now, actions = draft.call.now, draft.find(SCHEDULES, vm=vm.oid)
+        now = draft.call.now
+        actions = draft.find(SCHEDULES, vm=vm.oid)
         lapse(draft, vm, name, (it for it in actions if it.is_due(now) and it.message))

@@ -32,7 +32,8 @@ def read(
         start = created if given.get(name, "").startswith("+") else 0
         return start + int(given.get(name, default))
 
-    action, period = given.get("ACTION", old.action), int(given.get("REPEAT", old.period))
+    action = given.get("ACTION", old.action)
+    period = int(given.get("REPEAT", old.period))
     end_type = int(given.get("END_TYPE", old.end_type))
     new = old._replace(
         action=action,

@@ -8,7 +8,8 @@ from itertools import count
 
 from oned.resources.vms.schedules.model import End, Repeat, ScheduledAction
 
-_HOUR, _DAY = 3600, 86400
+_HOUR = 3600
+_DAY = 86400
 
 LATE_SECONDS = 10
 """The last run of a series may begin so long after its time, even if that is past the end."""
@@ -42,7 +43,8 @@ def _matching(action: ScheduledAction, times: Iterable[int]) -> Iterator[int]:
     days = {int(day) for day in action.days.split(",")}
     highest = max(days)
     for time in times:
-        today, tomorrow = _day(action, time), _day(action, time + _DAY)
+        today = _day(action, time)
+        tomorrow = _day(action, time + _DAY)
         if today in days or tomorrow < today < highest:
             yield time
 

@@ -67,11 +67,13 @@ def move_in(run: Run) -> None:
 
 def move_back(run: Run) -> None:
     """As ``move_in``, for a VM whose stored placement is still its source."""
-    stored, record = run.placement(Role.SOURCE), run.vm.current_history
+    stored = run.placement(Role.SOURCE)
+    record = run.vm.current_history
     run.end(stored)
     run.placements = [*run.placements, _renewed(run, stored)]
     move_in(run)
-    record.ds_id, record.tm_mad = stored.ds_id, stored.tm_mad
+    record.ds_id = stored.ds_id
+    record.tm_mad = stored.tm_mad
 
 
 def drop(run: Run, role: Role) -> None:

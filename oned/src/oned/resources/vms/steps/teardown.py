@@ -32,7 +32,8 @@ class Teardown(Operation):
     evicts: bool = False
 
     def tear_down(self, run: Run) -> Next:
-        self.role, self.is_home_fenced = _roles(run)[0], False
+        self.role = _roles(run)[0]
+        self.is_home_fenced = False
         return self.release if run.call.has(Level.OPERATIONS) else self.delete
 
     @step(None, on=lambda self: self.role)
@@ -66,7 +67,8 @@ class Teardown(Operation):
     def deleted(self, run: Run, result: Result) -> Next:
         if not is_confirmed(result):
             return FAIL
-        roles, ds_id = _roles(run), run.placement(self.role).ds_id
+        roles = _roles(run)
+        ds_id = run.placement(self.role).ds_id
         for role in reversed(roles[: roles.index(self.role)]):
             is_same = run.placement(role).ds_id == ds_id
             if not (is_same and run.call.load(Datastore, ds_id).backend.shares_directories):
@@ -87,7 +89,8 @@ class Teardown(Operation):
             return self._retire(run, other, run.control("release", other))
         if not is_portable:
             return None
-        self.role, self.is_home_fenced = other, True
+        self.role = other
+        self.is_home_fenced = True
         return self.release
 
     def _retire(self, run: Run, role: Role, *works: Work) -> Next:

@@ -51,12 +51,15 @@ def check(draft: Draft, image_id: int) -> None:
     Raises:
         Failure: the guest's host reports it, or is about to report.
     """
-    call, stored, doubtful = draft.call, _load(draft, image_id), []
+    call = draft.call
+    stored = _load(draft, image_id)
+    doubtful = []
     for guest in stored:
         if (host := _real_host(call, guest)) is None:
             continue
         time, report = call.reader.observed.hosts.get(host.oid, (0, None))
-        domains, name = report["domains"] if report else None, f"one-{guest.vm}"
+        domains = report["domains"] if report else None
+        name = f"one-{guest.vm}"
         may_write = f"the guest of the deleted VM {guest.vm} may still write to it"
         if host.state == OFFLINE or (domains is None and host.template.get("ERROR")):
             call.warn(f"Image {image_id}: {may_write}, if host {host.oid} is running")

@@ -36,7 +36,8 @@ def check_mode(call: Call, vm: Vm) -> None:
 def check_local_copies(vm: Vm) -> None:
     """Refuse a new VM that asks for local copies of images whose disks cannot be files."""
     for disk in vm.spec.vectors("DISK"):
-        backend, mode = backends.of_disk(disk), (disk.get(_MODE) or vm.spec.get(_MODE)).lower()
+        backend = backends.of_disk(disk)
+        mode = (disk.get(_MODE) or vm.spec.get(_MODE)).lower()
         if backend.shares_volumes and not BY_TM_MAD.get(mode, backend).shares_volumes:
             raise not_supported(f"{_MODE} {mode} for the {backend.title} image {disk['IMAGE_ID']}")
 
@@ -69,7 +70,8 @@ def bind_disk(draft: Draft, vm: Vm, disk: MutableMapping[str, str], datastore: D
 
 def describe(call: Call, vm: Vm, disk: MutableMapping[str, str], datastore: Datastore) -> None:
     """Set the items that say what a DISK is in a system datastore."""
-    backend, image = backends.of_disk(disk), image_of(call, disk)
+    backend = backends.of_disk(disk)
+    image = image_of(call, disk)
     disk.pop("VOLUME_TYPE", None)
     if image and disk.get("FORMAT"):  # The former file of an imported disk may have had another.
         disk.update(FORMAT=image.format, DRIVER=image.format)
@@ -236,7 +238,8 @@ def image_of(call: Call, disk: Mapping[str, str]) -> Image | None:
 
 def reference(call: Call, disk: Mapping[str, str]) -> Disk:
     """Describe a bound DISK for its host."""
-    backend, image = backends.of_disk(disk), image_of(call, disk)
+    backend = backends.of_disk(disk)
+    image = image_of(call, disk)
     filesystem = "swap" if disk["TYPE"].lower() == "swap" else disk.get("FS", "")
     volume = Disk(
         name=file_name(disk),

@@ -158,7 +158,8 @@ def _status(call: Call) -> _Status:
 
 
 def _repeat(call: Call, state: Import, status: _Status) -> _Status:
-    vms, images = status.vms[:LINES_MAX], status.images[:LINES_MAX]
+    vms = status.vms[:LINES_MAX]
+    images = status.images[:LINES_MAX]
     with Draft(call) as draft:
         for oid in images:
             adoption.order(draft, call.load(Image, oid), state.front_ends)

@@ -24,7 +24,9 @@ from oned.resources.settings.vm_settings.defaults import SINGLES, VECTORS
 from oned.template import Template, Vector
 from oned.template.types import bare, is_off
 
-KVM, NETWORK, KVMRC = "vmm_exec_kvm.conf", "OpenNebulaNetwork.conf", "kvmrc"
+KVM = "vmm_exec_kvm.conf"
+NETWORK = "OpenNebulaNetwork.conf"
+KVMRC = "kvmrc"
 _OF_STORAGE = {name: path for it in backends.ALL for name, path in it.imports.files.items()}
 IN_ETC = {KVM: "vmm_exec"}
 IN_REMOTES = {NETWORK: "etc/vnm", KVMRC: "etc/vmm/kvm", **_OF_STORAGE}

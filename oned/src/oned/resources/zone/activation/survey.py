@@ -123,7 +123,8 @@ def run(call: Call, front_ends: Sequence[str], skipped: Collection[str]) -> Verd
 class _Survey:
     def __init__(self, call: Call, front_ends: Sequence[str], skipped: Collection[str]) -> None:
         self.verdict = Verdict()
-        self._call, self._skipped = call, skipped
+        self._call = call
+        self._skipped = skipped
         self._front_ends = [it for it in front_ends if it not in skipped]
         hosts = [Host.parse(str(body)) for (body,) in call.reader.rows(*_HOSTS())]
         self._all_hosts = [it for it in hosts if not it.read_only]
@@ -314,7 +315,8 @@ class _Survey:
         return dict(it.partition(" ")[::2] for it in self._said("disk"))
 
     def _check_settings(self) -> None:
-        call, hosts = self._call, self._all_hosts
+        call = self._call
+        hosts = self._all_hosts
         clusters = {it.cluster_id: call.view(Cluster, it.cluster_id) for it in hosts}
         for holder in (*clusters.values(), *hosts):
             command = f"one{holder.KIND.word} update {holder.oid}"

@@ -66,7 +66,8 @@ def _problems(call: Call, vm: Vm, targets: Mapping[str, str]) -> Iterator[str]:
         if "IMAGE_ID" not in given or target is None:
             continue
         image = call.view(Image, int(given["IMAGE_ID"]))
-        disk, owner = imported_disks.updated(given, image), basename(layer_names.disk_of(target))
+        disk = imported_disks.updated(given, image)
+        owner = basename(layer_names.disk_of(target))
         if imported_disks.is_plain_cdrom(disk):
             continue
         if imported_disks.was_link(disk) and owner in ("", name):

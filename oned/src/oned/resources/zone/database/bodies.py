@@ -59,7 +59,8 @@ def _bodies(call: Call, name: str, start: int, end: int) -> str:
     access.authorize(call)
     sql = f"SELECT oid, body FROM {_model(name).KIND.table} WHERE oid BETWEEN ? AND ? ORDER BY oid"  # noqa: S608
     call.reveal()
-    page, size = [], 0
+    page = []
+    size = 0
     with closing(call.reader.scan(sql, (start, end))) as found:
         for row in found:
             page.append(row)

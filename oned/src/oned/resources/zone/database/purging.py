@@ -132,7 +132,9 @@ class _Deletions:
 
 def done_vms(draft: Draft, period: Period, first: int, last: int) -> Batch:
     """Delete the VMs that ended in a period. A VM with many rows loses these first."""
-    call, deletions, count = draft.call, _Deletions(draft), 0
+    call = draft.call
+    deletions = _Deletions(draft)
+    count = 0
     vms, following = _vms(call, first, last)
     busy = {oid for (oid,) in call.reader.rows(*_BUSY(first, vms[-1][0]))} if vms else set()
     for oid in (oid for oid, is_done in vms if is_done and oid not in busy):

@@ -73,7 +73,8 @@ class _Change:
     """Collects fixes. Several may concern the same body, so bodies are stored at the end."""
 
     def __init__(self, call: Call) -> None:
-        self._call, self._draft = call, Draft(call)
+        self._call = call
+        self._draft = Draft(call)
         self._bodies: dict[tuple[str, int], etree._Element] = {}
         self._counters: dict[str, Statement] = {}
 

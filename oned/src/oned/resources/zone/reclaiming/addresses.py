@@ -32,7 +32,8 @@ _SEGMENT = ("VN_MAD", "BRIDGE", "PHYDEV", "VLAN_ID", "OUTER_VLAN_ID")
 
 def book(intake: Intake) -> None:
     """Lease the VM's addresses, and rewrite its NICs to the IDs of this zone."""
-    spec, router = intake.vm.spec, _join_router(intake)
+    spec = intake.vm.spec
+    router = _join_router(intake)
     for name in ("NIC", "NIC_ALIAS", "PCI", "NIC_DEFAULT"):
         nics = [dict(nic) for nic in spec.vectors(name)]
         for nic in nics:
@@ -60,7 +61,8 @@ def _find_groups(intake: Intake, nic: dict[str, str], *, are_needed: bool) -> No
 
 
 def _connect(intake: Intake, nic: dict[str, str], router: VirtualRouter | None) -> None:
-    vm, former_id = intake.vm, int(nic["NETWORK_ID"])
+    vm = intake.vm
+    former_id = int(nic["NETWORK_ID"])
     network = intake.find(Network, former_id) or intake.namesake(
         Network, former_id, intake.call.view(User, ONEADMIN)
     )
@@ -170,7 +172,8 @@ def _take(intake: Intake, network: Network, lease: Lease, holder: int) -> None:
         draft.put(shared_leases.ROWS, shared_leases.SharedLease(*key, count))
         return
     for other, shift in ranges.Overlaps(network.ranges).of(lease.range):
-        index, editor = lease.offset + shift, LeaseEditor.of(draft, network.oid, other)
+        index = lease.offset + shift
+        editor = LeaseEditor.of(draft, network.oid, other)
         current = editor.holder(index)
         claims = comparison.CLAIMS.drafted(
             draft, comparison.address_key(network.oid, other.id, index)
@@ -208,7 +211,8 @@ def _join_router(intake: Intake) -> VirtualRouter | None:
 
 def _add_to_router(intake: Intake, router: VirtualRouter, nic: Items) -> None:
     """Give a router a NIC that was attached later, perhaps in place of one with the same ID."""
-    draft, number = intake.draft, nic[interfaces.ROUTER_NIC_ID]
+    draft = intake.draft
+    number = nic[interfaces.ROUTER_NIC_ID]
     prefixes = (_FLOATING, "FLOATING_", filtering.GROUPS)
     new = {key: value for key, value in nic.items() if key.startswith(prefixes)}
     new = checks.given(new, without=(interfaces.ROUTER_NIC_ID, interfaces.UNCOUNTED))

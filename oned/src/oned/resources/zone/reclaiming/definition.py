@@ -25,7 +25,8 @@ from oned.template import Template, Vector
 
 def book(intake: Intake, former: Vm | None) -> None:
     """Put the record's version into the draft, in place of a ``former`` one that books nothing."""
-    draft, vm = intake.draft, intake.vm
+    draft = intake.draft
+    vm = intake.vm
     recorded_owner = vm.uid
     intake.set_owner(vm, "it")
     keeps_owner = vm.uid == recorded_owner
@@ -81,7 +82,8 @@ def _join_group(intake: Intake) -> None:
 
 def _schedule(intake: Intake, *, keeps_owner: bool) -> None:
     """Store the scheduled actions, except those that would run with another user's rights."""
-    vm, now = intake.vm, intake.call.now
+    vm = intake.vm
+    now = intake.call.now
     vm.sched_actions = set()
     for action in intake.record.schedules:
         has_user = keeps_owner if action.uid == OWNER else intake.same(User, action.uid)
@@ -100,8 +102,10 @@ def _schedule(intake: Intake, *, keeps_owner: bool) -> None:
 
 def _continue_history(intake: Intake, former: Vm | None) -> None:
     """End the database's history record where the recorded one begins. No time counts twice."""
-    draft, vm = intake.draft, intake.vm
-    old, new = former.record if former else None, vm.record
+    draft = intake.draft
+    vm = intake.vm
+    old = former.record if former else None
+    new = vm.record
     if new is None:
         if old:
             old.close(intake.call.now)

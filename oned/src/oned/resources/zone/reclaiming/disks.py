@@ -63,7 +63,9 @@ def _update(intake: Intake, recorded: Image) -> Image:
 
 def _register(intake: Intake, image: Image) -> Image:
     """Add an image under its former ID, which marks its volumes."""
-    draft, oid, former_owner = intake.draft, image.oid, image.uid
+    draft = intake.draft
+    oid = image.oid
+    former_owner = image.uid
     intake.note(f'image {oid} "{image.name}" is registered again')
     intake.set_owner(image, f"image {oid}")
     if image.uid != former_owner:

@@ -26,7 +26,9 @@ def choose_record(call: Call, difference: Difference, *, is_forced: bool) -> VmR
     Raises:
         Blocked: no version is known to be the right one.
     """
-    oid, record, stored = difference.vm, difference.record, call.peek(Vm, difference.vm)
+    oid = difference.vm
+    record = difference.record
+    stored = call.peek(Vm, difference.vm)
 
     def blocked(text: str) -> Blocked:
         return Blocked(oid, Obstacle(text))
@@ -81,10 +83,12 @@ def _follow_guest(call: Call, vm: Vm, difference: Difference) -> VmRecord | None
     """Build the record of a VM that has none, if its one guest runs unchanged on another host."""
     guests = [sighting for sighting in difference.sightings if sighting.domain]
     record = building.of(call, vm, applied=0)
-    version, home = contrast.Version.of(record), record.home
+    version = contrast.Version.of(record)
+    home = record.home
     if len(guests) != 1 or home is None or home.is_stored or home.booking or version.activity:
         return None
-    host, domain = call.peek(Host, guests[0].source.host_id), guests[0].domain
+    host = call.peek(Host, guests[0].source.host_id)
+    domain = guests[0].domain
     if host is None or domain is None or domain["halted"]:
         return None
     datastore = call.view(Datastore, home.ds_id)

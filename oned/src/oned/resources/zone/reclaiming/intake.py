@@ -23,7 +23,8 @@ from oned.resources.zone.restores import former_ids
 
 T = TypeVar("T", bound=PoolObject)
 
-_OWNER_BITS, _GROUP_BITS = 0o700, 0o070
+_OWNER_BITS = 0o700
+_GROUP_BITS = 0o070
 
 
 class Obstacle(NamedTuple):
@@ -82,7 +83,8 @@ class Intake:
 
     def same(self, model: type[T], oid: int) -> T | None:
         """Return the object with this ID, unless the ID now belongs to another one."""
-        current, recorded = self.call.peek(model, oid), self.reference(model, oid)
+        current = self.call.peek(model, oid)
+        recorded = self.reference(model, oid)
         if current is None or self.is_common(model, oid):
             return current
         has_owner = not model.KIND.per_owner or current.uname == recorded.uname
@@ -113,7 +115,8 @@ class Intake:
 
     def set_owner(self, owned: PoolObject, title: str) -> None:
         """Replace an unknown owner or group. What was shared with them is not passed on."""
-        user, group = self.heir(owned), self.call.peek(Group, owned.gid)
+        user = self.heir(owned)
+        group = self.call.peek(Group, owned.gid)
         if owned.lock:
             locker = user.oid if owned.lock.owner == owned.uid else ONEADMIN
             owned.lock = Lock(owned.lock.level, locker, owned.lock.time)
@@ -127,12 +130,15 @@ class Intake:
             group = self.call.view(Group, user.gid)
             self.note(f"{title} goes to group {group.name}: its group {owned.gname} is unknown")
             owned.permissions = Permissions(owned.permissions.mode & ~_GROUP_BITS)
-        owned.uid, owned.uname = user.oid, user.name
-        owned.gid, owned.gname = group.oid, group.name
+        owned.uid = user.oid
+        owned.uname = user.name
+        owned.gid = group.oid
+        owned.gname = group.name
 
     def require_datastore(self, oid: int) -> Datastore | None:
         """Return a datastore, or add an obstacle. It needs its former ID, which is in its paths."""
-        recorded, datastore = self.reference(Datastore, oid), self.same(Datastore, oid)
+        recorded = self.reference(Datastore, oid)
+        datastore = self.same(Datastore, oid)
         driver, path = (recorded.facts.get(name, "") for name in ("TM_MAD", "BASE_PATH"))
         if datastore and (
             self.is_common(Datastore, oid)

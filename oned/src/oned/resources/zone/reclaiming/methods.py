@@ -20,7 +20,8 @@ from oned.resources.zone.restores import differences, holds
 from oned.resources.zone.restores.differences import Difference
 from oned.resources.zone.restores.methods import authorize, build_element
 
-_FORCE, _DISMISS = "force", "dismiss"
+_FORCE = "force"
+_DISMISS = "dismiss"
 
 
 class Result(StrEnum):

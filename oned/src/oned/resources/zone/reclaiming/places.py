@@ -57,7 +57,9 @@ def locate(intake: Intake) -> list[Placement]:
         placements.append(place._replace(epoch=epoch))
     if stay := intake.vm.record:
         if host := _find_host(intake, stay.hid, stay.hostname):
-            stay.hid, stay.hostname, stay.cid = host.oid, host.name, host.cluster_id
+            stay.hid = host.oid
+            stay.hostname = host.name
+            stay.cid = host.cluster_id
         else:
             stay.hid, stay.cid = -1, _cluster_id(intake, stay.cid)
     return placements
@@ -92,7 +94,8 @@ def _take_port(intake: Intake, place: Placement) -> None:
 
 def book(intake: Intake, placements: list[Placement], sightings: Sequence[Sighting]) -> None:
     """Book the placements, even beyond a host's capacity, and order what brings the VM to rest."""
-    draft, vm = intake.draft, intake.vm
+    draft = intake.draft
+    vm = intake.vm
     running_on = {
         sighting.source.name
         for sighting in sightings
@@ -136,7 +139,8 @@ def _moved_files(intake: Intake, sightings: Sequence[Sighting]) -> list[str]:
 def _complete_move(intake: Intake, run: Run, operation: OpenOperation, files: list[str]) -> None:
     """End a move that has got further than its record. Aborting it would delete the last copy."""
     run.open = _renewed(run, operation)
-    move, home = engine.operation_of(run), run.placement(Role.HOME)
+    move = engine.operation_of(run)
+    home = run.placement(Role.HOME)
     if isinstance(move, Stop | Undeploy) and sources.has_compared(intake.call, home):
         intake.note(f"its operation {operation.kind} has ended: the storage host has its files")
         engine.conclude(run, move.complete(run, has_checkpoint=CHECKPOINT in files), move)
@@ -152,7 +156,8 @@ def _recover(intake: Intake, run: Run, operation: OpenOperation, running_on: set
 
     Repeating its step instead could stop a guest, or revert a disk a second time.
     """
-    vm, kind = run.vm, operation.kind
+    vm = run.vm
+    kind = operation.kind
     if kind not in KINDS:
         intake.block(f"upgrade the servers: they do not know its operation {kind}")
     elif kind in _NOT_RECORDED:

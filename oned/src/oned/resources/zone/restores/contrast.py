@@ -95,7 +95,8 @@ def _site(place: Placement | None) -> tuple[int, int, str] | None:
 
 def of_content(known: Version, later: Version) -> Iterator[str]:
     """Yield how the disks, snapshots, NICs, saved memory, console and owner differ."""
-    before, after = _parts(known.vm), _parts(later.vm)
+    before = _parts(known.vm)
+    after = _parts(later.vm)
     for name in before | after:
         if name not in before:
             yield f"it has gained {name}"
@@ -103,7 +104,8 @@ def of_content(known: Version, later: Version) -> Iterator[str]:
             yield f"it has lost {name}"
         elif before[name] != after[name]:
             yield f"{name} has changed"
-    old, new = known.home, later.home
+    old = known.home
+    new = later.home
     if old and new and _site(old) == _site(new) and old.port != new.port:
         yield "its console has another port"
     if known.vm.uname != later.vm.uname:  # The former owner must not get the new one's data.
@@ -166,7 +168,8 @@ def of_directory(expected: Version, directory: Directory, *, is_imported: bool) 
 
     In a zone that ``is_imported``, OpenNebula's leftovers look like snapshots and saved memory.
     """
-    vm, files = expected.vm, directory["files"]
+    vm = expected.vm
+    files = directory["files"]
     disk_ids = {drive.get("DISK_ID") for drive in _drives(vm)}
     for match in filter(None, map(_DISK_FILE.fullmatch, files)):
         if match[2] is None:

@@ -105,7 +105,8 @@ def ids(reader: Reader) -> list[int]:
 
 def save(draft: Draft, difference: Difference) -> None:
     """Store a difference, lock its VM, and hold what it uses. Repeating this changes nothing."""
-    oid, former = difference.vm, ROWS.drafted(draft, difference.vm)
+    oid = difference.vm
+    former = ROWS.drafted(draft, difference.vm)
     vm = draft.call.view(Vm, oid) if difference.is_managed else None
     has_ended = difference.kind is Kind.ENDED
     # What the database has booked for a VM needs no hold, unless the VM is about to lose it.
@@ -129,7 +130,8 @@ def save(draft: Draft, difference: Difference) -> None:
 def _mark(draft: Draft, vm: Vm, difference: Difference, own_lock: Lock | None) -> None:
     """Lock a VM, and say why. One that has ended stays unlocked, so that it can be terminated."""
     if difference.kind is Kind.ENDED:
-        vm.lock, verb = own_lock, "Listed"
+        vm.lock = own_lock
+        verb = "Listed"
     else:
         if difference.kind is Kind.MOVED:
             holds.keep_from_scheduler(draft, vm)

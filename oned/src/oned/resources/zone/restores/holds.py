@@ -22,7 +22,8 @@ RESTORED = "RESTORED"
 _BY_RESTORE = -2
 """The REQ_ID of a lock that a restore has set."""
 
-_USE, _MANAGE = 1, 2
+_USE = 1
+_MANAGE = 2
 
 
 def last_restored_id(reader: Reader) -> int | None:

@@ -48,7 +48,8 @@ class Judge:
     """Adds evidence about VMs to a draft, at most once for each VM."""
 
     def __init__(self, draft: Draft) -> None:
-        self._draft, self._call = draft, draft.call
+        self._draft = draft
+        self._call = draft.call
         restored = baseline.ROW.drafted(draft)
         assert restored is not None, "only a restored zone compares"
         self._baseline = restored
@@ -69,12 +70,14 @@ class Judge:
         if later.newest and (case.newest is None or later.newest > case.newest):
             case = replace(case, record=later.record, newest=later.newest)
             case = replace(case, is_terminated=later.is_terminated)
-        sightings, strangers = later.sightings or case.sightings, later.strangers or case.strangers
+        sightings = later.sightings or case.sightings
+        strangers = later.strangers or case.strangers
         self._decide(replace(case, sightings=sightings, strangers=strangers), known)
 
     def add_sighting(self, oid: int, sighting: Sighting) -> None:
         """Take in what a host or shared datastore has of a VM, which may be nothing."""
-        known, case = self._version(oid), self._case(oid)
+        known = self._version(oid)
+        case = self._case(oid)
         foreign = Sighting(sighting.source)
         if known:
             sighting, foreign = sighting.split(known.vm)
@@ -107,7 +110,8 @@ class Judge:
 
         ``is_complete`` says that no host was fenced or given up either.
         """
-        known, case = self._version(oid), self._case(oid)
+        known = self._version(oid)
+        case = self._case(oid)
         expected = Version.of(case.record) if case.record else known
         is_gone = expected is not None and self._is_gone(case, expected, is_known=bool(known))
         if is_gone and known:
@@ -169,7 +173,8 @@ class Judge:
 
     def _standing(self, known: Version, before: Standing, sighting: Sighting) -> Standing:
         """Return how far a sighting rules out that a silent host runs the VM, if all agrees."""
-        home, reader = known.home, self._call.reader
+        home = known.home
+        reader = self._call.reader
         if home is None or before is Standing.CONFIRMED:
             return before
         runs = sighting.domain is not None and sighting.is_on(home)
@@ -227,7 +232,8 @@ class Judge:
             name = known.vm.name
         elif case.record:
             name = case.record.vm().name
-        reasons, conflicts = _shortened(case.reasons), _shortened(case.conflicts)
+        reasons = _shortened(case.reasons)
+        conflicts = _shortened(case.conflicts)
         differences.save(
             self._draft, replace(case, name=name, reasons=reasons, conflicts=conflicts)
         )

@@ -103,7 +103,8 @@ def build_element(
 def _give_up(call: Call, oid: int, name: str) -> int:
     """Give up a source by its name, or a host by its ID. It is still compared if it answers."""
     authorize(call, oid)
-    hosts, backups = comparison.sources(call.reader), _backup_datastores(call)
+    hosts = comparison.sources(call.reader)
+    backups = _backup_datastores(call)
     by_id = {str(host.host_id): host.name for host in hosts if host.host_id >= 0}
     source = comparison.source(call.reader, name)
     if source is None and name not in backups and name in by_id:

@@ -111,7 +111,8 @@ def signs_of_host(host: str, output: str) -> list[str] | None:
 def _signs_of_servers(
     call: Call, endpoints: Sequence[str], answers: dict[str, Answer]
 ) -> list[str]:
-    own, status = zone_history.read(call.reader), call.servers.status()
+    own = zone_history.read(call.reader)
+    status = call.servers.status()
     members = status.configuration.members
     others = {it.endpoint for it in members if it.server_id != status.server_id}
     is_in_place = any(it.endpoint in endpoints for it in members)

@@ -78,7 +78,8 @@ def take(draft: Draft, future: Future, *, hold: bool = False) -> Findings:
 
     For ``hold``, see ``after_restore``.
     """
-    reader, found = draft.call.reader, Findings()
+    reader = draft.call.reader
+    found = Findings()
     last_ids = dict(future.counters)
     # An imported zone has done nothing on its hosts yet.
     imported = activation.read(reader)
@@ -133,7 +134,8 @@ def _open_comparison(draft: Draft, future: Future) -> None:
 
 def _take_later_data(draft: Draft, future: Future, found: Findings) -> None:
     """Store the differences that later copies show, and report all that are stored."""
-    call, judge = draft.call, Judge(draft)
+    call = draft.call
+    judge = Judge(draft)
     stored = set(differences.ids(call.reader))
     oids = future.evidence.keys() - (future.ended - _live(call.reader) - stored)
     for oid in sorted(oids):
@@ -149,7 +151,8 @@ def _take_later_data(draft: Draft, future: Future, found: Findings) -> None:
 
 
 def _report(call: Call, difference: Difference, found: Findings) -> None:
-    kind, record = difference.kind, difference.record
+    kind = difference.kind
+    record = difference.record
     if record and kind in (Kind.LATER, Kind.MOVED):
         (found.unknown if kind is Kind.LATER else found.moved).append(Footprint.of(record.vm()))
     elif kind is Kind.ENDED and (vm := call.peek(Vm, difference.vm)):

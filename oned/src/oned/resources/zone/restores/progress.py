@@ -24,11 +24,13 @@ BATCH_CHARACTERS = 64 * 1024
 
 def batches(by_vm: Mapping[int, Sighting]) -> Iterator[dict[int, Sighting]]:
     """Split sightings into the input of ``take_in``. There is at least one batch."""
-    batch, size = dict[int, Sighting](), 0
+    batch = dict[int, Sighting]()
+    size = 0
     for oid in sorted(by_vm):
         if len(batch) == BATCH or size > BATCH_CHARACTERS:
             yield batch
-            batch, size = {}, 0
+            batch = {}
+            size = 0
         batch[oid] = by_vm[oid]
         size += sum(len(piece) for entry in batch[oid].directories for piece in entry["record"])
     yield batch
@@ -62,7 +64,8 @@ def refresh(call: Call, batch: Mapping[int, Sighting]) -> None:
 
 def places_to_watch(call: Call, oid: int) -> set[str]:
     """Name the sources that have something of a differing VM, or that should have."""
-    difference, vm = differences.load(call.reader, oid), call.peek(Vm, oid)
+    difference = differences.load(call.reader, oid)
+    vm = call.peek(Vm, oid)
     if difference is None:
         return set()
     places = building.placements_of(call, vm) if vm else []

@@ -88,7 +88,8 @@ def needed(
 
 def _recorded_images(call: Call, record: VmRecord) -> Iterator[int]:
     for oid in record.images:
-        image, reference = call.peek(Image, oid), record.reference(Image.KIND, oid)
+        image = call.peek(Image, oid)
+        reference = record.reference(Image.KIND, oid)
         if image and reference and reference.facts["REGTIME"] == str(image.regtime):
             yield oid
 
@@ -113,7 +114,8 @@ def _addresses(call: Call, nic: Mapping[str, str]) -> Iterator[tuple[int, int, i
 
 def _networks(call: Call, nic: Mapping[str, str]) -> list[Network]:
     """Return a NIC's network. If the zone lacks it, return those with its name or bridge."""
-    name, bridge = nic.get("NETWORK", ""), nic.get("BRIDGE", "")
+    name = nic.get("NETWORK", "")
+    bridge = nic.get("BRIDGE", "")
     own = call.peek(Network, int(nic.get("NETWORK_ID", -1)))
     if own and own.name == name:
         return [own]
@@ -131,7 +133,8 @@ def change(
     With ``keeps_holds``, released addresses and images stay as if an administrator had held them.
     """
     for address in sorted({*before.addresses} ^ {*after.addresses}):
-        key, is_needed = comparison.address_key(*address), address in after.addresses
+        key = comparison.address_key(*address)
+        is_needed = address in after.addresses
         others = [oid for oid in comparison.CLAIMS.drafted(draft, key) or () if oid != vm_id]
         comparison.CLAIMS.put(draft, key, [*others, vm_id] if is_needed else others or None)
         if is_needed or not (others or keeps_holds):

@@ -93,7 +93,8 @@ _ROW = JsonRows(NAME, ColdStart)
 
 def read(reader: Reader) -> ColdStart:
     """Return the check of the current history. A row from a backup or a primary is ignored."""
-    stored, history = _ROW.get(reader), zone_history.read(reader)
+    stored = _ROW.get(reader)
+    history = zone_history.read(reader)
     return stored if stored and stored.history == history else ColdStart(history)
 
 
@@ -104,7 +105,8 @@ def note_account(call: Call, account: str) -> None:
 
 def open_check(call: Call, kept: int, account: str) -> None:
     """Record a cold start, with all hosts still to be asked."""
-    before, hosts = read(call.reader), tuple(original.hosts(call))
+    before = read(call.reader)
+    hosts = tuple(original.hosts(call))
     if before.evidence:
         return
     start = ColdStart(before.history, account, call.fresh[:8], kept, hosts, is_asking=bool(hosts))
@@ -115,7 +117,8 @@ def open_check(call: Call, kept: int, account: str) -> None:
 
 def note_slice(call: Call, text: str) -> None:
     """Judge the mark that the EndpointSlice had before this server wrote to it."""
-    start, mark = read(call.reader), Mark.parse(text)
+    start = read(call.reader)
+    mark = Mark.parse(text)
     if mark and (start.has_lost(mark) or zone_history.is_older(start.history, than=mark.history)):
         _store(call, replace(start, evidence=f"its EndpointSlice has seen entry {mark.applied}"))
 
@@ -126,7 +129,8 @@ def note_hosts(call: Call, outputs: Mapping[str, str], term: int) -> None:
     A deposed leader also meets terms above its ``term``, but cannot commit this change.
     """
     start = read(call.reader)
-    evidence, unasked = start.evidence, []
+    evidence = start.evidence
+    unasked = []
     for host in start.unasked:
         output = outputs.get(host, "")
         if not output.endswith("end\n"):
@@ -154,7 +158,9 @@ def begin_history(call: Call, future: Future) -> None:
     """Give a reverted zone a new history and a restore's precautions, in one entry."""
     if not read(call.reader).evidence:
         return
-    draft, nested, zone = Draft(call), call.again(), call.view(Zone, call.zone_id)
+    draft = Draft(call)
+    nested = call.again()
+    zone = call.view(Zone, call.zone_id)
     _ROW.put(draft, "", None)
     changes = [zone_history.reverted(call.reader, call.now, call.fresh[:8])]
     # A single server's copied database has had its precautions at startup.

@@ -60,7 +60,8 @@ class Sighting(Struct, omit_defaults=True):
 
     def opened(self, oid: int, cipher: AttributeCipher | None) -> tuple[Sighting, VmRecord | None]:
         """Return a copy without its sealed records, and the newest of them."""
-        records, unreadable = [], ""
+        records = []
+        unreadable = ""
         for directory in self.directories:
             if sealed := "".join(directory["record"]):
                 try:
@@ -82,7 +83,8 @@ class Sighting(Struct, omit_defaults=True):
 
     def split(self, vm: Vm) -> tuple[Sighting, Sighting]:
         """Separate what belongs to a VM from what belongs to another one with the same ID."""
-        own, foreign = Sighting(self.source), Sighting(self.source)
+        own = Sighting(self.source)
+        foreign = Sighting(self.source)
         for directory in self.directories:
             is_own = directory["subject"] in ("", subject_of(vm))
             (own if is_own else foreign).directories.append(directory)

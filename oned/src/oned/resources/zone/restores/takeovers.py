@@ -39,7 +39,8 @@ def note_refusal(call: Call, host: str, successor: str) -> None:
 
 def ask_successor(call: Call) -> None:
     """Make the zone inactive if the zone that the host has named is active at that URL."""
-    word, own = takeover.read(call.reader), zone_history.read(call.reader)
+    word = takeover.read(call.reader)
+    own = zone_history.read(call.reader)
     if word is None or not word.endpoint or word.history == own:
         return
     _, answers = original.ask(call, {}, [word.endpoint])

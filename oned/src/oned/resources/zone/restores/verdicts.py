@@ -22,7 +22,9 @@ class Verdicts:
     """Reads a draft, and changes nothing. A verdict without reasons means that the VM agrees."""
 
     def __init__(self, draft: Draft, restored: baseline.Baseline) -> None:
-        self._draft, self._call, self._baseline = draft, draft.call, restored
+        self._draft = draft
+        self._call = draft.call
+        self._baseline = restored
         self._is_imported = activation.read(draft.call.reader) is not None
 
     def of_known(self, case: Difference, known: Version) -> Difference:
@@ -31,7 +33,9 @@ class Verdicts:
             runs = tuple(f"a guest still runs on {name}" for name in case.running_on)
             reasons = ("it was terminated", *runs)
             return replace(case, kind=Kind.ENDED, reasons=reasons, conflicts=runs)
-        moves, changes, steps = list[str](), list[str](), list[str]()
+        moves = list[str]()
+        changes = list[str]()
+        steps = list[str]()
         expected = known
         if case.record:
             expected = Version.of(case.record)

@@ -63,7 +63,8 @@ class Archived(NamedTuple):
 
 def begun(primary: Reader, position: Standby) -> Standby:
     """Complete the first position of a standby, whose tables are still the primary's."""
-    admin, zone = User.load(primary, ONEADMIN), Zone.load(primary, membership.zone_id(primary))
+    admin = User.load(primary, ONEADMIN)
+    zone = Zone.load(primary, membership.zone_id(primary))
     assert admin is not None
     assert zone is not None
     return replace(position, admin=str(admin.row()[2]), endpoint=zone.template.get("ENDPOINT"))
@@ -71,7 +72,8 @@ def begun(primary: Reader, position: Standby) -> Standby:
 
 def advanced(after: Standby, entries: Sequence[Archived]) -> Standby:
     """Return the position after these entries."""
-    last, time_us = entries[-1], after.time_us
+    last = entries[-1]
+    time_us = after.time_us
     for stamp in (each.time_us for each in entries if each.time_us):
         # A time that is far beyond a later entry's came from a wrong clock.
         time_us = stamp if is_future(time_us / 1e6, stamp / 1e6) else max(time_us, stamp)
@@ -101,7 +103,9 @@ class _Replay:
     """Keeps the standby's own servers, role and administrator, and notes the primary's."""
 
     def __init__(self, draft: Draft, position: Standby) -> None:
-        self.draft, self.position, self._call = draft, position, draft.call
+        self.draft = draft
+        self.position = position
+        self._call = draft.call
         self._zone_id = draft.call.zone_id
 
     def adapted(self, statements: Sequence[Statement]) -> list[Statement]:
@@ -130,21 +134,26 @@ class _Replay:
         return rows.foreign(table, statement.sql)(*values)
 
     def _own_zone(self, body: Value) -> Value:
-        call, zone = self._call, Zone.parse(str(body))
+        call = self._call
+        zone = Zone.parse(str(body))
         copy = activation.inactive_copy(call.reader)
         assert copy is not None
         self.draft.put(attributes.ROWS, replace(copy, endpoints=copies.endpoints_of(zone)).row())
         self.position = replace(self.position, endpoint=zone.template.get("ENDPOINT"))
         own = call.view(Zone, call.zone_id)
-        zone.servers, zone.state = own.servers, own.state
+        zone.servers = own.servers
+        zone.state = own.state
         zone.template.set("ENDPOINT", own.template.get("ENDPOINT"))
         return zone.row()[2]
 
     def _own_admin(self, body: Value) -> Value:
         """The standby's servers and its operator log in with the password of their own one_auth."""
         self.position = replace(self.position, admin=str(body))
-        user, own = User.parse(str(body)), self._call.view(User, ONEADMIN)
-        user.password, user.driver, user.enabled = own.password, own.driver, own.enabled
+        user = User.parse(str(body))
+        own = self._call.view(User, ONEADMIN)
+        user.password = own.password
+        user.driver = own.driver
+        user.enabled = own.enabled
         return user.row()[2]
 
 

@@ -110,7 +110,8 @@ def _promote(call: Call, oid: int, given: str) -> str:
             return _answer(["It was promoted earlier"])
         raise action_error("Nothing was changed: this zone is not a standby")
     archive = ask_archive(call)
-    position, copy = standby.read(call.reader), activation.inactive_copy(call.reader)
+    position = standby.read(call.reader)
+    copy = activation.inactive_copy(call.reader)
     assert position is not None
     assert copy is not None
     if position.is_partial:
@@ -130,7 +131,8 @@ def _promote(call: Call, oid: int, given: str) -> str:
             f"Nothing was changed: {copies.summary(found.signs)}. Run 'onezone handover {oid}' on"
             " the primary, or stop it. To take its hosts while it runs, use --force"
         )
-    draft, notes = Draft(call), [_position(call, position), *_key_problems(call)]
+    draft = Draft(call)
+    notes = [_position(call, position), *_key_problems(call)]
     draft.put(attributes.ROWS, replace(position, is_promoted=True, admin=None).row())
     copies.put_active(draft, copy, found.unasked)
     if found.unasked:

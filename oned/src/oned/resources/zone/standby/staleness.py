@@ -31,7 +31,8 @@ def measure(call: Call, primary: Findings, archive: ArchiveState) -> tuple[int, 
         if (it["history"] or "").endswith(rebuild)
     ]
     applied, interval = max(told, default=(0, 0))
-    allowed, waited = max(interval, 0) + UPLOAD_SECONDS, 0
+    allowed = max(interval, 0) + UPLOAD_SECONDS
+    waited = 0
     if applied and not archive["error"]:  # also once it has arrived: this decision is repeated
         waited = min(allowed, WAIT_SECONDS_MAX)
         archive = ask_archive(call, index=applied, seconds=waited)

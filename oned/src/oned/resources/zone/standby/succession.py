@@ -23,7 +23,8 @@ from oned.model.zones import Zone
 
 def take_place(draft: Draft, position: Standby) -> list[Statement]:
     """Return the statements that end a promotion's entry. Only a federated zone has any."""
-    call, statements = draft.call, []
+    call = draft.call
+    statements = []
     if call.membership.epoch is None:
         draft.delete(attributes.ROWS, standby.ENDPOINT)
         return []

@@ -21,7 +21,8 @@ async def image(
 ) -> None:
     """Fetch an image and its snapshots, unless it is here. With ``layers``, it is converted."""
     system, (directory, name) = attempt.system, split(path)
-    scratch, snapshots = f"{path}.part-fetch", snapshot_files.directory(name)
+    scratch = f"{path}.part-fetch"
+    snapshots = snapshot_files.directory(name)
     if not await system.exists(path):
         host = await _holder(attempt, path, front_ends)
         has_snapshots = await system.exists(snapshot_files.directory(path), host)
@@ -63,7 +64,8 @@ async def _holder(attempt: Attempt, path: str, hosts: Sequence[str]) -> str:
 
 
 async def _copy(attempt: Attempt, source: Location, names: list[str], scratch: str) -> None:
-    system, leftovers = attempt.system, attempt.system.facet(OPENNEBULA)
+    system = attempt.system
+    leftovers = attempt.system.facet(OPENNEBULA)
     await attempt.check()
     await system.remove(scratch)
     await system.make_directory(scratch)

@@ -55,8 +55,13 @@ class Chain:
         entry: str = "",
         source: str = "",
     ) -> None:
-        self._attempt, self._system, self._guest = attempt, attempt.system, guest
-        self._path, self._base, self._entry, self._source = path, base, entry, source or base
+        self._attempt = attempt
+        self._system = attempt.system
+        self._guest = guest
+        self._path = path
+        self._base = base
+        self._entry = entry
+        self._source = source or base
         self._directory = snapshot_files.directory(path)
         self._qemu = attempt.system.facet(DISK_FILES)
         self._leftovers = attempt.system.facet(OPENNEBULA)
@@ -132,7 +137,8 @@ class Chain:
 
     async def _check_own(self, layers: list[str]) -> None:
         """Links may lead to the files of other disks."""
-        own, directory = await self._own_name(self._path), await self._own_name(self._directory)
+        own = await self._own_name(self._path)
+        directory = await self._own_name(self._directory)
         for layer in layers:
             if layer != own and dirname(layer) != directory:
                 raise Failed(
@@ -162,7 +168,8 @@ class Chain:
         lower, base = await self._below(layer)
         if not lower:
             return
-        attempt, info = self._attempt, await self._qemu.describe(layer, "qcow2")
+        attempt = self._attempt
+        info = await self._qemu.describe(layer, "qcow2")
         if info.internal and is_top:
             raise Failed(
                 f"{self._path} has disk snapshots and the system snapshot {min(info.internal)},"

@@ -25,7 +25,8 @@ async def is_link(system: System, path: str) -> bool:
 
 async def check(system: System, machine: Machine, disk: Disk) -> None:
     """Raise ``Failed`` unless the file is what the order takes it for."""
-    path, source = f"{machine['directory']}/{disk['name']}", disk["source"]
+    path = f"{machine['directory']}/{disk['name']}"
+    source = disk["source"]
     if is_device(real := await system.real_path(path)):
         raise Failed(
             f"{path} should be a file, but is a link to {real}. Shut the guest down, and replace"
@@ -50,7 +51,8 @@ async def check(system: System, machine: Machine, disk: Disk) -> None:
 
 async def renew(attempt: Attempt, machine: Machine, disk: Disk) -> None:
     """OpenNebula links to the image's top layer, whose name a later snapshot may get."""
-    system, link = attempt.system, f"{machine['directory']}/{disk['name']}"
+    system = attempt.system
+    link = f"{machine['directory']}/{disk['name']}"
     if await system.exists(link) and not await is_link(system, link):
         return  # the copy of a CD-ROM
     await attempt.check()

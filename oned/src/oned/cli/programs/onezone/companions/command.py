@@ -39,7 +39,8 @@ def configure(
     Raises:
         OnedError: a file cannot be read or edited, or serveradmin's password is unknown.
     """
-    etc, keys = default_path().parent, key_directory()
+    etc = default_path().parent
+    keys = key_directory()
     for directory in (etc, keys.parent):
         if not os.access(directory, os.W_OK):
             raise CommandError(f"{directory} is missing or cannot be written: run this as root")
@@ -119,7 +120,8 @@ def _text(path: Path) -> str:
 
 def _files(program: Program, zone: Zone, etc: Path) -> dict[str, str]:
     """Return the text of a program's files in ``etc``."""
-    conf, env = etc / f"{program.stem}.conf", etc / f"{program.stem}.env"
+    conf = etc / f"{program.stem}.conf"
+    env = etc / f"{program.stem}.env"
     wanted = {k: v for k, v in program.defaults().items() if k not in zone.settings[program.stem]}
     wanted |= program.settings(zone)
     files = {conf.name: yaml_text.with_settings(_text(conf), wanted, str(conf))}

@@ -15,7 +15,8 @@ from oned.resources.datastores.backends.interface import Settings
 from oned.template import types
 from oned.template.schema import Schema
 
-_PORT, _PORT_MAX = 6789, 65535
+_PORT = 6789
+_PORT_MAX = 65535
 _NAME = r"\w[\w.-]{0,63}"
 _WORD = types.Pattern(_NAME, "up to 64 letters, digits and _.-")
 _PATH = types.Pattern(r"/[\w./+-]{1,255}", "the absolute path of a file on the hosts")
@@ -100,5 +101,6 @@ def location(datastore: Settings, name: str) -> Location:
 
 
 def is_same_cluster(one: Settings, other: Settings) -> bool:
-    first, second = connection(one), connection(other)
+    first = connection(one)
+    second = connection(other)
     return (set(first["monitors"]), first["config"]) == (set(second["monitors"]), second["config"])

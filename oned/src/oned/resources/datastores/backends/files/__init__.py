@@ -81,7 +81,8 @@ class FileBackend(Backend):
             order["snapshots"] = snapshots
 
     def add_source(self, node: etree._Element, machine: Machine, disk: Disk) -> None:
-        path, image = f"{machine['directory']}/{disk['name']}", disk["source"]
+        path = f"{machine['directory']}/{disk['name']}"
+        image = disk["source"]
         kind = disk.get("kind")
         node.set("type", "file")
         etree.SubElement(node, "source", file=image["path"] if image and kind == "link" else path)

@@ -57,7 +57,8 @@ def _parse(lines: Sequence[str]) -> Listing:
     for fields in (it.split("/") for it in lines):
         if len(fields) == _FIELDS:
             group, name, flags, pool = fields
-            is_active, is_open = flags[4:5] != "-", flags[5:6] == "o"
+            is_active = flags[4:5] != "-"
+            is_open = flags[5:6] == "o"
             found[f"{group}/{name.strip('[]')}"] = _Lv(
                 pool and f"{group}/{pool}", is_active, is_open
             )

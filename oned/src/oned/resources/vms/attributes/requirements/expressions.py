@@ -72,7 +72,9 @@ def _term(tokens: deque[str]) -> Requirement:
         if (last := _next(tokens)) != ")":
             raise ExpressionError(f"unexpected {last}")
         return inner
-    name, sign, value = _operand(first).upper(), _next(tokens), _operand(_next(tokens))
+    name = _operand(first).upper()
+    sign = _next(tokens)
+    value = _operand(_next(tokens))
     if sign not in ("=", "!=", "@>", *_ORDER):
         raise ExpressionError(f"unexpected {sign}")
     return _comparison(name, sign, value)

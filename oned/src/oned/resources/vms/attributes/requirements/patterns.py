@@ -73,8 +73,11 @@ class Pattern:
         if self._pieces:
             budget.spend(len(self._pieces))
             return _has_pieces(text, self._pieces)
-        items, item, at = self._items, 0, 0
-        after_star, star_end = 0, 0
+        items = self._items
+        item = 0
+        at = 0
+        after_star = 0
+        star_end = 0
         budget.spend(len(items))
         while at < len(text):
             wanted = items[item] if item < len(items) else _Class(())
@@ -82,10 +85,12 @@ class Pattern:
                 item = after_star = item + 1
                 star_end = at
             elif wanted.accepts(text[at], budget):
-                item, at = item + 1, at + 1
+                item = item + 1
+                at = at + 1
             elif after_star:  # only the last star ever needs to take more
                 star_end += 1
-                item, at = after_star, star_end
+                item = after_star
+                at = star_end
             else:
                 return False
         return not any(items[item:])
@@ -95,7 +100,8 @@ def _has_pieces(text: str, pieces: list[str]) -> bool:
     """Whether the text consists of these pieces with anything between them."""
     if len(pieces) == 1:
         return text == pieces[0]
-    at, end = len(pieces[0]), len(text) - len(pieces[-1])
+    at = len(pieces[0])
+    end = len(text) - len(pieces[-1])
     if at > end or not (text.startswith(pieces[0]) and text.endswith(pieces[-1])):
         return False
     for piece in pieces[1:-1]:
@@ -108,7 +114,8 @@ def _has_pieces(text: str, pieces: list[str]) -> bool:
 def _parse(text: str) -> list[_Class | None]:
     """Return the items of a pattern, with None for a star."""
     items: list[_Class | None] = []
-    at, may_close = 0, True
+    at = 0
+    may_close = True
     while at < len(text):
         if text[at] in "*?":
             items.append(None if text[at] == "*" else _ANY)

@@ -41,7 +41,8 @@ def make(draft: Draft, vm: Vm, host: Host, former: str = "", *, keeps_memory: bo
     """
     if not is_needed(vm):
         return ""
-    rows, fixed = draft.find(BOOKINGS, host_id=host.oid), _fixed(vm, former, keeps_memory)
+    rows = draft.find(BOOKINGS, host_id=host.oid)
+    fixed = _fixed(vm, former, keeps_memory)
     try:
         return _fit(draft.call, vm, host, rows, fixed).to_json()
     except fitting.NoFit as reason:
@@ -53,7 +54,8 @@ def make(draft: Draft, vm: Vm, host: Host, former: str = "", *, keeps_memory: bo
 
 def refusals(call: Call, vm: Vm, former: str, *, keeps_memory: bool) -> Callable[[Host], str]:
     """Build the scheduler's test, which says why a host does not suit a VM. See ``make``."""
-    is_pinned, needs_booking = numa.is_pinned(vm), is_needed(vm)
+    is_pinned = numa.is_pinned(vm)
+    needs_booking = is_needed(vm)
 
     def refusal(host: Host) -> str:
         cluster = call.view(Cluster, host.cluster_id)
@@ -86,7 +88,8 @@ def _fixed(vm: Vm, former: str, keeps_memory: bool) -> Booking | None:
 def _fit(
     call: Call, vm: Vm, host: Host, rows: Iterable[BookingRow], fixed: Booking | None
 ) -> Booking:
-    others, wanted = {row.vm: row for row in rows}, numa.topology(vm)
+    others = {row.vm: row for row in rows}
+    wanted = numa.topology(vm)
     own = Booking.parse(others.pop(vm.oid).body if vm.oid in others else "")
     settings = Settings.read(host.template, call.view(Cluster, host.cluster_id).template)
     if host.vm_mad == DUMMY and not settings.filters:  # It has no device of its own to protect.

@@ -128,7 +128,8 @@ def _choose_cpus(host: Occupancy, node: Node, wanted: Topology, count: int) -> l
 
 def _usable(host: Occupancy, node: Node, policy: str) -> list[list[int]]:
     """The CPUs of each core that a VM with this policy may take."""
-    cores, is_isolated = node["cores"], host.settings.is_isolated
+    cores = node["cores"]
+    is_isolated = host.settings.is_isolated
     if policy == "NONE":
         return [[cpu for cpu in core if not is_isolated(cpu)] for core in cores]
     if policy == "CORE":

@@ -60,7 +60,9 @@ def resolve(vm: Vm) -> None:
         raise internal_error("NUMA_NODE needs a TOPOLOGY with PIN_POLICY = THREAD, CORE or SHARED")
     if "TOPOLOGY" not in vm.spec:
         return
-    wanted, vcpus, memory_mb = topology(vm), hardware.vcpus(vm), int(vm.spec.get("MEMORY"))
+    wanted = topology(vm)
+    vcpus = hardware.vcpus(vm)
+    memory_mb = int(vm.spec.get("MEMORY"))
     sockets = 1
     if is_pinned(vm):
         if wanted.affinity >= 0:
@@ -98,7 +100,8 @@ def show(vm: Vm, booked: Sequence[Cell]) -> None:
 
 def _complete_topology(vm: Vm, default_sockets: int) -> int:
     """Derive the missing numbers now, so that the guest sees the same CPU on every host."""
-    items, vcpus = hardware.section(vm, "TOPOLOGY"), hardware.vcpus(vm)
+    items = hardware.section(vm, "TOPOLOGY")
+    vcpus = hardware.vcpus(vm)
     sockets, cores, threads = (int(items.get(key, 0)) for key in attributes.TOPOLOGY)
     sockets = sockets or (1 if vcpus % default_sockets else default_sockets)
     if cores and not threads:

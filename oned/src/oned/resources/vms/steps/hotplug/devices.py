@@ -93,7 +93,8 @@ def remove_pci(draft: Draft, vm: Vm, number: int) -> None:
 
 def update_nic(vm: Vm, number: int, items: Mapping[str, str]) -> None:
     """Set items of a NIC. Empty ones are removed."""
-    found, device = vm.spec.vectors("NIC"), get(vm, "NIC", number)
+    found = vm.spec.vectors("NIC")
+    device = get(vm, "NIC", number)
     vm.spec.remove("NIC")
     for nic in found:
         vm.spec.add("NIC", Vector(checks.given({**nic, **items})) if nic == device else nic)
@@ -154,7 +155,9 @@ def _list_aliases(vm: Vm, parent_id: str) -> None:
 
 
 def _add(draft: Draft, vm: Vm, name: Name, device: dict[str, str], given: Vector) -> None:
-    call, layout, old = draft.call, bus_addresses.current(vm), Template.stored(vm.spec)
+    call = draft.call
+    layout = bus_addresses.current(vm)
+    old = Template.stored(vm.spec)
     vm.spec.add(name, Vector(device))
     if name != "DISK" and "NIC_ID" in device:
         context.add_nic(draft, vm, device)
@@ -167,7 +170,9 @@ def _add(draft: Draft, vm: Vm, name: Name, device: dict[str, str], given: Vector
 
 
 def _remove(call: Call, vm: Vm, name: Name, number: int) -> Vector:
-    device, found, layout = get(vm, name, number), vm.spec.vectors(name), bus_addresses.current(vm)
+    device = get(vm, name, number)
+    found = vm.spec.vectors(name)
+    layout = bus_addresses.current(vm)
     vm.spec.remove(name)
     for other in found:
         if other != device:
@@ -202,7 +207,8 @@ def _check_cluster(vm: Vm, device: Mapping[str, str], subject: str) -> None:
 def check_space(call: Call, vm: Vm, disk: Mapping[str, str], datastore: Datastore) -> None:
     if reason := volumes.lack_of_space([disk], datastore):
         raise action_error(reason, attribute="DISK/SIZE")
-    host, needed = call.load(Host, vm.current_history.hid), volumes.host_mb([disk], datastore)
+    host = call.load(Host, vm.current_history.hid)
+    needed = volumes.host_mb([disk], datastore)
     if host.share["MAX_DISK"] and needed > host.free.disk_mb:
         raise action_error(
             f"Not enough space on host [{host.oid}]: the disk needs {needed} MB,"

@@ -31,7 +31,9 @@ def volume(
 
 
 def disk(run: Run, action: _Action, disk_id: int) -> Hotplug:
-    vm, machine, layout = run.vm, work.machine(run.call, run.vm), bus_addresses.layout(run.vm)
+    vm = run.vm
+    machine = work.machine(run.call, run.vm)
+    layout = bus_addresses.layout(run.vm)
     drive = work.drive(run.call, devices.get(vm, "DISK", disk_id))
     drive = drive._replace(disk=Defaults(run.call, vm).complete_disk(drive.disk))
     is_scsi = disks.bus(vm, drive.disk) == "scsi"
@@ -45,7 +47,8 @@ def disk(run: Run, action: _Action, disk_id: int) -> Hotplug:
 
 
 def nic(run: Run, action: _Action, nic_id: int) -> Hotplug:
-    vm, device = run.vm, devices.get(run.vm, "NIC", nic_id)
+    vm = run.vm
+    device = devices.get(run.vm, "NIC", nic_id)
     return Hotplug(
         action=action,
         machine=work.machine(run.call, vm),
@@ -57,7 +60,8 @@ def nic(run: Run, action: _Action, nic_id: int) -> Hotplug:
 
 def context(run: Run) -> ChangeContext:
     """Secrets stay encrypted, because the order is stored."""
-    vm, machine = run.vm, work.machine(run.call, run.vm)
+    vm = run.vm
+    machine = work.machine(run.call, run.vm)
     variables = hardware.section(vm, "CONTEXT")
     drive = device_xml.context_drive(variables)
     return ChangeContext(

@@ -70,7 +70,8 @@ def check_target(
 
 def check_hypervisor(vm: Vm, host: Host, *, keeps_memory: bool) -> None:
     """A guest can change between KVM and emulation when it boots. A dummy host has no disks."""
-    old, new = vm.current_history.vm_mad, host.vm_mad
+    old = vm.current_history.vm_mad
+    new = host.vm_mad
     if old != new and (keeps_memory or DUMMY in (old, new)):
         hint = "" if DUMMY in (old, new) else ", unless the VM is powered off"
         raise action_error(

@@ -34,10 +34,12 @@ class Move(Operation):
 
     def reserve(self, run: Run, *, keeps_memory: bool) -> None:
         """Check the target, and book the VM there."""
-        call, vm = run.call, run.vm
+        call = run.call
+        vm = run.vm
         if self.datastore_id == -1:
             self.datastore_id = vm.current_history.ds_id
-        host, datastore = call.load(Host, self.host_id), call.load(Datastore, self.datastore_id)
+        host = call.load(Host, self.host_id)
+        datastore = call.load(Datastore, self.datastore_id)
         checks.check_target(call, vm, host, datastore, keeps_memory=keeps_memory)
         checks.check_hypervisor(vm, host, keeps_memory=keeps_memory)
         if keeps_memory:
