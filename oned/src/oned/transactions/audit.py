@@ -1,7 +1,9 @@
-"""Makes audit records. A change carries its own; a call that changes nothing gets a *note*.
+"""Creates audit records.
 
-A note goes to this server's log at once, and waits in memory for ``oned.api.auditor`` to store it.
-So making one never waits, and never fails.
+The record of a change is stored in the same transaction as the change. A call that changes nothing,
+such as a login or a refused write, gets a *note*: a record that is written to this server's log
+file at once, and waits in memory until ``oned.api.auditor`` stores it. So creating a note never
+blocks and never fails.
 """
 
 from __future__ import annotations
@@ -30,7 +32,7 @@ from oned.telemetry import logs
 from oned.transactions.database import ReplicatedDatabase
 
 WAITING_MAX = 4096
-"""Notes that wait for a leader. Further ones reach only the log, and are counted."""
+"""The most notes that may wait for a leader. Further ones are only logged and counted."""
 
 REPORT = "report"
 """The decision that queues the hooks of a call which has changed nothing. It needs no record."""
@@ -63,7 +65,12 @@ class Audit:
     def add(
         self, call: Call, method: Method, arguments: list[Any], peek: Peek, *, is_read_only: bool
     ) -> Record | None:
-        """Extend a change by its record. Return it instead if only the log can take it."""
+        """Append the call's audit record to ``call.changes``, if the call needs one.
+
+        Returns:
+            The record, for the caller to write to the log file, if the audit table cannot take it
+                because the zone's level is too low or the zone is a standby. Otherwise None.
+        """
         if not (call.changes and self.is_enabled and (deed := call.deed or _deed(call, method))):
             return None
         record = describing.describe(
@@ -81,7 +88,10 @@ class Audit:
         return None
 
     def _stays_standby(self, method: Method) -> bool:
-        """A standby has its primary's records, so it has no IDs for its own."""
+        """Return True if the zone is a standby and ``method`` does not promote it.
+
+        A standby copies its primary's audit records, so it has no IDs for records of its own.
+        """
         is_standby = standby.read(self._database.reader) is not None
         return is_standby and method.name != "one.zone.promote"
 
@@ -123,7 +133,8 @@ class Audit:
         self, caller: Caller, method: Method, arguments: Sequence[Any] = (), *, error: str = ""
     ) -> None:
         """Record a call that changed no table, such as the read of a secret."""
-        # An administrator must not hide one kind of read behind many of another.
+        # Each of an administrator's methods has its own rate limit, so that many reads of one kind
+        # cannot hide a read of another.
         kind = "refusals" if error else method.name if caller.is_admin else "other calls"
         if self._admits(Source(kind, caller.uid, caller.gid, caller.uname)):
             self._keep(caller, method, arguments, error)
@@ -141,12 +152,14 @@ class Audit:
             self._keep(_ZONE, _LEFT_OUT, ("only in the log", count), "")
 
     def _admits(self, source: Source) -> bool:
+        """Count a note against its source's rate limit, and return True if it may be recorded."""
         if not self.is_enabled:
             return False
         self.count_omitted()
         return self._rates.admit(source)
 
     def _keep(self, caller: Caller, method: Method, arguments: Sequence[Any], error: str) -> None:
+        """Build a note, write it to the log file, and queue it for storage if there is room."""
         now = int(self._sources.wall())
         owner = partial(self._owner, lambda *_: None)
         record = describing.describe(caller, method, arguments, now=now, owner=owner, error=error)
@@ -157,12 +170,15 @@ class Audit:
             self._unstored += 1
 
     def _owner(self, peek: Peek, kind: Kind, oid: int) -> int:
-        """Take the owner from the row that the decision has read, as nearly all do."""
-        found = peek(kind.rows.select_one, oid)
-        if found is None:
+        """Return the ID of the user who owns an object, or ``NOBODY`` if that is unknown.
+
+        ``peek`` is tried before the database, because most calls have already read the row.
+        """
+        rows = peek(kind.rows.select_one, oid)
+        if rows is None:
             with suppress(StorageError):
-                found = self._database.reader.rows(kind.rows.select_one, (oid,))
-        return int(found[0][3]) if found else NOBODY
+                rows = self._database.reader.rows(kind.rows.select_one, (oid,))
+        return int(rows[0][3]) if rows else NOBODY
 
 
 def _deed(call: Call, method: Method) -> Deed | None:
@@ -176,4 +192,4 @@ def _deed(call: Call, method: Method) -> Deed | None:
 
 def log(found: Sequence[Record]) -> None:
     """Write records to this server's log."""
-    logs.write_json("audit", [records.line(records.shown(each)) for each in found])
+    logs.write_json("audit", [records.line(records.shown(record)) for record in found])
