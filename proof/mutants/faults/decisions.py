@@ -36,7 +36,7 @@ MUTANTS = (
     Mutant(
         "absence-not-tracked",
         "A decision also rests on what it did not find, such as a free name.",
-        (Edit(FACTS, "self.rest_on(rows.read(", "answer and self.rest_on(rows.read("),),
+        (Edit(FACTS, "self.depend_on(rows.read(", "answer and self.depend_on(rows.read("),),
         runs=f"{_TEST}a_rename_waits_for_a_name_that_it_did_not_find",
     ),
     Mutant(
@@ -54,7 +54,7 @@ MUTANTS = (
     Mutant(
         "only-the-main-object-tracked",
         "No method chooses locks: every row that it reads counts.",
-        (Edit(FACTS, "self.rest_on(rows.read(", "self._answers or self.rest_on(rows.read("),),
+        (Edit(FACTS, "self.depend_on(rows.read(", "self._answers or self.depend_on(rows.read("),),
         runs=f"{_TEST}a_rename_waits_for_a_name_that_it_did_not_find",
     ),
     Mutant(

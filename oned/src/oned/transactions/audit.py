@@ -23,7 +23,7 @@ from oned.model.accounts import users
 from oned.model.audit import describing, records
 from oned.model.audit.rates import Rates, Source
 from oned.model.audit.records import NOBODY, RECORDS, Record
-from oned.model.calls.call import Call, Deed
+from oned.model.calls.call import AuditEvent, Call
 from oned.model.calls.failures import Code, Failure, FailureKind
 from oned.model.calls.registry import Method, integer, string
 from oned.model.pools import objects
@@ -71,16 +71,20 @@ class Audit:
             The record, for the caller to write to the log file, if the audit table cannot take it
                 because the zone's level is too low or the zone is a standby. Otherwise None.
         """
-        if not (call.changes and self.is_enabled and (deed := call.deed or _deed(call, method))):
+        if not (
+            call.changes
+            and self.is_enabled
+            and (event := call.audit_event or _default_event(call, method))
+        ):
             return None
         record = describing.describe(
-            _ZONE if deed.caller is SERVER else deed.caller,
-            deed.method or method,
-            deed.arguments if deed.method else arguments,
+            _ZONE if event.caller is SERVER else event.caller,
+            event.method or method,
+            event.arguments if event.method else arguments,
             call.changes,
             now=call.now,
             owner=partial(self._owner, peek),
-            error=deed.error,
+            error=event.error,
         )
         if not call.has(RECORDS.level) or (is_read_only and self._stays_standby(method)):
             return record
@@ -181,13 +185,13 @@ class Audit:
         return int(rows[0][3]) if rows else NOBODY
 
 
-def _deed(call: Call, method: Method) -> Deed | None:
+def _default_event(call: Call, method: Method) -> AuditEvent | None:
     """Of the leader's own decisions, only those about accounts have a record by default."""
     if call.author is not SERVER:
-        return None if method.name == REPORT else Deed(call.author)
+        return None if method.name == REPORT else AuditEvent(call.author)
     if not call.replicates and describing.changes_accounts(call.changes):
-        return Deed(SERVER)
-    return Deed(SERVER) if method.name.startswith("one.") else None
+        return AuditEvent(SERVER)
+    return AuditEvent(SERVER) if method.name.startswith("one.") else None
 
 
 def log(found: Sequence[Record]) -> None:

@@ -306,7 +306,7 @@ class Changes:
             call = decision.call
             if change is not None:
                 hold.keep_room(change[0])
-        refusal = call.deed.error if call.deed else ""
+        refusal = call.audit_event.error if call.audit_event else ""
         return _Queued(
             change,
             decision.answer,
@@ -364,7 +364,7 @@ class Changes:
         )
         call = long_work.attempt(method.name, caller, facts, zone)
         try:
-            facts.rest_on((Key(_USERS, "oid", caller.uid), zone.row, _MEMBERSHIP))
+            facts.depend_on((Key(_USERS, "oid", caller.uid), zone.row, _MEMBERSHIP))
             check_zone(services, method, zone)
             result = method.handler(call, *arguments)
             call.warn(*templates.notes(arguments))

@@ -112,7 +112,7 @@ class TrackedReader:
         self._rules: Rules | None = None
         self._answers: dict[tuple[str, Row], list[Row]] = {}
 
-    def rest_on(self, keys: Iterable[Key]) -> None:
+    def depend_on(self, keys: Iterable[Key]) -> None:
         """Raise ``Contended`` if any of these rows has a pending change."""
         if (key := self._pending.first(keys, ticket=self._hold.ticket)) is not None:
             raise Contended(key)
@@ -123,7 +123,7 @@ class TrackedReader:
             answer = self._services.database.reader.rows(sql, parameters)
             if self._hold.is_throttled and answer and (size := characters(answer[0])) > BULK:
                 raise Bulky(size)
-            self.rest_on(rows.read(question, answer))
+            self.depend_on(rows.read(question, answer))
             self._answers[question] = answer
         return answer
 
@@ -142,7 +142,7 @@ class TrackedReader:
     @property
     def rules(self) -> Rules:
         if self._rules is None:
-            self.rest_on(_ALL_RULES)
+            self.depend_on(_ALL_RULES)
             self._rules = self._services.rules_of(self._zone_id)
         return self._rules
 

@@ -19,7 +19,7 @@ from oned.model.access.callers import SERVER, Caller
 from oned.model.accounts.denials import DENIALS
 from oned.model.audit import records
 from oned.model.audit.records import NOBODY, Details, Record, Subject
-from oned.model.calls.call import Deed
+from oned.model.calls.call import AuditEvent
 from oned.model.calls.registry import Method, Parameter, Type
 from oned.model.pools.objects import MODELS, Kind
 from oned.model.tables.entry import Statement
@@ -187,6 +187,6 @@ def action(name: str, *parameters: Parameter) -> Method:
     return replace(Method.internal(name, str), parameters=parameters)
 
 
-def by_leader(name: str) -> Deed:
+def by_leader(name: str) -> AuditEvent:
     """Have one of the leader's own decisions recorded under this name."""
-    return Deed(SERVER, action(name))
+    return AuditEvent(SERVER, action(name))

@@ -46,7 +46,7 @@ _REMOVALS = (".delete", "one.vm.recover")
 """The methods that may be given an object which was imported read-only."""
 
 
-class Deed(NamedTuple):
+class AuditEvent(NamedTuple):
     """What a change's audit record says. Without a ``method``, it names the call's own."""
 
     caller: Caller
@@ -151,7 +151,7 @@ class Call:
             gets no record of it.
         warnings: for the caller, if the call succeeds.
         charges: set by a dry run, to collect what the call adds to quotas, even if they refuse it.
-        deed: set by a decision that acts for another than its caller, for the audit record.
+        audit_event: set by a decision that acts for someone other than its caller.
         reveal: call it when a read shows a secret, so that the audit trail records the read.
     """
 
@@ -164,7 +164,7 @@ class Call:
             "is_time_sure",
             "clock_offsets",
             "replicates",
-            "deed",
+            "audit_event",
             "reveal",
         ),
     )
@@ -189,7 +189,7 @@ class Call:
         self._level = level
         self._membership = member
         self.replicates = False
-        self.deed: Deed | None = None
+        self.audit_event: AuditEvent | None = None
         self.reveal: Callable[[], None] = _unrecorded
         self.method = method
         self.caller = self.author = caller

@@ -89,7 +89,7 @@ def has_only_gained(reader: Reader, account: Account) -> bool:
 
 
 def _synchronize_encoded(call: Call, account: str) -> bool:
-    call.deed = describing.by_leader("ldap.synchronize")
+    call.audit_event = describing.by_leader("ldap.synchronize")
     try:
         return synchronize(call, msgspec.json.decode(account, type=Account))
     except msgspec.MsgspecError:

@@ -15,7 +15,7 @@ from oned.model.access.permissions import Right
 from oned.model.accounts import second_factors as factors
 from oned.model.accounts.groups import Group
 from oned.model.accounts.users import Factor, User
-from oned.model.calls.call import Call, Deed
+from oned.model.calls.call import AuditEvent, Call
 from oned.model.calls.draft import DELETED, Draft, save
 from oned.model.calls.failures import action_error, unauthorized, wrong_parameter
 from oned.model.calls.registry import Registry, integer, string
@@ -167,7 +167,7 @@ def _check(call: Call, code: str) -> int:
 
 def _refuse(call: Call, verdict: Verdict) -> int:
     """The call succeeds, but its audit record must show a refusal."""
-    call.deed = Deed(call.caller, error=verdict.name)
+    call.audit_event = AuditEvent(call.caller, error=verdict.name)
     return int(verdict)
 
 

@@ -21,7 +21,7 @@ def carry_out(call: Call, zone_id: int, deleted: Deleted) -> None:
     kind = next((it for it in MODELS if it == deleted.object_type), None)
     if kind is None or kind in scopes.SHARED or deleted.oid < 0:
         raise wrong_parameter(f"{deleted.object_type:x}/{deleted.oid} is no local object")
-    call.deed = describing.by_leader("federation.cleanup")
+    call.audit_event = describing.by_leader("federation.cleanup")
     zone = replace(call.membership, zone_id=zone_id)
     with Draft(call) as draft:
         for rule in scopes.rules_naming(call.rules.rules, zone, ObjectType(kind), deleted.oid):

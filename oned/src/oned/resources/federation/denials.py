@@ -56,7 +56,7 @@ def carry_out(call: Call, sent: Sequence[Denial]) -> None:
         raise wrong_parameter("oneadmin cannot be disabled")
     if call.membership.recovery or not revocations.are_recorded(call.reader):
         raise transient("the master zone cannot take denials yet")
-    call.deed = describing.by_leader("federation.denial")
+    call.audit_event = describing.by_leader("federation.denial")
     user = User.load(call.reader, sent[0].uid)
     if user and any(it.is_due(user) for it in sent):
         with Draft(call) as draft:

@@ -13,7 +13,7 @@ from typing import Concatenate, ParamSpec
 
 from oned.model.access.callers import Caller
 from oned.model.accounts import services
-from oned.model.calls.call import Call, Deed
+from oned.model.calls.call import AuditEvent, Call
 from oned.model.calls.template_argument import TemplateArgument
 from oned.model.tables.counters import OID_MAX
 from oned.resources.documents import Document
@@ -39,7 +39,7 @@ def for_service_owner(
             call.caller = call.author = _owner(call, given)
             if call.caller is not (service := before[0]):
                 owner = replace(call.caller, address=service.address, service=service.uname)
-                call.deed = Deed(owner)
+                call.audit_event = AuditEvent(owner)
         try:
             return handler(call, *arguments, **options)
         finally:

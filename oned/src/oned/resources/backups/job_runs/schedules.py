@@ -70,7 +70,7 @@ def run_due(call: Call, oid: int) -> None:
             draft.put(JOB_SCHEDULES, recurrence.skipped(each, now))
         message = dated("The last run has not ended yet", call.now) if job.is_running else ""
         if due and not (message or job.read_only):
-            call.deed = describing.by_leader("backupjob.run")
+            call.audit_event = describing.by_leader("backupjob.run")
             members.run(draft, draft.update(job))
         for each in due:
             new = each._replace(message=message) if message else recurrence.after_run(each, now)

@@ -77,7 +77,7 @@ def is_due(call: Call, oid: int) -> bool:
 
 def carry_out(call: Call, oid: int, host_id: int) -> None:
     """Move a VM as planned, if its policy still asks for that."""
-    call.deed = describing.by_leader("ha.evacuate")
+    call.audit_event = describing.by_leader("ha.evacuate")
     host = call.load(Host, host_id)
     if is_due(call, oid) and host.state == MONITORED:
         affinity.check(call, call.load(Vm, oid), host_id, moves=True)

@@ -8,7 +8,7 @@ from oned.model.access.permissions import Right
 from oned.model.audit import describing
 from oned.model.calls import wording
 from oned.model.calls.access import needs
-from oned.model.calls.call import Call, Deed
+from oned.model.calls.call import AuditEvent, Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure, action_error, internal_error
 from oned.model.calls.registry import integer
@@ -76,7 +76,9 @@ def visit(call: Call, oid: int) -> None:
             with Draft(call) as draft:
                 _start(draft, draft.edit(Vm, oid), backup)
         except Failure as failure:
-            call.deed = call.deed and call.deed._replace(error=failure.code.name)
+            call.audit_event = call.audit_event and call.audit_event._replace(
+                error=failure.code.name
+            )
             with Draft(call) as draft:
                 rows.end(draft, backup, failure.text)
                 if vm:
@@ -100,7 +102,9 @@ def _apply_job(draft: Draft, vm: Vm, backup: Backup) -> None:
     job = draft.edit(BackupJob, backup.job)
     own = draft.call.again()
     own.caller = callers.caller(own, job.uid, job.egid)
-    draft.call.deed = Deed(replace(own.caller, via="backupjob"), _BY_JOB, (vm.oid, job.oid))
+    draft.call.audit_event = AuditEvent(
+        replace(own.caller, via="backupjob"), _BY_JOB, (vm.oid, job.oid)
+    )
     own.authorize(needs(Right.MANAGE, vm, Vm.KIND, lock=False))
     moves.settle(draft, vm)
     if vm.backups.job not in (-1, job.oid):

@@ -11,7 +11,7 @@ from dataclasses import replace
 
 from oned.errors import TemplateError
 from oned.model.access.callers import SERVER
-from oned.model.calls.call import Call, Deed
+from oned.model.calls.call import AuditEvent, Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Code, Failure, dated
 from oned.model.calls.registry import Registry
@@ -55,13 +55,13 @@ def run_due(call: Call, methods: Registry, oid: int) -> None:
     refusals = []
     for action in _in_turn(due):
         name, arguments = reading.api_call(action)
-        deed = Deed(SERVER, methods.get(name), arguments)
+        event = AuditEvent(SERVER, methods.get(name), arguments)
         try:
             uid = vm.uid if action.uid == OWNER else action.uid
-            deed = deed._replace(
+            event = event._replace(
                 caller=replace(callers.caller(call, uid, action.egid), via="schedule")
             )
-            started = _start(call, deed, vm, action)
+            started = _start(call, event, vm, action)
         except (Failure, TemplateError) as refusal:
             code = refusal.code if isinstance(refusal, Failure) else Code.INTERNAL
             # Only the text says whose right is missing.
@@ -70,9 +70,9 @@ def run_due(call: Call, methods: Registry, oid: int) -> None:
             if not action.message.endswith(str(refusal)):
                 draft.put(SCHEDULES, action._replace(message=dated(str(refusal), call.now)))
                 transitions.log(draft, vm, "W", f"{action.title} will be retried: {refusal}")
-                call.deed = deed._replace(error=code.name)
+                call.audit_event = event._replace(error=code.name)
         else:
-            call.deed = deed
+            call.audit_event = event
             draft.put(SCHEDULES, recurrence.after_run(action, times[action.id]))
             power.lapse(draft, vm, action.action, due[: due.index(action)])
             outcome = "has begun" if started else "is not needed"
@@ -102,20 +102,20 @@ def _show(draft: Draft, vm: Vm, refusal: str) -> None:
         notices.show(draft, draft.update(vm), _NOTICE, _NOTICE + refusal)
 
 
-def _start(call: Call, deed: Deed, vm: Vm, action: ScheduledAction) -> tuple[Statement, ...]:
+def _start(call: Call, event: AuditEvent, vm: Vm, action: ScheduledAction) -> tuple[Statement, ...]:
     """Return the change that the user's own call would make now."""
     own = call.again()
-    method = deed.method
+    method = event.method
     assert method is not None
     own.method = method.name
-    own.caller = deed.caller
+    own.caller = event.caller
     own.ids = call.ids
     unlike_users: dict[str, Callable[..., object]] = {
         "one.vm.action": _act,
         "one.vm.backup": _queue_backup,
     }
     try:
-        unlike_users.get(own.method, method.handler)(own, *method.bind(deed.arguments))
+        unlike_users.get(own.method, method.handler)(own, *method.bind(event.arguments))
     except engine.WrongState:
         if power.is_needless(action.action, vm.lifecycle_state):
             return ()

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from enum import StrEnum
 
 from oned.model.access.permissions import Right
-from oned.model.calls.call import Call, Deed
+from oned.model.calls.call import AuditEvent, Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import wrong_parameter
 from oned.model.calls.registry import Parameter, Registry, Type, boolean, integer
@@ -64,7 +64,7 @@ def _reclaim(call: Call, oid: int, vm_id: int, check_only: bool, mode: str) -> s
     if not (trial or backups):
         result = Result.BLOCKED if difference else Result.NONE
         if difference and not check_only:  # The audit trail must not call this a success.
-            call.deed = Deed(call.author, error=result.name)
+            call.audit_event = AuditEvent(call.author, error=result.name)
     elif check_only:
         result = Result.READY
     elif trial:
