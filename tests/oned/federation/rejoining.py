@@ -6,7 +6,7 @@ from oned import fsck
 from oned.model.federation.membership import Membership
 from oned.model.tables import attributes, counters
 from oned.model.tables.entry import Change
-from oned.resources.federation import partings, roles, shared
+from oned.resources.federation import departures, roles, shared
 from tests.oned.federation.world import ONEADMIN
 
 EAST, NAME = 100, "zone-1"
@@ -42,7 +42,7 @@ async def leave_as_release_0_4_did(zone):
     alone = Membership(zone_id=own.zone_id, credentials=own.credentials)
     statements = (
         *attributes.put(*alone.row()),
-        attributes.delete(partings.NAME),
+        attributes.delete(departures.NAME),
         *map(counters.ROWS.update, lasts.items()),
     )
     zone.fail_over(lambda: zone.database.apply(Change(statements)))

@@ -14,7 +14,7 @@ from oned.model.federation.joining import Accounts, Entry, Inventory, Listing, O
 from oned.model.federation.messages import Fate
 from oned.model.tables import counters, zone_history
 from oned.model.tables.levels import Level
-from oned.resources.federation import imported, inventories, partings, renumbering
+from oned.resources.federation import departures, imported, inventories, renumbering
 from oned.resources.federation.promotion import BLOCK
 from oned.resources.federation.settling import Pending, Plan
 
@@ -98,7 +98,7 @@ def plan(call: Call, overview: Overview | None, accounts: Accounts) -> Plan:
 
 def _is_earlier_copy(call: Call, own: Inventory, overview: Overview) -> bool:
     """Whether the zone has only what the master once had, like a slave that lags."""
-    had = partings.read(call)
+    had = departures.read(call)
     if had is None or had.branch is None or overview.branch is None:
         return False
     is_unchanged = had.digest in ("", inventories.digest(own))
@@ -195,7 +195,7 @@ class _Kind:
         """Return the master's accounts that this zone has had, and deleted while it stood alone."""
         if self._call.membership.epoch or not self._is_kin:
             return []
-        had = partings.read(self._call)
+        had = departures.read(self._call)
         present = {it.oid for it in self._own.entries}
         last = had.last_ids[self._model is Group] if had and had.last_ids else self._own.last_id
         own = {self._mark(it) for it in self._own.entries}

@@ -15,7 +15,7 @@ from oned.model.pools import objects
 from oned.model.tables import attributes, rows
 from oned.model.tables.entry import Statement
 from oned.model.zones import LOCAL_ZONE, Zone
-from oned.resources.federation import comparison, imported, partings, roles, settling, welcoming
+from oned.resources.federation import comparison, departures, imported, roles, settling, welcoming
 from oned.resources.federation.settling import Plan
 
 TEMPLATE_BYTES_MAX = 8192
@@ -34,7 +34,7 @@ def check_joinable(call: Call) -> None:
 def claim(call: Call) -> FormerSlave:
     """Return what this zone tells the master about itself."""
     zone = call.view(Zone, call.zone_id)
-    parting = partings.read(call)
+    parting = departures.read(call)
     text = zone.template.to_text()
     if len(text.encode()) > TEMPLATE_BYTES_MAX:
         raise action_error(
@@ -88,7 +88,7 @@ def join(
     roles.store(draft, new)
     roles.forget_members(draft)
     settling.replace_plan(draft, plan)
-    partings.end(draft)
+    departures.end(draft)
     records.hide_from_tenants(draft)
     draft.put(attributes.ROWS, Replica(scan=Scan(), is_partial=True).row())
     for (sequence,) in call.reader.rows(*_RECORDS()):

@@ -30,7 +30,7 @@ from oned.model.pools import names, objects
 from oned.model.tables import attributes
 from oned.model.tables.entry import Statement
 from oned.model.zones import Zone
-from oned.resources.federation import expulsions, partings, settling
+from oned.resources.federation import departures, expulsions, settling
 from oned.resources.federation.promotion import next_block, require_slave
 from oned.resources.markets.federation import adopt_orders
 
@@ -198,7 +198,7 @@ def leave(call: Call) -> None:
         expelled=own.expelled if own.is_slave else (),  # A master had to expel all others.
     )
     settling.replace_plan(draft, None)
-    partings.store(draft)
+    departures.store(draft)
     draft.put(attributes.ROWS, alone.row())
     draft.delete(attributes.ROWS, log.REPLICA)
     forget_members(draft)
