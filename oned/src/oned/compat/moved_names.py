@@ -179,6 +179,9 @@ NAMES = {
     "oned.resources.datastores.model:MOUNTED": "oned.compat.retired:MOUNTED",
     "oned.resources.datastores.space:measured": "oned.compat.retired:measured",
     "oned.resources.datastores:measured": "oned.compat.retired:measured",
+    "oned.resources.federation.departures:Parting": (
+        "oned.resources.federation.departures:Departure"
+    ),
     "oned.resources.federation.imported:TEMPLATE_BYTES_MAX": (
         "oned.resources.federation.joining:TEMPLATE_BYTES_MAX"
     ),
@@ -189,6 +192,9 @@ NAMES = {
     ),
     "oned.resources.federation.roles:join": "oned.resources.federation.joining:join",
     "oned.resources.federation.shared:LOCAL": "oned.compat.federation:LOCAL",
+    "oned.resources.federation.welcoming:is_kin": (
+        "oned.resources.federation.welcoming:has_common_history"
+    ),
     "oned.resources.images.attributes:check_read_only": "oned.compat.retired:check_read_only",
     "oned.resources.images.methods:MIGRATIONS": "oned.resources.compat.level4:IMAGES",
     "oned.resources.images.model:Image.is_pooled": "oned.compat.members:is_pooled",

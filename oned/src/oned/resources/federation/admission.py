@@ -100,7 +100,7 @@ def inquire(call: Call, inquiry: Inquiry) -> Overview | Referral:
     call.ids.clear()  # Nothing is written.
     _check_password(call, inquiry.application)
     return Overview(
-        is_kin=welcoming.is_kin(call, applicant.former),
+        is_kin=welcoming.has_common_history(call, applicant.former),
         branch=log.replica(call.reader).branch,
         members=tuple(members),
         inventory=inventories.take(call) if inquiry.wants_inventory else None,

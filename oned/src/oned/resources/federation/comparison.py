@@ -78,8 +78,8 @@ def plan(call: Call, overview: Overview | None, accounts: Accounts) -> Plan:
     pending = list[Pending]()
     if (theirs := overview.inventory) and not _is_earlier_copy(call, own, overview):
         keeps = accounts is Accounts.KEEP
-        groups = _Kind(call, Group, own.groups, theirs.groups, is_kin=overview.is_kin)
-        users = _Kind(call, User, own.users, theirs.users, is_kin=overview.is_kin)
+        groups = _Kind(call, Group, own.groups, theirs.groups, has_common_history=overview.is_kin)
+        users = _Kind(call, User, own.users, theirs.users, has_common_history=overview.is_kin)
         pending = [*groups.compare(found, keeps=keeps), *users.compare(found, keeps=keeps)]
         found[_REPLACED] = [it for it, its in own.others.items() if theirs.others.get(it) != its]
     trusts = call.membership.trusts
@@ -122,12 +122,18 @@ class _Kind:
     """The users, or the groups, of both zones."""
 
     def __init__(
-        self, call: Call, model: type[User | Group], own: Listing, theirs: Listing, *, is_kin: bool
+        self,
+        call: Call,
+        model: type[User | Group],
+        own: Listing,
+        theirs: Listing,
+        *,
+        has_common_history: bool,
     ) -> None:
         self._call = call
         self._model = model
         self._own = own
-        self._is_kin = is_kin
+        self._has_common_history = has_common_history
         self._last_id = theirs.last_id
         self._by_id = {it.oid: it for it in theirs.entries}
         self._by_name = {it.name: it for it in theirs.entries}
@@ -166,7 +172,7 @@ class _Kind:
     def _same(self, own: Entry) -> Entry | None:
         """Return the master's version of an account. Both zones may have created namesakes."""
         other = self._by_id.get(own.oid)
-        if other is None or other.name != own.name or not self._is_kin:
+        if other is None or other.name != own.name or not self._has_common_history:
             return None
         has_other_origin = bool(own.origin and other.origin) and own.origin != other.origin
         return None if has_other_origin and own.password != other.password else other
@@ -185,7 +191,7 @@ class _Kind:
 
     def _is_deleted(self, own: Entry) -> bool:
         """Whether the master may have had the account. It keeps no list of deleted ones."""
-        if not self._is_kin or own.oid in self._by_id or own.oid > self._last_id:
+        if not self._has_common_history or own.oid in self._by_id or own.oid > self._last_id:
             return False
         block = self._call.membership.block if self._call.membership.epoch is None else 0
         was_made_alone = 0 < block <= own.oid // BLOCK
@@ -193,7 +199,7 @@ class _Kind:
 
     def _deleted_here(self) -> list[Entry]:
         """Return the master's accounts that this zone has had, and deleted while it stood alone."""
-        if self._call.membership.epoch or not self._is_kin:
+        if self._call.membership.epoch or not self._has_common_history:
             return []
         had = departures.read(self._call)
         present = {it.oid for it in self._own.entries}
@@ -212,7 +218,11 @@ class _Kind:
         present = {it.oid for it in self._own.entries}
         for oid, name in renumbering.owners_of_objects(self._call.reader, self._model).items():
             other = self._by_id.get(oid)
-            if oid not in present and other and not (self._is_kin and other.name == name):
+            if (
+                oid not in present
+                and other
+                and not (self._has_common_history and other.name == name)
+            ):
                 yield Pending(self._model is User, oid, name, "", Fate.RELEASE, is_deleted=True)
 
 

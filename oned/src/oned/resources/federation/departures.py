@@ -36,7 +36,7 @@ class Token(Struct, frozen=True, array_like=True):
     expires: int
 
 
-class Parting(Struct, frozen=True, kw_only=True):
+class Departure(Struct, frozen=True, kw_only=True):
     """Of a zone that has left. A member has only the first three.
 
     Attributes:
@@ -53,15 +53,15 @@ class Parting(Struct, frozen=True, kw_only=True):
     tokens: tuple[Token, ...] = ()
 
 
-def read(call: Call) -> Parting | None:
+def read(call: Call) -> Departure | None:
     """Return what the zone had when it left, or has as a member. Release 0.4 stored nothing."""
     if (epoch := call.membership.epoch) is None:
         stored = attributes.read(call.reader, NAME)
-        return msgspec.json.decode(stored, type=Parting) if stored else None
+        return msgspec.json.decode(stored, type=Departure) if stored else None
     copy = log.replica(call.reader)
     head = log.head(call.reader)
     branch = copy.branch if head and copy.scan is None else None
-    return Parting(
+    return Departure(
         federation=epoch.federation, branch=branch, sequence=head.sequence if head else 0
     )
 

@@ -34,7 +34,7 @@ def check_joinable(call: Call) -> None:
 def claim(call: Call) -> FormerSlave:
     """Return what this zone tells the master about itself."""
     zone = call.view(Zone, call.zone_id)
-    parting = departures.read(call)
+    departure = departures.read(call)
     text = zone.template.to_text()
     if len(text.encode()) > TEMPLATE_BYTES_MAX:
         raise action_error(
@@ -47,7 +47,7 @@ def claim(call: Call) -> FormerSlave:
         template=text,
         past=_past(call),
         name=zone.name,
-        federation=parting.federation if parting else "",
+        federation=departure.federation if departure else "",
     )
 
 

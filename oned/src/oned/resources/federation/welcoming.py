@@ -112,7 +112,7 @@ def _check_applicant(call: Call, applicant: Applicant, epoch: Epoch) -> None:
         raise action_error(f"The new zone's ENDPOINT must be {error}") from None
 
 
-def is_kin(call: Call, former: FormerSlave | None) -> bool:
+def has_common_history(call: Call, former: FormerSlave | None) -> bool:
     """Whether the applicant has had this federation's shared objects."""
     epoch = call.membership.epoch
     if former is None or epoch is None:
@@ -148,7 +148,7 @@ def _claimed_id(call: Call, applicant: Applicant) -> int | None:
     """Return the ID that an applicant had in this federation, and wants again."""
     if (former := applicant.former) is None:
         return None
-    if not is_kin(call, former):
+    if not has_common_history(call, former):
         if former.past is Past.MEMBER:
             raise action_error(
                 f"Zone {former.zone_id} is in another federation. Run 'onezone federation leave'"
