@@ -1,6 +1,13 @@
 """The API's resources: how each object is stored, and what its methods decide. Pure: no I/O.
 
-``catalogue`` discovers them, so tables, counters and methods follow from a new module.
+Begin with ``documents``, the smallest complete resource. ``catalogue`` discovers the modules, so a
+new one adds its tables, counters and API methods without being listed anywhere.
+
+A method's handler gets a ``Call``, through which it reads the database, and collects its writes in
+a ``Draft``, which becomes one Raft log entry. To *refuse* a call is to raise ``Failure``; nothing
+is stored then. A function that returns ``Steps[T]`` is a generator: it yields the cost of each
+step, so that the server can pause it, and returns a ``T``. An *order* is a stored action that the
+leader sends to a host. The *zone level* numbers the stored formats that all servers support.
 Each entry imports only those above it:
 
 settings    attribute types that several resources share
@@ -26,4 +33,10 @@ reactions   what follows across resources when a host answers, fails or changes 
 checks      what a host lacks for the networks, datastores and other hosts of its cluster
 zone        the zone's servers and database, and its activation after an import or restore
 compat      data migrations from the formats of lower zone levels
+
+Three more span many of these resources:
+
+federation  how zones join a federation, and share its data
+handover    transfers all of a user's objects to another owner
+problems    finds the standing problems of single objects
 """

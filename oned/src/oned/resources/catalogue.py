@@ -16,12 +16,15 @@ from oned.model.tables import levels, table
 
 
 def _discover(package: ModuleType) -> Iterator[ModuleType]:
-    """Import the modules, and yield those with ``register``. A package's covers its modules."""
-    for found in iter_modules(package.__path__, f"{package.__name__}."):
-        module = import_module(found.name)
+    """Import a package's modules recursively, and yield those that have ``register``.
+
+    A subpackage with its own ``register`` is yielded instead of being searched.
+    """
+    for module_info in iter_modules(package.__path__, f"{package.__name__}."):
+        module = import_module(module_info.name)
         if "register" in vars(module):
             yield module
-        elif found.ispkg:
+        elif module_info.ispkg:
             yield from _discover(module)
 
 
@@ -29,6 +32,7 @@ _MODULES = tuple(_discover(resources))
 
 
 def _order(model: type[PoolObject]) -> tuple[int, int]:
+    """Return a model's sort key: the zone level that introduced it, then its object type."""
     return model.KIND.level, model.KIND.type
 
 
@@ -46,11 +50,16 @@ DATA_MIGRATIONS = dict(sorted(data_migrations.DECLARED.items()))
 
 
 def _is_in(model: type[PoolObject], module: str) -> bool:
+    """Return True if ``model`` is defined in the named module, or in one of its submodules."""
     return f"{model.__module__}.".startswith(f"{module}.")
 
 
 def all_methods() -> Registry:
-    """Every resource's methods by name."""
+    """Build a registry of every resource's API methods.
+
+    By default, a method needs the highest zone level among the models that its module or package
+    defines.
+    """
     registry = Registry()
     for module in _MODULES:
         kinds = [model.KIND for model in MODELS if _is_in(model, module.__name__)]

@@ -26,7 +26,7 @@ DEFAULT = 0
 
 
 def nothing_reserved() -> Template:
-    """The template that clusters and hosts begin with."""
+    """Return the initial template of a cluster or host, which reserves no CPU or memory."""
     return Template.parse('RESERVED_CPU=""\nRESERVED_MEM=""')
 
 
@@ -60,12 +60,13 @@ class Cluster(PoolObject):
 
     @classmethod
     def first(cls) -> tuple[Self, ...]:
+        """Return the clusters of a new zone: only the default cluster."""
         return (cls(oid=DEFAULT, name="default"),)
 
     def members(self, kind: Kind) -> ReferenceSet:
-        """Its hosts, datastores or networks, to read or change."""
-        found: ReferenceSet = getattr(self, IN_CLUSTERS[kind.type])
-        return found
+        """Return the mutable set of the cluster's host, datastore or network IDs, by ``kind``."""
+        member_ids: ReferenceSet = getattr(self, IN_CLUSTERS[kind.type])
+        return member_ids
 
 
 @dataclass(slots=True, kw_only=True)
@@ -80,8 +81,9 @@ class Member(PoolObject):
 
 
 def _delete_blocker(call: Call, cluster: Cluster) -> str | None:
-    if stays := system_stays(call, cluster):
-        return stays
+    """Return why a cluster cannot be deleted (it is built in or not empty), or None."""
+    if reason := system_stays(call, cluster):
+        return reason
     for members in IN_CLUSTERS.values():
         if count := len(getattr(cluster, members)):
             return f"Cluster {cluster.oid} is not empty, it contains {count} {members}."
@@ -89,11 +91,13 @@ def _delete_blocker(call: Call, cluster: Cluster) -> str | None:
 
 
 def _check_update(call: Call, cluster: Cluster, new: Template) -> None:
+    """Validate the HA and dedication settings in a cluster's new template."""
     ha_settings.check_cluster(call, new, cluster.template)
     dedication_settings.check_level(call, new, cluster.template)
 
 
 def _updated(call: Call, cluster: Cluster, old: Template) -> None:
+    """Check an updated cluster's VM defaults, and warn of settings that have no effect."""
     defaults.check_delegated(call, cluster, old)
     cluster_plans.warn_of_unused(cluster.template)
 
@@ -134,7 +138,10 @@ def _allocate(call: Call, name: str) -> int:
 
 
 def authorize_creation(call: Call, kind: Kind, cluster_id: int) -> int:
-    """Check the rights to create an object in a cluster (-1: the default), and return its ID."""
+    """Require the rights to create an object in a cluster, and return the cluster's ID.
+
+    A negative ``cluster_id`` selects the default cluster, and needs no ADMIN right on it.
+    """
     if cluster_id < 0:
         call.authorize(create(kind))
         return DEFAULT
@@ -143,7 +150,7 @@ def authorize_creation(call: Call, kind: Kind, cluster_id: int) -> int:
 
 
 def join(draft: Draft, member: Member, cluster_id: int) -> None:
-    """Add an object of the draft to a cluster."""
+    """Add ``member``, which must be in the draft, to a cluster. Both objects are updated."""
     draft.edit(Cluster, cluster_id).members(member.KIND).add(member.oid)
     member.clusters.add(cluster_id)
 
@@ -154,17 +161,18 @@ def _leave(draft: Draft, member: Member, cluster_id: int) -> None:
 
 
 def leave_all(draft: Draft, member: Member) -> None:
-    """The ``cascade`` of a member that is deleted."""
+    """Remove a datastore or network from all its clusters, when it is deleted."""
     for cluster_id in sorted(member.clusters):
         _leave(draft, member, cluster_id)
 
 
 def register_membership(registry: Registry, model: type[Member]) -> None:
-    """``one.cluster.adddatastore`` and ``deldatastore``, or ``addvnet`` and ``delvnet``."""
+    """Register ``one.cluster.adddatastore`` and ``deldatastore``, or their twins for networks."""
     kind = model.KIND
     noun = model.KIND.root.lower()
 
     def change(call: Call, oid: int, member_id: int, *, joins: bool) -> int:
+        """Add the member to cluster ``oid`` if ``joins``, else remove it. Return ``oid``."""
         cluster = call.load(Cluster, oid)
         member = call.load(model, member_id)
         call.authorize(needs(Right.ADMIN, cluster, Cluster.KIND), needs(Right.ADMIN, member, kind))

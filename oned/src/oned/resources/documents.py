@@ -74,6 +74,7 @@ def register(registry: Registry) -> None:
 
 
 def _allocate(call: Call, given: TemplateArgument, kind: int) -> int:
+    """Create a document of type ``kind`` from the given template, and return its ID."""
     template = given.accept()
     call.authorize(create(Document.KIND))
     checks.review(call, Schema({"NAME": types.TEXT}), template)
@@ -84,12 +85,17 @@ def _allocate(call: Call, given: TemplateArgument, kind: int) -> int:
 
 
 def _clone(call: Call, oid: int, name: str) -> int:
+    """Create a copy of a document under a new name, and return the copy's ID."""
     source = call.load(Document, oid)
     call.authorize(needs(Right.USE, source, Document.KIND), create(Document.KIND))
     return _insert(call, name, source.type, source.template)
 
 
 def _insert(call: Call, name: str, kind: int, template: Template) -> int:
+    """Store a new document for the caller, with its secrets encrypted, and return its ID.
+
+    An empty name becomes ``document-<ID>``. Refuses a name that is too long, or an exceeded quota.
+    """
     caller = call.caller
     check_quota = RESOURCE.quota(call, caller.uid, NO_OID)
     with Draft(call) as draft:
@@ -104,6 +110,7 @@ def _insert(call: Call, name: str, kind: int, template: Template) -> int:
 
 
 def _pool_info(call: Call, flag: int, start: int, end: int, kind: int) -> Listing:
+    """List the visible documents of type ``kind``, by ownership filter and ID range."""
     chosen = lists.choose(
         call,
         Document.KIND,

@@ -51,6 +51,8 @@ _NAMED_OWNERS = {"DISK": "IMAGE", "NIC": "NETWORK", "NIC_ALIAS": "NETWORK"}
 
 
 class Owned(NamedTuple):
+    """An object that a user owns, with its group and the size of its body in bytes."""
+
     resource: Resource[Any]
     oid: int
     gid: int
@@ -83,26 +85,29 @@ def register(registry: Registry) -> None:
 
 def owned(call: Call, uid: int) -> Steps[list[Owned]]:
     """List a user's objects, without DONE VMs: those keep their owner for the accounting."""
-    found: list[Owned] = []
+    objects: list[Owned] = []
     for resource in RESOURCES:
         if call.has(resource.kind.level):
-            found += (more := _of_kind(call.reader, resource, uid))
+            objects += (more := _of_kind(call.reader, resource, uid))
             yield QUERY * (1 + len(more))
-    return found
+    return objects
 
 
 def _of_kind(reader: Reader, resource: Resource[Any], uid: int) -> list[Owned]:
-    """The query does not wait for changes in flight. An object that they create is left out."""
+    """Return a user's objects of one resource, ordered by ID.
+
+    The query does not wait for uncommitted changes, so it misses objects that they create.
+    """
     sql = _OWNED.format(resource.kind.live_rows)
-    found: Any = reader.rows(*rows.loose(resource.kind.table, f"{sql} ORDER BY oid")(uid))
-    return [Owned(resource, *row) for row in found]
+    owned_rows: Any = reader.rows(*rows.loose(resource.kind.table, f"{sql} ORDER BY oid")(uid))
+    return [Owned(resource, *row) for row in owned_rows]
 
 
 def first_part(objects: Sequence[Owned]) -> Sequence[Owned]:
-    """Return as many objects as one change holds, and at least one."""
+    """Return the leading objects that fit in ``SIZE_MAX`` bytes. The first always fits."""
     size = 0
-    for count, each in enumerate(objects):
-        if (size := size + each.size) > SIZE_MAX and count:
+    for count, owned_object in enumerate(objects):
+        if (size := size + owned_object.size) > SIZE_MAX and count:
             return objects[:count]
     return objects
 
@@ -113,6 +118,11 @@ def changing(objects: Sequence[Owned], owner: int, uid: int, gid: int) -> list[O
 
 
 def _transfer(call: Call, oid: int, uid: int, gid: int, in_parts: bool) -> Steps[None]:
+    """Handle ``one.user.handover``: give user ``oid``'s objects to ``uid`` and ``gid``.
+
+    A negative ``uid`` or ``gid`` stays unchanged. With ``in_parts``, only the objects that fit in
+    one log entry are transferred, and a warning counts the rest.
+    """
     user = call.load_authorized(User, oid, Right.MANAGE)
     draft = Draft(call)
     uid = max(uid, NO_OID)
@@ -127,21 +137,27 @@ def _transfer(call: Call, oid: int, uid: int, gid: int, in_parts: bool) -> Steps
 
 
 def _move(call: Call, oid: int, gid: int, uid: int, *, prepared: str = "") -> Steps[None]:
+    """Handle ``one.user.move``: make ``gid`` the primary group of user ``oid``.
+
+    The user's objects in the former group move to the new one. If ``uid`` names another user, they
+    stay in the former group and go to that user instead.
+    """
     del prepared
     former = call.load(User, oid)
     draft = Draft(call)
     memberships.change_primary(draft, oid, gid)
-    heir = (NO_OID, gid) if uid < 0 or uid == oid else (uid, NO_OID)
-    _check_heir(call, *heir)
+    new_owner = (NO_OID, gid) if uid < 0 or uid == oid else (uid, NO_OID)
+    _check_heir(call, *new_owner)
     if former.gid != gid:
         objects = [it for it in (yield from owned(call, oid)) if it.gid == former.gid]
-        yield from _give(draft, former, objects, *heir)
-    elif heir[0] != NO_OID:  # A repeated call must not transfer the objects of the new group.
+        yield from _give(draft, former, objects, *new_owner)
+    elif new_owner[0] != NO_OID:  # A repeated call must not transfer the objects of the new group.
         call.warn("The user has this group already, so no object was transferred.")
     yield from draft.commit_in_steps()
 
 
 def _refuse_in_slave(_call: Call, *_arguments: int) -> str:
+    """Always raise: a federation's slave zone cannot serve ``one.user.move``."""
     raise action_error(
         "A slave zone cannot change a user and its own objects together. Use one.user.chgrp and"
         " one.user.handover"
@@ -149,13 +165,18 @@ def _refuse_in_slave(_call: Call, *_arguments: int) -> str:
 
 
 def _check_heir(call: Call, uid: int, gid: int) -> None:
-    """Refuse a wrong ID also if there is nothing to transfer."""
+    """Refuse a new owner or group that does not exist, even if there is nothing to transfer."""
     for model, oid in ((User, uid), (Group, gid)):
         if oid != NO_OID:
             call.view(model, oid)
 
 
 def _give(draft: Draft, user: User, objects: Sequence[Owned], uid: int, gid: int) -> Steps[None]:
+    """Change the owner and group of ``user``'s ``objects`` in the draft.
+
+    Refuses if they do not fit in one log entry, or if one cannot be transferred. Warns of VM
+    templates that still look up an image or network by the former owner.
+    """
     call = draft.call
     if len(first_part(objects)) < len(objects):
         text = f"{len(objects)} objects are too many to transfer at once"
@@ -165,19 +186,23 @@ def _give(draft: Draft, user: User, objects: Sequence[Owned], uid: int, gid: int
         )
     for resource, oid, _, size in objects:
         try:
-            found = ownership.set_owner(draft, resource, oid, uid, gid)
+            transferred = ownership.set_owner(draft, resource, oid, uid, gid)
         except Failure as failure:
             raise _about(call, call.view(resource.model, oid), failure) from None
-        if resource is vm_templates.RESOURCE and found.uid != user.oid and _names(found, user):
+        if (
+            resource is vm_templates.RESOURCE
+            and transferred.uid != user.oid
+            and _names(transferred, user)
+        ):
             call.warn(
-                f"Template {found.name} finds an image or network by its former owner,"
-                f" {user.name}. Edit it to name {found.uname}."
+                f"Template {transferred.name} finds an image or network by its former owner,"
+                f" {user.name}. Edit it to name {transferred.uname}."
             )
         yield 4 * OBJECT + 2 * size
 
 
 def _names(template: PoolObject, user: User) -> bool:
-    """Whether a VM template finds an image or network by its name and this owner."""
+    """Return True if a VM template looks up an image or network with ``user`` as its owner."""
     return any(
         vector.get(f"{item}_UNAME") == user.name or vector.get(f"{item}_UID") == str(user.oid)
         for name, item in _NAMED_OWNERS.items()
@@ -187,7 +212,10 @@ def _names(template: PoolObject, user: User) -> bool:
 
 
 def _about(call: Call, found: PoolObject, failure: Failure) -> Failure:
-    """Say which object caused the refusal. Only callers who may use it get its name."""
+    """Return a copy of ``failure`` that says which object could not be transferred.
+
+    Only callers who may use the object get its name; others get its ID.
+    """
     is_visible = call.may(access.needs(Right.USE, found, found.KIND, lock=False))
     name = found.name if is_visible else found.oid
     return Failure(

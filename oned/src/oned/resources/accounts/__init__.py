@@ -1,4 +1,14 @@
-"""Who may log in and do what: users, groups, tokens, ACL rules and VDCs.
+"""Decides who may log in and do what: users, groups, tokens, ACL rules and VDCs.
 
-The stored form of users and groups is in ``oned.model.accounts``.
+Begin with ``users``. The stored form of users and groups is in ``oned.model.accounts``. The zones
+of a federation share their accounts: only the *master* zone changes them, and the *slaves* forward
+such calls to it.
+
+- ``users``, ``groups``, ``memberships``, ``administrators``: accounts, and their roles in groups.
+- ``acls``, ``vdcs``: access rules, and the virtual data centers that generate some of them.
+- ``logins``, ``logouts``, ``revocations``: how tokens and console logins begin and end.
+- ``second_factors``: one-time codes for the console.
+- ``directory_users``, ``provider_users``: accounts from LDAP and OpenID Connect.
+- ``receipts``: idempotency keys for the console's calls.
+- ``serveradmin``: the credentials of OpenNebula's services.
 """

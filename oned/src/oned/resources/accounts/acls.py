@@ -45,6 +45,7 @@ def add_missing(draft: Draft, wanted: Iterable[Rule]) -> None:
 
 
 def _add(draft: Draft, rule: Rule) -> int:
+    """Store a rule under a new ID, and return that ID."""
     oid = draft.new_id(rules.TABLE)
     draft.put(rules.ROWS, rules.row(rule.with_id(oid)), is_new=True)
     return oid
@@ -81,6 +82,10 @@ def register(registry: Registry) -> None:
 
 
 def _add_rule(call: Call, user: str, resource: str, rights: str, zone: str) -> int:
+    """Store a rule whose parts are hexadecimal numbers, and return its ID.
+
+    An empty ``zone`` means the zone that the client called. Refuses a malformed or duplicate rule.
+    """
     call.authorize(MANAGE)
     numbers = {}
     for name, text in (("user", user), ("resource", resource), ("rights", rights), ("zone", zone)):
@@ -115,11 +120,13 @@ def _delete_rule(call: Call, oid: int) -> int:
 
 
 def _info(call: Call) -> str:
+    """Return all access rules as XML, if the caller may manage them."""
     call.authorize(MANAGE)
     return call.sliced("rules", _render)
 
 
 def _render(call: Call) -> Steps[str]:
+    """Render all access rules as ``ACL_POOL`` XML, yielding after each rule."""
     parts = []
     for rule in call.rules.listed():
         parts.append(rule.to_xml())

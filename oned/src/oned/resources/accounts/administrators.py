@@ -56,6 +56,7 @@ def rules_of(uid: int, gid: int) -> tuple[Rule, ...]:
 
 
 def _obtain(call: Call, oid: int, uid: int) -> Group:
+    """Load group ``oid``, and require the ADMIN right on it and on user ``uid``."""
     group = call.load(Group, oid)
     user = call.load(User, uid)
     call.authorize(needs(Right.ADMIN, group, Group.KIND), needs(Right.ADMIN, user, User.KIND))
@@ -63,6 +64,10 @@ def _obtain(call: Call, oid: int, uid: int) -> Group:
 
 
 def _add(call: Call, oid: int, uid: int) -> int:
+    """Make the member ``uid`` an administrator of group ``oid``, and return ``oid``.
+
+    Adds the role's ACL rules. Refuses if the caller would grant rights that they do not have.
+    """
     group = _obtain(call, oid, uid)
     if uid not in group.users:
         raise internal_error(
@@ -73,16 +78,17 @@ def _add(call: Call, oid: int, uid: int) -> int:
             f"Cannot edit group. User {uid} is already an administrator of Group {oid}.",
             attribute="USER_ID",
         )
-    given = rules_of(uid, oid)
-    if not delegation.may_appoint(call.caller, given, call.rules):
+    admin_rules = rules_of(uid, oid)
+    if not delegation.may_appoint(call.caller, admin_rules, call.rules):
         raise unauthorized(call.caller.uid, "Nobody gives rights that they do not have")
     with Draft(call) as draft:
         draft.update(group).admins.add(uid)
-        acls.add_missing(draft, given)
+        acls.add_missing(draft, admin_rules)
     return oid
 
 
 def _delete(call: Call, oid: int, uid: int) -> int:
+    """Take the administrator role in group ``oid`` and its rules from a user. Return ``oid``."""
     group = _obtain(call, oid, uid)
     if uid not in group.admins:
         raise internal_error(

@@ -40,7 +40,10 @@ class Entry(NamedTuple):
 
 
 class Account(NamedTuple):
-    """The wanted state of a user; ``administered`` is None if those roles stay as they are."""
+    """The desired state of a user.
+
+    ``administered`` holds the groups that the user should administer, or None to keep those roles.
+    """
 
     name: str
     dn: str
@@ -49,14 +52,20 @@ class Account(NamedTuple):
 
 
 def normalize(dn: str) -> str:
+    """Return a DN in lower case, without spaces around its components."""
     return ",".join(part.strip() for part in re.split(r"(?<!\\),", dn.lower()))
 
 
 def map_groups(reader: Reader, name: str, entry: Entry) -> Account | None:
-    """Return the account for an entry, or None if it belongs to no group."""
+    """Return the desired account for a directory entry, or None if it gets no group.
+
+    The account gets each group whose template names one of the entry's LDAP groups, or else the
+    default group.
+    """
     key = entry.mapping_key.upper()
 
     def is_mapped(group: Group) -> bool:
+        """Return True if the group's template names one of the entry's LDAP groups."""
         values = group.template.values(key)
         return any(isinstance(dn, str) and normalize(dn) in entry.groups for dn in values)
 
@@ -68,8 +77,12 @@ def map_groups(reader: Reader, name: str, entry: Entry) -> Account | None:
 
 
 def is_current(reader: Reader, account: Account) -> bool:
+    """Return True if the stored user has exactly the account's groups and administrator roles.
+
+    oneadmin always counts as current.
+    """
     user = users.by_name(reader, account.name)
-    if user is None or user.oid == ONEADMIN:  # whose groups never change
+    if user is None or user.oid == ONEADMIN:  # oneadmin's groups never change.
         return user is not None
     if user.groups != account.gids:
         return False
@@ -89,6 +102,7 @@ def has_only_gained(reader: Reader, account: Account) -> bool:
 
 
 def _synchronize_encoded(call: Call, account: str) -> bool:
+    """Run ``synchronize`` for an ``Account`` in JSON, audited as the leader's own action."""
     call.audit_event = describing.by_leader("ldap.synchronize")
     try:
         return synchronize(call, msgspec.json.decode(account, type=Account))
@@ -105,7 +119,14 @@ SYNCHRONIZE = replace(
 
 
 def synchronize(call: Call, account: Account, driver: str = LDAP_DRIVER) -> bool:
-    """Write the user, its groups and its roles in one log entry."""
+    """Create or update a user to match ``account``. Return False if it matched already.
+
+    The user, its groups and its administrator roles change in one log entry. A user who gains a
+    group loses its login tokens.
+
+    Raises:
+        Failure: the name belongs to a user of another driver, or a new user's group is full.
+    """
     user = users.by_name(call.reader, account.name)
     if user and user.driver != driver:
         raise Failure(Code.AUTHENTICATION, UNAUTHENTICATED)
@@ -132,6 +153,7 @@ def synchronize(call: Call, account: Account, driver: str = LDAP_DRIVER) -> bool
 
 
 def _create(draft: Draft, account: Account, group: Group, driver: str) -> User:
+    """Insert and return a new user with ``group`` as its primary group. Groups are not edited."""
     user = User(
         gid=group.oid,
         gname=group.name,
@@ -146,7 +168,10 @@ def _create(draft: Draft, account: Account, group: Group, driver: str) -> User:
 
 
 def _set_roles(draft: Draft, user: User, account: Account) -> None:
-    """Change all roles at once, because they share one access rule."""
+    """Update which groups the user administers, and add or delete the matching ACL rules.
+
+    All roles are changed together, because they share one rule.
+    """
     groups = [draft.edit(Group, gid) for gid in sorted(user.groups | account.gids)]
     old = frozenset(it.oid for it in groups if user.oid in it.admins)
     new = old & account.gids if account.administered is None else account.administered

@@ -32,10 +32,12 @@ class _LimitsAndVlans(Limits):
     """What is shown with a group: its quotas, then the rules of its VLANs."""
 
     def in_info(self, call: Call, oid: int) -> str:
+        """Return the XML of a group's quotas, its VLAN rules and the default quotas."""
         rules = vlans.RULES.body(call.reader, oid) or vlans.none(oid)
         return f"{self.own(call, oid)}{rules}{self.at_end(call)}"
 
     def in_list(self, call: Call, oids: Sequence[int]) -> list[str]:
+        """Return the XML of quotas and VLAN rules for each of the groups."""
         stored = vlans.RULES.read_all(call.reader, oids)
         limits = Limits.in_list(self, call, oids)
         return [
@@ -44,14 +46,17 @@ class _LimitsAndVlans(Limits):
         ]
 
     def sizes(self, call: Call, oids: Sequence[int]) -> Counter[int]:
+        """Estimate the characters that ``in_list`` returns for each group."""
         return Limits.sizes(self, call, oids) + vlans.RULES.sizes(call.reader, oids)
 
     def cascade(self, draft: Draft, oid: int) -> None:
+        """Delete a group's quotas and VLAN rules."""
         Limits.cascade(self, draft, oid)
         draft.delete(vlans.RULES, oid)
 
 
 def _delete_blocker(call: Call, group: Group) -> str | None:
+    """Return why a group cannot be deleted (it is built in or has users), or None."""
     return system_stays(call, group) or (
         f"Group {group.oid} is not empty." if group.users else None
     )
@@ -94,7 +99,11 @@ def register(registry: Registry) -> None:
 
 
 def _allocate(call: Call, name: str, is_complete: bool = False) -> int:
-    call.authorize(create(Group.KIND), *[acls.MANAGE] * is_complete)
+    """Create a group in the default VDC, and return its ID.
+
+    ``is_complete`` also adds the default views, and the ACL rule that lets members create objects.
+    """
+    call.authorize(create(Group.KIND), *([acls.MANAGE] if is_complete else []))
     verbs.check_free_name(call, RESOURCE, name, also_forbidden=" ")
     with Draft(call) as draft:
         group = draft.insert(Group(name=name, gname=name))
@@ -107,12 +116,13 @@ def _allocate(call: Call, name: str, is_complete: bool = False) -> int:
 
 
 def creation_rule(gid: int) -> acl.Rule:
-    """Return the rule that lets a new group's members create VMs and what belongs to them."""
+    """Return the ACL rule that lets a new group's members create VMs and related objects."""
     kinds = sum(acl.ObjectType[name] for name in GROUP_CREATES.split("+"))
     return acl.Rule(acl.GROUP | gid, acl.ALL | kinds, Right.CREATE, acl.ALL)
 
 
 def _set_vlans(call: Call, oid: int, given: TemplateArgument) -> int:
+    """Replace the rules for the VLANs that a group's members may request. Return ``oid``."""
     call.load_authorized(Group, oid, Right.ADMIN)
     try:
         rules = vlans.written(oid, given.read())

@@ -34,16 +34,23 @@ def register(registry: Registry) -> None:
 
 
 def _prepare(call: Call, name: str, _token: str, period: int, _egid: int) -> str:
+    """Check the session in a slave zone, and return a random ID for a possible revocation."""
     _check_session(call, name, period)  # The master does not learn how the caller has logged in.
     return revocations.new_stamp(call)
 
 
 def _check_session(call: Call, name: str, period: int) -> None:
+    """Refuse to create a token for the caller if their session may not get tokens."""
     if period != 0 and name == call.caller.uname and not call.caller.gets_tokens:
         raise action_error("For a new token, log in to the console by single sign-on")
 
 
 def _login(call: Call, name: str, token: str, period: int, egid: int, *, prepared: str = "") -> str:
+    """Handle ``one.user.login``: create or renew a user's token, and return it.
+
+    ``period`` is the validity in seconds, and ``egid`` limits the token to one group. A period of 0
+    revokes ``token``; if that is empty, it revokes all tokens and returns a space.
+    """
     _check_session(call, name, period)
     known = users.by_name(call.reader, name)
     if known is None:
@@ -65,13 +72,21 @@ def _login(call: Call, name: str, token: str, period: int, egid: int, *, prepare
 
 
 def _subject(user: User, token: str) -> str:
+    """Return the revocation subject for ``token``, or for all tokens if it is empty.
+
+    Refuses a token that the user does not have.
+    """
     if token and all(it.token != token for it in user.tokens):
         raise wrong_parameter("Could not find token", attribute="TOKEN")
     return denials.of_token(token) if token else denials.ALL_TOKENS
 
 
 def _keep(call: Call, user: User, token: str, period: int, egid: int) -> str:
-    """Add a token to ``user`` and return it; one that is renewed keeps its group."""
+    """Add or renew a token in ``user``, and return it. The caller must save the user.
+
+    An empty ``token`` is generated. A renewed one keeps its group unless ``egid`` names another.
+    Refuses a group that the caller may not grant, and too many or too long tokens.
+    """
     caller = call.caller
     before = len(user.body())
     if egid == users.NO_EGID:
@@ -89,11 +104,11 @@ def _keep(call: Call, user: User, token: str, period: int, egid: int) -> str:
     serial = fresh = revocations.new_stamp(call) if revocations.are_recorded(call.reader) else ""
     for known in user.tokens:
         if (known.token, known.egid) == (token, egid) and known.is_valid(now):
-            serial = known.serial  # Its logins go on.
+            serial = known.serial  # Logins with this token stay valid.
     if second_factors.needs_token(call.reader, user) and serial == fresh:
         serial = second_factors.VERIFIED + serial
     new = LoginToken(token, expires, egid, serial)
-    # By a time in doubt, expired tokens are deleted only to make room.
+    # While the clock is not trusted, expired tokens are deleted only to make room.
     if not (user.add_token(new, now if call.is_time_sure() else 0) or user.add_token(new, now)):
         raise wrong_parameter("Max number of tokens limit reached.")
     if len(user.body()) > ceiling(before, BODY_MAX):

@@ -48,12 +48,16 @@ def register(registry: Registry) -> None:
 
 
 def has_ended(reader: Reader, uid: int, login_id: str) -> bool:
+    """Return True if the user's console login ``login_id`` has been logged out."""
     row = LOGOUTS.get(reader, uid)
     return row is not None and (login_id <= row.horizon or login_id in row.body)
 
 
 def end_all(draft: Draft, uid: int) -> None:
-    """End a user's logins to this zone, apart from those of this very second."""
+    """End a user's console logins to this zone, except those of the current second.
+
+    Does nothing if the zone's level is too low, or if no trusted time is available.
+    """
     call = draft.call
     offsets = call.clock_offsets()
     if call.has(LOGOUTS.level) and (offsets.is_held or call.is_time_sure()):
@@ -63,6 +67,7 @@ def end_all(draft: Draft, uid: int) -> None:
 
 
 def _logout(call: Call, login_id: str) -> int:
+    """Record that one of the caller's console logins has ended, and return the caller's ID."""
     if call.caller.restricted and not call.caller.is_admin:
         raise unauthorized(call.caller.uid, f"Cannot end a login: {delegation.RESTRICTED}")
     if not re.fullmatch(LOGIN_ID, login_id):
@@ -81,5 +86,6 @@ def _logout(call: Call, login_id: str) -> int:
 
 @DELETED.of(User)
 def _forget(draft: Draft, user: User) -> None:
+    """Delete the stored logouts of a deleted user."""
     if draft.get(LOGOUTS, user.oid):
         draft.delete(LOGOUTS, user.oid)

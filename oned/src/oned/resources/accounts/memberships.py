@@ -54,7 +54,10 @@ def _chgrp(call: Call, oid: int, gid: int) -> int:
 
 
 def change_primary(draft: Draft, oid: int, gid: int) -> None:
-    """Make a group a user's primary one, if the caller may."""
+    """Make ``gid`` the primary group of user ``oid``, or refuse if that is not allowed.
+
+    The user leaves the former primary group, unless it was a member of the new one already.
+    """
     call = draft.call
     if gid < 0:
         raise wrong_parameter("Wrong group ID", attribute="GROUP_ID")
@@ -85,6 +88,7 @@ def change_primary(draft: Draft, oid: int, gid: int) -> None:
 
 
 def _leave(draft: Draft, user: User, gid: int) -> None:
+    """Remove a user from a group, and revoke its administrator role there."""
     draft.update(user).groups.discard(gid)
     if group := Group.load(draft.call.reader, gid):
         if user.oid in group.admins:
@@ -93,6 +97,10 @@ def _leave(draft: Draft, user: User, gid: int) -> None:
 
 
 def _for_membership(call: Call, oid: int, gid: int) -> tuple[User, Group]:
+    """Load a user and a group, and require the MANAGE right on both.
+
+    Refuses a user whose groups are managed by its authentication driver.
+    """
     user = call.load(User, oid)
     if user.driver in DRIVER_MANAGED:
         raise action_error(f"Groups cannot be manually managed for auth driver {user.driver}")
@@ -102,6 +110,7 @@ def _for_membership(call: Call, oid: int, gid: int) -> tuple[User, Group]:
 
 
 def _add_group(call: Call, oid: int, gid: int) -> int:
+    """Add user ``oid`` to a secondary group, and return ``oid``."""
     user, group = _for_membership(call, oid, gid)
     if not user.add_group(gid):
         raise action_error("User is already in this group", attribute="GROUP_ID")
@@ -112,6 +121,7 @@ def _add_group(call: Call, oid: int, gid: int) -> int:
 
 
 def _delete_group(call: Call, oid: int, gid: int) -> int:
+    """Remove user ``oid`` from a secondary group, and return ``oid``."""
     user, _group = _for_membership(call, oid, gid)
     if gid not in user.groups:
         raise action_error("User is not part of this group", attribute="GROUP_ID")

@@ -42,16 +42,23 @@ class Person(Struct, frozen=True):
 
 
 def identity(issuer: str, subject: str) -> str:
-    """Return what PASSWORD holds. An issuer has no ``#``."""
+    """Return the URL-quoted ``issuer#subject`` that an account stores as its PASSWORD.
+
+    This is unambiguous, because an issuer contains no ``#``.
+    """
     return quote(f"{issuer}#{subject}", safe=":/#@|=+")
 
 
 def refusal(text: str) -> Failure:
+    """Return an authentication failure with this text."""
     return Failure(Code.AUTHENTICATION, text)
 
 
 def check_level(call: Call) -> None:
-    """Refuse single sign-on while a server or zone would take such users for local ones."""
+    """Refuse single sign-on until all servers and all zones of the federation support it.
+
+    Older ones would treat the provider's users as local users.
+    """
     call.require(Level.FITNESS, "Single sign-on")
     if not membership.has_level(call.reader, membership.RECOVERY):
         raise action_error("Single sign-on needs all zones of the federation to be upgraded")
@@ -65,8 +72,9 @@ def map_groups(reader: Reader, claimed: frozenset[str], default: str) -> frozens
     """
 
     def is_mapped(group: Group) -> bool:
+        """Return True if the group's template names one of the claimed groups."""
         values = group.template.values(MAPPING_KEY)
-        return any(isinstance(it, str) and it and it in claimed for it in values)
+        return any(isinstance(value, str) and value and value in claimed for value in values)
 
     if gids := frozenset(it.oid for it in search.matching(reader, Group, MAPPING_KEY, is_mapped)):
         return gids
@@ -77,9 +85,13 @@ def map_groups(reader: Reader, claimed: frozenset[str], default: str) -> frozens
 
 
 def find(reader: Reader, who: str) -> User | None:
-    """Return the account of an identity. oneadmin never belongs to a provider."""
+    """Return the account with the identity ``who``, or None. oneadmin never matches.
+
+    Revocations that are stored only in this zone are applied to the result.
+    """
 
     def is_theirs(user: User) -> bool:
+        """Return True if ``user`` has this OIDC identity and is not oneadmin."""
         return (user.driver, user.password) == (OIDC_DRIVER, who) and user.oid != ONEADMIN
 
     user = next(search.matching(reader, User, who, is_theirs), None)
@@ -106,6 +118,7 @@ def check(reader: Reader, person: Person) -> User | None:
 
 
 def _synchronize(call: Call, encoded: str) -> bool:
+    """Create or update the account of a ``Person`` in JSON. Return True if it changed."""
     try:
         person = msgspec.json.decode(encoded, type=Person)
     except msgspec.MsgspecError:
@@ -125,10 +138,10 @@ SYNCHRONIZE = replace(
 
 
 def is_spent(call: Call, uid: int, attempt: str, request: str) -> bool:
-    """Whether this very request has recorded the attempt to log in.
+    """Return True if ``request`` has already used this login attempt, False if it is unused.
 
     Raises:
-        Failure: another request has, or may have.
+        Failure: another request has used the attempt, or it is too old to tell.
     """
     try:
         recorded = receipts.answer_to(call.reader, uid, attempt, call.now)
@@ -140,11 +153,15 @@ def is_spent(call: Call, uid: int, attempt: str, request: str) -> bool:
 
 
 def spend_sign_on(call: Call, uid: int, attempt: str, request: str) -> None:
-    """Record an attempt among the user's receipts, so that its answer works only once."""
+    """Record that ``request`` has used a login attempt, so that it cannot be replayed.
+
+    The record is one of the user's receipts. Refuses an attempt that another request has used.
+    """
     call.load(User, uid)
     if not is_spent(call, uid, attempt, request):
         receipts.record(call, uid, attempt, _number(request))
 
 
 def _number(request: str) -> int:
+    """Hash a request to a 48-bit integer, which a receipt can store."""
     return int.from_bytes(hashlib.sha256(request.encode()).digest()[:6])

@@ -1,6 +1,8 @@
-"""Receipts for the console's calls, which let a page send one again after losing its answer.
+"""Makes the console's write calls idempotent, so that a page can retry after a lost answer.
 
-A receipt is written in the log entry of the call's own change, so a zone has both or neither.
+A *receipt* maps a call's idempotency key to the ID that the call returned. It is written in the log
+entry of the call's own change, so a zone has both or neither. The *horizon* is the key up to which
+a user's old receipts have been dropped.
 """
 
 from __future__ import annotations
@@ -52,7 +54,11 @@ class AlreadyDone(Exception):
 
 
 def _at(row: Receipts, now: float) -> Receipts:
-    """Drop what a wrong clock has left in the future, which would refuse all calls until then."""
+    """Return ``row``, or a repaired copy if a wrong clock has put its horizon in the future.
+
+    Such a horizon would refuse all calls until then. The copy has a horizon shortly before ``now``,
+    and no keys from the future.
+    """
     if not is_future(int(row.horizon[:10] or 0), now):
         return row
     answers = json.loads(row.body).items()
@@ -61,10 +67,10 @@ def _at(row: Receipts, now: float) -> Receipts:
 
 
 def answer_to(reader: Reader, uid: int, key: str, now: float = math.inf) -> int | None:
-    """Return the ID that the call with this key answered, or None if it has changed nothing.
+    """Return the ID that the call with this key returned, or None if it has changed nothing.
 
     Raises:
-        Failure: its receipt may have been dropped.
+        Failure: the key is so old that its receipt may have been dropped.
     """
     row = _at(RECEIPTS.get(reader, uid) or Receipts(uid), now)
     answer: int | None = json.loads(row.body).get(key)
@@ -82,6 +88,11 @@ def once(method: Method, key: str) -> Method:
     """Return a write method that takes effect at most once for this key."""
 
     def handle(call: Call, *arguments: Any) -> Any:
+        """Run the handler, and record a receipt if it changes anything.
+
+        Raises:
+            AlreadyDone: the key has a receipt already.
+        """
         call.require(RECEIPTS.level, "A receipt")
         if (earlier := answer_to(call.reader, call.author.uid, key, call.now)) is not None:
             raise AlreadyDone(earlier)
@@ -94,7 +105,7 @@ def once(method: Method, key: str) -> Method:
 
 
 def record(call: Call, uid: int, key: str, answer: int) -> None:
-    """Add a user's receipt to the call's changes."""
+    """Append a user's receipt to ``call.changes``, and drop the oldest beyond ``KEPT``."""
     draft = Draft(call)
     row = _at(draft.get(RECEIPTS, uid) or Receipts(uid), call.now)
     answers = json.loads(row.body) | {key: answer}
@@ -109,5 +120,6 @@ def record(call: Call, uid: int, key: str, answer: int) -> None:
 
 @DELETED.of(User)
 def _forget(draft: Draft, user: User) -> None:
+    """Delete the receipts of a deleted user."""
     if draft.call.has(RECEIPTS.level) and draft.get(RECEIPTS, user.oid):
         draft.delete(RECEIPTS, user.oid)

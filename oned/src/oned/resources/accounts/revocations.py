@@ -1,7 +1,9 @@
 """Records revocations, so that no token or login works again when a user's former state returns.
 
-Tokens are deleted. Logins are not stored, but depend on the user's ``stamp`` and their token's
-``serial``. A zone that cannot change shared rows stores a denial: ``oned.model.accounts.denials``.
+Tokens are deleted. Console logins are not stored, but end when one of two random values changes:
+the user's ``stamp``, or the ``serial`` of their token. A zone that cannot change the federation's
+shared rows stores a *denial*: a revocation that applies locally until the master zone has applied
+it (``oned.model.accounts.denials``).
 """
 
 from __future__ import annotations
@@ -21,7 +23,9 @@ from oned.resources.accounts import logouts
 DENIALS_MAX = 8192
 TENANTS_MAX = 4096
 EACH_TENANT_MAX = 256
-"""Denials that a zone stores: in total, until it refuses all but group oneadmin, and by author."""
+"""Limits on stored denials: the total, the total from which only group oneadmin may add more,
+and the number for each author outside that group.
+"""
 
 ONLY_HERE = (
     "This applies in this zone now. The other zones do not know of it yet, and will follow as soon"
@@ -30,26 +34,31 @@ ONLY_HERE = (
 
 
 def are_recorded(reader: Reader) -> bool:
-    """Whether all servers and zones know stamps, serials and denials."""
+    """Return True if all servers and zones support stamps, serials and denials."""
     return membership.has_level(reader, membership.RECOVERY)
 
 
 def new_stamp(call: Call, *_arguments: object) -> str:
-    """Return random digits that do not reveal the call's secret."""
+    """Return 16 random hexadecimal digits, which do not reveal the call's secret."""
     return hashlib.sha256(f"stamp {call.fresh}".encode()).hexdigest()[:16]
 
 
 @WRITTEN.of(User)
 def _record(draft: Draft, user: User) -> None:
+    """Invalidate outdated tokens and logins just before a changed user is stored.
+
+    Deletes the tokens that the change makes unusable or would revive. If the credentials have
+    changed, ends the user's console logins.
+    """
     call = draft.call
     if draft.is_new(User, user.oid) or (before := User.load(call.reader, user.oid)) is None:
         return
-    # A token that begins to work is one that an earlier release has kept when it ended, unless it
-    # has a serial: then an administrator has made it in advance.
+    # A token that becomes usable was left behind by an earlier release, and must not be revived.
+    # One with a serial is kept: an administrator has created it in advance.
     user.tokens = [
-        it
-        for it in user.tokens
-        if user.admits(it) == before.admits(it) or (user.admits(it) and it.serial)
+        token
+        for token in user.tokens
+        if user.admits(token) == before.admits(token) or (user.admits(token) and token.serial)
     ]
     if user.credentials != before.credentials:
         if are_recorded(call.reader):
@@ -59,7 +68,10 @@ def _record(draft: Draft, user: User) -> None:
 
 
 def follow(draft: Draft, before: str, after: str) -> None:
-    """End the logins to a slave when it copies a user's body from a master that records nothing."""
+    """End a user's logins to this slave zone if a copied user body has new credentials.
+
+    ``before`` and ``after`` are the bodies. Does nothing if the federation supports stamps.
+    """
     if not are_recorded(draft.call.reader):
         user = User.parse(before)
         if user.credentials != User.parse(after).credentials:
@@ -67,13 +79,13 @@ def follow(draft: Draft, before: str, after: str) -> None:
 
 
 def revoke(call: Call, user: User, subject: str, prepared: str) -> None:
-    """Disable a user or delete tokens: everywhere, or else in this zone for now.
+    """Disable a user or delete tokens. A zone that cannot change users stores a denial instead.
 
     Args:
-        call: which has the right to.
+        call: an already authorized call.
         user: as it is stored.
-        subject: see ``Denial``.
-        prepared: the stamp under which a slave stores the denial if it misses the answer.
+        subject: ``ACCOUNT``, ``ALL_TOKENS`` or one token's digest: see ``Denial``.
+        prepared: the stamp under which a slave stores the denial if it misses the master's answer.
     """
     key = ("a" if subject == ACCOUNT else "t") + (prepared or new_stamp(call))
     denial = Denial(user.oid, subject, user.name, key, call.caller.uid)
@@ -89,6 +101,10 @@ def revoke(call: Call, user: User, subject: str, prepared: str) -> None:
 
 
 def _store(draft: Draft, denial: Denial) -> None:
+    """Store a denial, and warn the caller that it applies only in this zone so far.
+
+    Disabling an account also ends its console logins. Refuses if there are too many denials.
+    """
     call = draft.call
     if draft.get(DENIALS, denial.uid, denial.subject) is None:
         _check_room(call)
@@ -99,6 +115,7 @@ def _store(draft: Draft, denial: Denial) -> None:
 
 
 def _check_room(call: Call) -> None:
+    """Raise a transient failure if the zone or the caller has too many stored denials."""
     caller = call.caller
     count = DENIALS.count(call.reader)
     if caller.is_admin:
@@ -114,7 +131,10 @@ def _check_room(call: Call) -> None:
 
 
 def enable(draft: Draft, user: User) -> None:
-    """Enable a user, after this zone's denials, which would otherwise undo that."""
+    """Enable a user in the draft. Its revoked tokens stay revoked.
+
+    This zone's denials are applied to the user first, since they would otherwise disable it again.
+    """
     denials.add_to(draft.call.reader, draft.update(user)).enabled = True
     if lockout := draft.get(DENIALS, user.oid, ACCOUNT):
         # A zone that has left keeps its denials for its return. The tokens are to stay revoked.

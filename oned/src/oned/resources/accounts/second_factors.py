@@ -1,7 +1,8 @@
-"""Enrols and resets second factors, and uses their codes up.
+"""Enrols and resets second factors, and verifies their one-time (TOTP) and recovery codes.
 
-Each zone records the last code and the wrong ones, so a login needs its leader but no master. The
-master also records the last code if it can be reached, and it alone uses up recovery codes.
+Each zone records the last used code and counts the wrong ones, so a login needs the zone's leader
+but not the federation's master. The master also records the last code if it can be reached, and it
+alone consumes recovery codes.
 """
 
 from __future__ import annotations
@@ -35,7 +36,7 @@ _CODE_MAX = 64
 
 
 class Verdict(IntEnum):
-    """What a code is. A wrong one is no failure, since it has to be stored."""
+    """The result of checking a code. A wrong code raises nothing, since it must be counted."""
 
     RIGHT = 0
     RECOVERY_CODE = 1
@@ -54,7 +55,10 @@ class Attempts(NamedTuple):
     wrong_at: int = 0
 
     def pause(self, now: int) -> int:
-        """Return the seconds until the next code is checked. A clock may have been set back."""
+        """Return the seconds that the user must still wait after too many wrong codes, or 0.
+
+        A wrong code that is dated far in the future is ignored: the clock may have been set back.
+        """
         if self.wrong < FREE or self.wrong_at > now + PAUSE_MAX_SECONDS:
             return 0
         pause = min(PAUSE_SECONDS << min(self.wrong - FREE, 32), PAUSE_MAX_SECONDS)
@@ -99,12 +103,16 @@ def register(registry: Registry) -> None:
 
 
 def check_requirement(call: Call, group: Group, new: Template) -> None:
-    """Refuse a new requirement that a server or a zone would ignore."""
+    """Refuse a group template that newly requires a second factor, if that would be ignored.
+
+    Servers and zones of an older release do not enforce the requirement.
+    """
     if factors.is_required_by(new) and not factors.is_required_by(group.template):
         _require_level(call, factors.REQUIRED)
 
 
 def _require_level(call: Call, feature: str) -> None:
+    """Refuse ``feature`` until all servers and federated zones support second factors."""
     call.require(ATTEMPTS.level, feature)
     if not revocations.are_recorded(call.reader):
         raise action_error(
@@ -114,13 +122,20 @@ def _require_level(call: Call, feature: str) -> None:
 
 
 def _own(call: Call) -> User:
-    """Load the caller. Anybody who has only the password must pass the console's login."""
+    """Load the calling user, and refuse calls that do not come from the web console.
+
+    So somebody who has only the password must pass the console's login.
+    """
     if call.caller.via != "console":
         raise unauthorized(call.caller.uid, "Only the web console may call this")
     return call.load(User, call.caller.uid)
 
 
 def _enroll(call: Call, secret: str, digests: str) -> int:
+    """Store the caller's TOTP secret and recovery code digests, and return the caller's ID.
+
+    Repeating the call changes nothing. Refuses if the user has another second factor.
+    """
     user = call.load_authorized(User, _own(call).oid, Right.MANAGE)
     _require_level(call, "A second factor")
     if not (_SECRET.fullmatch(secret) and _DIGESTS.fullmatch(digests)):
@@ -134,7 +149,12 @@ def _enroll(call: Call, secret: str, digests: str) -> int:
 
 
 def _read(call: Call, user: User, code: str) -> tuple[int, str]:
-    """Return the time step of a right code, and the digest of an unused recovery code."""
+    """Match ``code`` against the user's second factor, without consuming it.
+
+    Returns:
+        Its time step if it is a valid TOTP code (else 0), and its digest if it is an unused
+        recovery code (else "").
+    """
     if len(code) > _CODE_MAX:
         raise wrong_parameter(f"A code has {_CODE_MAX} characters at most", attribute="CODE")
     times = call.clock_offsets().candidates(call.now)
@@ -144,6 +164,7 @@ def _read(call: Call, user: User, code: str) -> tuple[int, str]:
 
 
 def _check(call: Call, code: str) -> int:
+    """Verify the caller's code, record the attempt in this zone, and return a ``Verdict``."""
     user = _own(call)
     step, recovery = _read(call, user, code)
     digest = factors.digest(factors.secret_of(user, call.reader.cipher))
@@ -166,12 +187,13 @@ def _check(call: Call, code: str) -> int:
 
 
 def _refuse(call: Call, verdict: Verdict) -> int:
-    """The call succeeds, but its audit record must show a refusal."""
+    """Mark the call as refused in its audit record, and return ``verdict`` as its answer."""
     call.audit_event = AuditEvent(call.caller, error=verdict.name)
     return int(verdict)
 
 
 def _spend(call: Call, code: str) -> int:
+    """Mark the caller's code as used in the user's shared row, and return a ``Verdict``."""
     user = _own(call)
     _require_level(call, "A second factor")
     step, recovery = _read(call, user, code)
@@ -187,6 +209,11 @@ def _spend(call: Call, code: str) -> int:
 
 
 def _reset(call: Call, oid: int) -> int:
+    """Remove a user's second factors, including Sunstone's, and return ``oid``.
+
+    If there was one, the user's console logins end. Only oneadmin may reset their own outside the
+    console.
+    """
     is_own = oid == call.caller.uid != ONEADMIN
     if is_own and call.caller.via != "console":
         raise unauthorized(oid, "Remove your own second factor in the web console")
@@ -208,5 +235,6 @@ def _reset(call: Call, oid: int) -> int:
 
 @DELETED.of(User)
 def _forget(draft: Draft, user: User) -> None:
+    """Delete the recorded code attempts of a deleted user."""
     if draft.call.has(ATTEMPTS.level) and draft.get(ATTEMPTS, user.oid):
         draft.delete(ATTEMPTS, user.oid)

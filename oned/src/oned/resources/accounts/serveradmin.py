@@ -25,6 +25,10 @@ def register(registry: Registry) -> None:
 
 
 def _info(call: Call) -> str:
+    """Return serveradmin's password and its hash as XML, and audit the read.
+
+    Refuses callers outside group oneadmin.
+    """
     call.authorize(AccessCheck(Right.ADMIN, User.KIND.type))
     if not call.caller.is_admin:
         raise unauthorized(call.caller.uid, "Only the group oneadmin may read these credentials")

@@ -44,6 +44,7 @@ BODY_MAX = 256 * 1024
 
 
 def _delete_blocker(_call: Call, user: User) -> str | None:
+    """Return why a user cannot be deleted (it is oneadmin), or None."""
     return "oneadmin cannot be deleted." if user.oid == ONEADMIN else None
 
 
@@ -54,12 +55,17 @@ def _leave_groups(draft: Draft, user: User) -> None:
 
 
 def _readable(call: Call, oid: int, body: str) -> str:
+    """Return a user's XML as the caller may see it, with this zone's revocations applied.
+
+    The read is audited if it shows another user's tokens.
+    """
     if disclosure.shows_tokens_of_another(call.caller, oid, body):
         call.reveal()
     return disclosure.shown(call.caller, oid, denials.body_with(call.reader, oid, body))
 
 
 def _keep_hidden(call: Call, user: User, new: Template) -> None:
+    """Copy into ``new`` the attributes of the user's template that the caller cannot see."""
     disclosure.keep_hidden(call.caller, user.oid, user.template, new)
 
 
@@ -119,6 +125,10 @@ def register(registry: Registry) -> None:
 
 
 def _allocate(call: Call, name: str, password: str, driver: str, group_ids: tuple[int, ...]) -> int:
+    """Create a user in the given groups, of which the first is primary, and return its ID.
+
+    The default is the caller's group, or ``users`` if that is oneadmin.
+    """
     caller = call.caller
     driver = _DRIVER.canonical(driver) or CORE_DRIVER
     wanted = [create(User.KIND)]
@@ -157,15 +167,16 @@ def _allocate(call: Call, name: str, password: str, driver: str, group_ids: tupl
 
 
 def _check_driver(call: Call, driver: str) -> None:
-    """Refuse a driver whose users act for others, unless the caller may do that anyway."""
+    """Refuse a driver whose users can impersonate others, unless the caller may set it."""
     if not delegation.may_set_driver(call.caller, driver):
         raise unauthorized(call.caller.uid, f"Only group oneadmin may set the driver {driver}")
 
 
 def _note_login(user: User) -> None:
-    """Say in the template that no password works; a failed login must not reveal why.
+    """Set AUTH_WARNING in the user's template if its driver is unsupported, else remove it.
 
-    Such users are not refused, since they can log in with a token or through a service.
+    The warning goes there because a failed login must not reveal its cause. Such users are not
+    refused, since they can log in with a token or through a service.
     """
     if user.driver in WORKING_DRIVERS:
         user.template.remove(_AUTH_WARNING)
@@ -194,6 +205,7 @@ def _set_password(user: User, password: str) -> None:
 
 
 def _chauth(call: Call, oid: int, driver: str, password: str) -> int:
+    """Change a user's authentication driver, and its password unless empty. Return ``oid``."""
     user = call.load_authorized(User, oid, Right.ADMIN)
     user.driver = _DRIVER.canonical(driver) or CORE_DRIVER
     _check_driver(call, user.driver)
@@ -205,6 +217,7 @@ def _chauth(call: Call, oid: int, driver: str, password: str) -> int:
 
 
 def _enable(call: Call, oid: int, enable: bool, *, prepared: str = "") -> int:
+    """Enable a user, or disable it and revoke its tokens. Return ``oid``; refuse oneadmin."""
     user = call.load_authorized(User, oid, Right.ADMIN)
     if oid == ONEADMIN:
         raise action_error("Cannot enable/disable oneadmin user")

@@ -1,7 +1,8 @@
-"""The orders that write and delete the file of an app, and what their results change.
+"""Orders hosts to write or delete the file of a marketplace app, and applies their results.
 
-The image's storage host does the copying, so no byte passes through a server. Each order names
-its destination in full: it does not depend on what becomes of the marketplace meanwhile.
+An *order* is a stored action for a host; the app is LOCKED while it has one. The image's storage
+host does the copying, so no data passes through a server. Each order names its destination in full,
+so later changes to the marketplace do not affect it.
 """
 
 from __future__ import annotations
@@ -29,9 +30,9 @@ from oned.resources.markets.model import HTTP, App, AppState, Marketplace
 from oned.resources.markets.records import CANCEL, PUBLISH, REMOVE
 
 FORCED = "forced"
-"""Removes an app in ERROR, even if its file cannot be deleted."""
+"""The purpose of an order that removes an app in ERROR, even if its file cannot be deleted."""
 _TIMEOUT_SECONDS = 3600
-"""For an order, with one more second for each megabyte, and a week at most."""
+"""An order's base timeout. A copy gets one more second for each megabyte, up to a week."""
 _TIMEOUT_MAX_SECONDS = 7 * 24 * 3600
 _DATASTORES = rows.loose(Datastore.KIND.table, "SELECT body FROM datastore_pool ORDER BY oid")
 _PUBLISHED_AS = BodyPath(Image.KIND, "APP_CLONES/ID")
@@ -39,7 +40,7 @@ _READABLE = (images.State.READY, images.State.USED, images.State.CLONE)
 
 
 def origin(call: Call, app: App, market: Marketplace) -> Image:
-    """Return a new app's image, if the caller can publish it."""
+    """Return the image that a new app is made from. Refuse if the caller cannot publish it."""
     if app.origin_id < 0:
         raise action_error("An app of TYPE IMAGE needs the id of an image in ORIGIN_ID")
     with referenced():
@@ -50,6 +51,10 @@ def origin(call: Call, app: App, market: Marketplace) -> Image:
 
 
 def _copier(call: Call, image: Image, market: Marketplace) -> tuple[Datastore, Target]:
+    """Return the image's datastore, and the host that would copy the image to ``market``.
+
+    Refuses an image that is unreadable or has snapshots, and a marketplace with no host for files.
+    """
     if image.state not in _READABLE:
         raise action_error(f"Cannot publish image {image.oid} in state {image.state_name}")
     if image.snapshots.ids:
@@ -66,6 +71,7 @@ def _copier(call: Call, image: Image, market: Marketplace) -> tuple[Datastore, T
 
 
 def new_source(call: Call, app: App, market: Marketplace) -> str:
+    """Return the HTTP or S3 URL at which a new app's file will be published."""
     if market.market_mad == HTTP:
         base = market.template.get("BASE_URL").rstrip("/")
         prefix = "app"
@@ -76,7 +82,10 @@ def new_source(call: Call, app: App, market: Marketplace) -> str:
 
 
 def order_copy(draft: Draft, app: App, market: Marketplace, image: Image) -> None:
-    """Begin to copy a new app's image. The image cannot be changed or deleted until that ends."""
+    """Lock a new app, and order a host to copy its image to the marketplace.
+
+    The image cannot be changed or deleted until the copy ends.
+    """
     call = draft.call
     datastore, target = _copier(call, draft.update(image), market)
     image.app_clones.add(app.oid)
@@ -97,7 +106,10 @@ def is_being_deleted(call: Call, app: App) -> bool:
 
 
 def delete(draft: Draft, app: App, market: Marketplace) -> None:
-    """Delete an app's file, and the app when a host has confirmed that."""
+    """Begin to delete an app: order its file's removal, or cancel a running copy.
+
+    The app is removed when the host confirms, or immediately if it has no file.
+    """
     if copying := orders.load(draft.call.reader, App.KIND.root, app.oid):
         order_cancellation(draft, draft.update(app), copying)
     elif order_removal(draft, app, market):
@@ -107,12 +119,15 @@ def delete(draft: Draft, app: App, market: Marketplace) -> None:
 
 
 def order_cancellation(draft: Draft, app: App, copying: OpenOrder) -> None:
-    """Only the host that copies can cancel the copy."""
+    """Replace the order ``copying`` by one that cancels it, for the same host.
+
+    Only the host that copies can cancel the copy.
+    """
     _order(draft, app, copying.target, {**copying.order["work"], "action": "unpublish"}, CANCEL)
 
 
 def order_removal(draft: Draft, app: App, market: Marketplace) -> bool:
-    """Begin to delete an app's file. Return False if it has none."""
+    """Lock an app and order its file's removal. If it has no file, only return False."""
     if (place := _place(draft, app, market)) and (target := _remover(draft.call, app, market)):
         work = {**Unpublish(action="unpublish", staged=""), **place}
         _order(draft, app, target, work, FORCED if app.state == AppState.ERROR else REMOVE)
@@ -121,7 +136,10 @@ def order_removal(draft: Draft, app: App, market: Marketplace) -> bool:
 
 
 def abandon(draft: Draft, app: App) -> None:
-    """Stop waiting for the host that deletes an app's file. The file may stay."""
+    """Delete an app and its order, and release its image, without waiting for the host.
+
+    The app's file may stay.
+    """
     draft.delete(orders.ROWS, orders.name(App.KIND.root, app.oid))
     _release_image(draft, app)
     records.drop(draft, app)
@@ -132,8 +150,10 @@ def withdraw(draft: Draft, oid: int) -> None:
     draft.delete(orders.ROWS, orders.name(App.KIND.root, oid))
     reader = draft.call.reader
     stored = _PUBLISHED_AS.written(oid)
-    for found in search.matching(reader, Image, stored, lambda it: oid in it.app_clones):
-        image = draft.edit(Image, found.oid)
+    for matching_image in search.matching(
+        reader, Image, stored, lambda candidate: oid in candidate.app_clones
+    ):
+        image = draft.edit(Image, matching_image.oid)
         image.app_clones.discard(oid)
         image.update_state()
 
@@ -159,7 +179,10 @@ def finish(draft: Draft, row: OpenOrder, result: Result) -> None:
 
 
 def conclude(draft: Draft, app: App, purpose: str, detail: str, *, is_done: bool) -> None:
-    """Unlock or remove an app. ``detail`` is its file's MD5, or the reason for a failure."""
+    """Apply the outcome of an order: make the app READY, put it in ERROR, or remove it.
+
+    ``detail`` is the published file's MD5, or the reason for a failure.
+    """
     call = draft.call
     if purpose == PUBLISH and is_done:
         app.md5 = detail
@@ -177,11 +200,13 @@ def _has_market(call: Call, app: App) -> bool:
 
 
 def _fail(call: Call, app: App, message: str) -> None:
+    """Put the app in state ERROR, with the dated message in its template."""
     app.template.set("ERROR", dated(message, call.now))
     app.state = AppState.ERROR
 
 
 def _release_image(draft: Draft, app: App) -> None:
+    """Record that the app no longer copies its image, and update the image's state."""
     image = Image.load(draft.call.reader, app.origin_id) if app.origin_id >= 0 else None
     if image and app.oid in image.app_clones:
         image = draft.edit(Image, image.oid)
@@ -190,10 +215,14 @@ def _release_image(draft: Draft, app: App) -> None:
 
 
 def _place(draft: Draft, app: App, market: Marketplace) -> Place:
-    """Where an app's file is; empty if it has none."""
+    """Return the location of an app's file, on a host or in a bucket; empty if it has none."""
     if market.market_mad != HTTP:
-        found = exports.object_of(app)
-        return Place(bucket=keys.sealed(draft, market, found[0]), key=found[1]) if found else {}
+        s3_object = exports.object_of(app)
+        return (
+            Place(bucket=keys.sealed(draft, market, s3_object[0]), key=s3_object[1])
+            if s3_object
+            else {}
+        )
     if not (name := basename(app.source)).strip("."):
         return {}
     path = f"{market.template.get('PUBLIC_DIR').rstrip('/')}/{name}"
@@ -201,7 +230,10 @@ def _place(draft: Draft, app: App, market: Marketplace) -> Place:
 
 
 def _remover(call: Call, app: App, market: Marketplace) -> Target | None:
-    """A host that reaches an app's file; None if no host can have written it."""
+    """Return a host that can delete an app's file, or None if no host can have written it.
+
+    Refuses if the file is in a bucket and no host is available.
+    """
     if app.md5 == PRETENDED_MD5:
         return None
     if bridge := attributes.bridge(market):
@@ -212,9 +244,9 @@ def _remover(call: Call, app: App, market: Marketplace) -> Target | None:
     stores = [Datastore.parse(str(body)) for (body,) in call.reader.rows(*_DATASTORES())]
     stores.sort(key=lambda store: origin is None or store.oid != origin.datastore_id)
     for store in stores:
-        found = None if store.is_system else datastores.target(call, store)
-        if found and found.driver != DUMMY:
-            return found
+        target = None if store.is_system else datastores.target(call, store)
+        if target and target.driver != DUMMY:
+            return target
     raise action_error(
         f"No storage host can delete the file of app {app.oid}. Name a host that reaches the"
         f" bucket: echo BRIDGE_LIST=HOST | onemarket update {market.oid} --append"
@@ -222,6 +254,7 @@ def _remover(call: Call, app: App, market: Marketplace) -> Target | None:
 
 
 def _order(draft: Draft, app: App, target: Target, work: Work, purpose: str) -> None:
+    """Store an order for ``target`` to do ``work``, replacing the app's last, and lock the app."""
     extra_seconds = app.size if purpose == PUBLISH else 0
     seconds = min(_TIMEOUT_SECONDS + extra_seconds, _TIMEOUT_MAX_SECONDS)
     new = ordering.build(

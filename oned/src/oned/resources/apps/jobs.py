@@ -1,8 +1,9 @@
-"""Publishes and deletes the files of apps in a federation.
+"""Publishes and deletes the files of marketplace apps in a federation.
 
-The master stores a job with the app. The job's zone gives a host the order, keeps the result, and
-reports it until the job is gone. Each step is one log entry that follows from stored rows, so any
-leader continues, whichever zone is the master by then.
+The master zone stores a *job* with the app: a request that one zone write or delete its file. That
+zone orders a host to do so, keeps the result in a ``Progress`` row, and reports it until the job is
+gone. A random *ticket* tells an app's successive jobs apart. Each step is one log entry that
+follows from stored rows, so any leader can continue, whichever zone is the master by then.
 """
 
 from __future__ import annotations
@@ -38,23 +39,31 @@ _ONE_OF_EACH_ZONE = "SELECT zone_id, min(oid) FROM federation_app_jobs GROUP BY 
 
 
 def of(call: Call, oid: int) -> Job | None:
+    """Return the job of app ``oid``, or None."""
     return JOBS.get(call.reader, oid) if call.has(JOBS.level) else None
 
 
 def are_used(call: Call, oid: int) -> bool:
-    """Whether an app's work goes through jobs. A zone that has left finishes those that it has."""
+    """Return True if the file of app ``oid`` is handled through jobs, not by direct orders.
+
+    That is so in a federation. A zone that has left one still finishes its existing jobs.
+    """
     has_begun = call.has(PROGRESS.level) and PROGRESS.get(call.reader, oid)
     return bool(call.membership.epoch or has_begun or of(call, oid))
 
 
 def add(draft: Draft, app: App, zone_id: int, purpose: str, origin_time: int = 0) -> None:
-    """Lock an app until a zone has done the work. This replaces its former job."""
+    """Store a job for zone ``zone_id``, replacing the app's former one, and lock the app."""
     draft.update(app).state = AppState.LOCKED
     draft.put(JOBS, Job(app.oid, zone_id, draft.call.fresh[-16:], purpose, origin_time))
 
 
 def delete(draft: Draft, app: App, market: Marketplace) -> None:
-    """Have an app's file deleted by the zone that has written it."""
+    """Store a job that deletes an app's file, or that cancels its current job.
+
+    The app is removed immediately if it has no file, or, with a warning, if the file's zone has
+    left the federation.
+    """
     call = draft.call
     if job := of(call, app.oid):
         add(draft, app, job.zone_id, CANCEL)
@@ -67,28 +76,38 @@ def delete(draft: Draft, app: App, market: Marketplace) -> None:
 
 
 def abandon(draft: Draft, app: App) -> None:
-    """Stop waiting for the zone that deletes an app's file. The file may stay."""
+    """Delete an app and its job without waiting for the job's zone. The file may stay."""
     draft.delete(JOBS, app.oid)
     records.drop(draft, app)
 
 
 def _is_member(call: Call, zone_id: int) -> bool:
+    """Return True if ``zone_id`` is this zone or another member of its federation."""
     return zone_id in (call.zone_id, *(it.zone_id for it in membership.members(call.reader)))
 
 
 def _is_copying(call: Call) -> bool:
-    """During a snapshot, jobs and apps may be missing."""
+    """Return True while this zone copies a snapshot of the master's shared tables.
+
+    Jobs and apps may be missing during that time.
+    """
     return not call.membership.writes_shared and log.replica(call.reader).scan is not None
 
 
 def next_to_follow(call: Call) -> int | None:
-    """Return an app whose job is new, replaced or gone. For a call that only reads."""
-    found = [] if _is_copying(call) else call.reader.rows(_OUT_OF_STEP, (call.zone_id,) * 2)
-    return int(found[0][0] or 0) if found else None
+    """Return the ID of an app whose job in this zone is new, replaced or gone, or None.
+
+    Use it only in a read call, and pass the result to ``follow``.
+    """
+    rows = [] if _is_copying(call) else call.reader.rows(_OUT_OF_STEP, (call.zone_id,) * 2)
+    return int(rows[0][0] or 0) if rows else None
 
 
 def next_report(call: Call) -> Progress | None:
-    """Return a result for ``REPORT``. For a call that only reads."""
+    """Return a finished job's result to pass to ``REPORT``, or None. Only for read calls.
+
+    Except in a slave, a job whose zone has left the federation is returned as failed.
+    """
     for oid, *texts in call.reader.rows(_ENDED, ()):
         return Progress(int(oid or 0), *map(str, texts))
     for zone_id, oid in [] if call.membership.is_slave else call.reader.rows(_ONE_OF_EACH_ZONE, ()):
@@ -99,7 +118,10 @@ def next_report(call: Call) -> Progress | None:
 
 
 def follow(call: Call, oid: int) -> None:
-    """Bring an app's order in line with its job. A repetition changes nothing."""
+    """Create, replace or delete an app's host order and ``Progress`` row to match its job.
+
+    Idempotent. A job that cannot be started gets its outcome immediately.
+    """
     if _is_copying(call):
         return
     job = of(call, oid)
@@ -121,7 +143,11 @@ def follow(call: Call, oid: int) -> None:
 
 
 def _order(draft: Draft, job: Job, former: Progress | None) -> bool:
-    """Give a host the job's order, and return whether it needs one. The app is only read."""
+    """Store the host order that carries out ``job``. Return False if there is no file to delete.
+
+    The app's row is not changed. Refuses to publish an image that has changed since the app was
+    created.
+    """
     call = draft.call
     app = call.load(App, job.oid)
     copying = orders.load(call.reader, App.KIND.root, app.oid) if former else None
@@ -131,7 +157,7 @@ def _order(draft: Draft, job: Job, former: Progress | None) -> bool:
     files.withdraw(draft, app.oid)
     market = call.load(Marketplace, app.market_id)
     if job.purpose != PUBLISH:
-        if former and former.outcome == DONE:  # The master has not heard of the file.
+        if former and former.outcome == DONE:  # The master lacks the file's MD5.
             app.md5 = app.md5 or former.detail
         return files.order_removal(draft, app, market)
     image = draft.edit(Image, app.origin_id)
@@ -142,7 +168,10 @@ def _order(draft: Draft, job: Job, former: Progress | None) -> bool:
 
 
 def _report(call: Call, oid: int, ticket: str, outcome: str, detail: str) -> bool:
-    """End a job. The result of one that has ended or was replaced changes nothing."""
+    """Delete a job, apply its outcome to the app, and return True.
+
+    Returns False and changes nothing if the job has already ended or was replaced.
+    """
     if (job := of(call, oid)) is None or job.ticket != ticket:
         return False
     with Draft(call) as draft:

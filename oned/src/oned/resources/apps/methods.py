@@ -1,4 +1,8 @@
-"""``one.marketapp.*``."""
+"""The API methods of marketplace apps, ``one.marketapp.*``.
+
+In a federation they run in the master zone. A slave zone first checks its own images and templates,
+and sends the result along as ``prepared``.
+"""
 
 from __future__ import annotations
 
@@ -80,7 +84,10 @@ def register(registry: Registry) -> None:
 def _allocate(
     call: Call, given: TemplateArgument, market_id: int, prepared: str | None = None
 ) -> int:
-    """``prepared`` comes from a slave, which has checked the caller's rights."""
+    """Create an app, start publishing its image if it has one, and return the app's ID.
+
+    ``prepared`` comes from a slave, which has already checked the caller's rights.
+    """
     market = call.load(Marketplace, market_id)
     image = None
     if prepared is None:
@@ -107,10 +114,12 @@ def _allocate(
 
 
 def _prepare(call: Call, given: TemplateArgument, market_id: int) -> str:
-    """Check a new app in a slave, which has its image and its VM template."""
+    """Validate a new app in a slave, and return its image's and VM template's data as JSON."""
     market = call.load(Marketplace, market_id)
     app, source = _checked(call, given, market)
-    local = _Local([(name, it if isinstance(it, str) else dict(it)) for name, it, _ in source])
+    local = _Local(
+        [(name, value if isinstance(value, str) else dict(value)) for name, value, _ in source]
+    )
     if app.type == AppType.IMAGE:
         image = files.origin(call, app, market)
         local.size = image.size
@@ -120,7 +129,7 @@ def _prepare(call: Call, given: TemplateArgument, market_id: int) -> str:
 
 
 def _checked(call: Call, given: TemplateArgument, market: Marketplace) -> tuple[App, Template]:
-    """Return a new app, and the VM template that it is made from."""
+    """Authorize and build a new app. Return it with its source VM template, which may be empty."""
     call.authorize(create(App.KIND), needs(Right.USE, market, Marketplace.KIND))
     app = _new(call, given, market)
     return app, _check_author(call, app)
@@ -129,6 +138,7 @@ def _checked(call: Call, given: TemplateArgument, market: Marketplace) -> tuple[
 def _from_slave(
     call: Call, given: TemplateArgument, market: Marketplace, prepared: str
 ) -> tuple[App, _Local]:
+    """Build a new app that a slave has authorized. Return it with the decoded ``prepared``."""
     try:
         local = msgspec.json.decode(prepared, type=_Local)
     except msgspec.MsgspecError:
@@ -136,14 +146,15 @@ def _from_slave(
     app = _new(call, given, market)
     app.template.remove(FROM_TEMPLATE)
     source = [
-        Attribute(name, it if isinstance(it, str) else Vector.stored(it))
-        for name, it in local.source
+        Attribute(name, value if isinstance(value, str) else Vector.stored(value))
+        for name, value in local.source
     ]
     app_texts.check_author(call, app, Template.stored(source))  # This oned.conf may restrict more.
     return app, local
 
 
 def _new(call: Call, given: TemplateArgument, market: Marketplace) -> App:
+    """Build an unsaved app. Refuse if the marketplace is read-only, disabled or another zone's."""
     if not market.is_writable:
         raise action_error(f"Create disabled for market: {market.name}")
     federation.require_own(call, market)
@@ -154,7 +165,11 @@ def _new(call: Call, given: TemplateArgument, market: Marketplace) -> App:
 
 
 def _check_author(call: Call, app: App) -> Template:
-    """Only an administrator's privileged values get into an app, perhaps from a VM template."""
+    """Refuse privileged values in a new app, unless an administrator wrote them.
+
+    Removes FROM_TEMPLATE from the app, and returns the content of the VM template that it named, or
+    an empty template.
+    """
     source = Template()
     suspect = authorship.Values()
     if (oid := checks.optional(app.template, FROM_TEMPLATE, types.Integer(), None)) is not None:
@@ -163,10 +178,10 @@ def _check_author(call: Call, app: App) -> Template:
         if not vm_templates.AUTHORSHIP.is_trusted(call, original):
             suspect = vm_templates.AUTHORSHIP.find(call, original)
         app.template.remove(FROM_TEMPLATE)
-    if suspect and (found := suspect & app_texts.AUTHORSHIP.find(call, app)):
+    if suspect and (untrusted := suspect & app_texts.AUTHORSHIP.find(call, app)):
         raise unauthorized(
             call.caller.uid,
-            f"{authorship.first(found)} of template {oid} cannot be published: no administrator"
+            f"{authorship.first(untrusted)} of template {oid} cannot be published: no administrator"
             " wrote it",
         )
     app_texts.check_author(call, app, source)
@@ -174,6 +189,7 @@ def _check_author(call: Call, app: App) -> Template:
 
 
 def _from_template(call: Call, new: Template, market: Marketplace) -> App:
+    """Validate a template, name and quota, and return the unsaved app, which keeps ``new``."""
     checks.accept(attributes.APP, new)
     verbs.check_free_name(call, APPS, new.get("NAME"))
     if not new.get("ORIGIN_ID"):
@@ -198,6 +214,10 @@ def _from_template(call: Call, new: Template, market: Marketplace) -> App:
 
 
 def _delete(call: Call, oid: int) -> int:
+    """Begin to delete an app and its file, and return ``oid``.
+
+    If the deletion is already under way, this needs ADMIN, and removes the app without waiting.
+    """
     app = call.load_authorized(App, oid, Right.MANAGE)
     job = jobs.of(call, oid)
     uses_jobs = jobs.are_used(call, oid)
@@ -220,7 +240,10 @@ def _delete(call: Call, oid: int) -> int:
 
 
 def _enable(call: Call, oid: int, enable: bool) -> int:
-    """In other states than these two, OpenNebula answers with success and does nothing."""
+    """Switch an app between READY and DISABLED, and return ``oid``.
+
+    In other states the call succeeds without effect, as in OpenNebula.
+    """
     app = call.load_authorized(App, oid, Right.MANAGE)
     if app.state in (AppState.READY, AppState.DISABLED):
         app.state = AppState.READY if enable else AppState.DISABLED

@@ -1,4 +1,4 @@
-"""``one.backupjob.*``."""
+"""The API methods of backup jobs, ``one.backupjob.*``. A job backs up a list of VMs."""
 
 from __future__ import annotations
 
@@ -24,18 +24,25 @@ from oned.template import Template, Vector
 
 KIND = BackupJob.KIND
 SIZE_MAX = 256 * 1024
-"""Of a job: each step of a run writes all of it to the log."""
+"""The size limit of a job's body, because each step of a run writes all of it to the log."""
 _SCHEDULES = BodyFields(BackupJob.KIND, "SCHED_ACTIONS")
 _TEMPLATE = BodyPath(BackupJob.KIND, "TEMPLATE")
 
 
 def _updated(call: Call, job: BackupJob, _former: Template) -> None:
-    """Move PRIORITY to the body. Clients may send the job's scheduled actions back."""
+    """Validate a job's new template, add its defaults, and move PRIORITY to ``job.priority``.
+
+    Scheduled actions are removed from the template: clients may send the existing ones back, but
+    new ones are refused. Only group oneadmin may raise the priority above the default.
+    """
     priority = checks.optional(job.template, "PRIORITY", PRIORITY, job.priority)
     if priority > max(job.priority, DEFAULT_PRIORITY) and not call.caller.is_admin:
         raise unauthorized(call.caller.uid, f"A PRIORITY above {DEFAULT_PRIORITY} needs oneadmin")
     own = set(map(str, job.sched_actions))
-    if any(checks.given(it) and it.get("ID") not in own for it in job.template.vectors(NAME)):
+    if any(
+        checks.given(action) and action.get("ID") not in own
+        for action in job.template.vectors(NAME)
+    ):
         raise action_error(f"An update cannot add a {NAME}: use one.backupjob.schedadd")
     job.priority = priority
     for name in ("PRIORITY", NAME):
@@ -46,15 +53,18 @@ def _updated(call: Call, job: BackupJob, _former: Template) -> None:
 
 @UPDATED.of(BackupJob)
 def _follow_template(draft: Draft, job: BackupJob) -> None:
+    """Apply an updated job's VM list and backup settings to its VMs."""
     members.follow(draft, job, draft.call.load(BackupJob, job.oid).template)
 
 
 def _cascade(draft: Draft, job: BackupJob) -> None:
+    """Detach the VMs of a job that is being deleted, and delete its scheduled actions."""
     members.leave(draft, job, job.vms)
     schedules.delete(draft, job, *job.sched_actions)
 
 
 def _shown(call: Call, oid: int, body: str) -> str:
+    """Return a job's XML with its scheduled actions inserted into the template."""
     if not _SCHEDULES.read(body)[0]:
         return body
     return _TEMPLATE.insert(body, last=schedules.to_xml(call, oid))
@@ -73,13 +83,13 @@ RESOURCE: Resource[BackupJob] = Resource(
 
 
 def register(registry: Registry) -> None:
-    given = template("template")
+    template_param = template("template")
     action = integer("sched_id")
     with registry.since(KIND.level):
         registry.write(
             "one.backupjob.allocate",
             _allocate,
-            given,
+            template_param,
             rights=verbs.needed(Right.CREATE, KIND),
             summary="Create a backup job; also needs MANAGE on its VMs, and USE on its datastore",
         )
@@ -88,8 +98,8 @@ def register(registry: Registry) -> None:
             ("cancel", _acting(members.cancel), (), "Cancel the backups that wait or run"),
             ("retry", _acting(members.retry), (), "Queue the backups that have failed"),
             ("priority", _prioritize, (integer("priority"),), "0 to 99; from 50 on it needs ADMIN"),
-            ("schedadd", _add_action, (given,), "Schedule a backup job"),
-            ("schedupdate", _update_action, (action, given), "Change a scheduled action"),
+            ("schedadd", _add_action, (template_param,), "Schedule a backup job"),
+            ("schedupdate", _update_action, (action, template_param), "Change a scheduled action"),
             ("scheddelete", _delete_action, (action,), "Delete a scheduled action"),
         ):
             registry.write(
@@ -123,11 +133,15 @@ def _allocate(call: Call, given: TemplateArgument) -> int:
 
 
 def _load(draft: Draft, oid: int) -> BackupJob:
+    """Load a job into the draft for editing, and require the MANAGE right on it."""
     return draft.update(draft.call.load_authorized(BackupJob, oid, Right.MANAGE))
 
 
 def _acting(act: Callable[[Draft, BackupJob], None]) -> Callable[[Call, int], int]:
+    """Return an API handler that calls ``act`` on a job that the caller may manage."""
+
     def handler(call: Call, oid: int) -> int:
+        """Authorize the caller, call ``act`` on the job, commit the draft, and return ``oid``."""
         with Draft(call) as draft:
             act(draft, _load(draft, oid))
         return oid
@@ -136,6 +150,7 @@ def _acting(act: Callable[[Draft, BackupJob], None]) -> Callable[[Call, int], in
 
 
 def _prioritize(call: Call, oid: int, priority: int) -> int:
+    """Set a job's priority, and return ``oid``. The default priority and higher need ADMIN."""
     right = Right.ADMIN if priority >= DEFAULT_PRIORITY else Right.MANAGE
     job = call.load_authorized(BackupJob, oid, right)
     if not PRIORITY.least <= priority <= PRIORITY.most:
@@ -146,18 +161,21 @@ def _prioritize(call: Call, oid: int, priority: int) -> int:
 
 
 def _add_action(call: Call, oid: int, given: TemplateArgument) -> int:
+    """Add a scheduled action to a job, and return the action's ID."""
     with Draft(call) as draft:
         callers.keep_group(call, job := _load(draft, oid))
         return schedules.write(draft, job, schedules.allocate(draft, job), _vector(given))
 
 
 def _update_action(call: Call, oid: int, sched_id: int, given: TemplateArgument) -> int:
+    """Change a job's scheduled action, and return the action's ID."""
     with Draft(call) as draft:
         callers.keep_group(call, job := _load(draft, oid))
         return schedules.write(draft, job, schedules.find(draft, job, sched_id), _vector(given))
 
 
 def _delete_action(call: Call, oid: int, sched_id: int) -> int:
+    """Delete a job's scheduled action, and return the action's ID."""
     with Draft(call) as draft:
         job = _load(draft, oid)
         schedules.delete(draft, job, schedules.find(draft, job, sched_id).id)
@@ -165,6 +183,7 @@ def _delete_action(call: Call, oid: int, sched_id: int) -> int:
 
 
 def _vector(given: TemplateArgument) -> Vector:
+    """Return the template's only SCHED_ACTION. Refuse if it has none or several."""
     vectors = given.accept().vectors(NAME)
     if len(vectors) != 1:
         raise action_error(f"{'More than one' if vectors else 'No'} {NAME} attribute in template")

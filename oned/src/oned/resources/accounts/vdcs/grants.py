@@ -1,7 +1,8 @@
 """Adds and removes the access rules of VDCs.
 
-Each rule is recorded with its reason. So it is removed even if oned.conf has changed since, and it
-stays while another VDC or resource of the group needs it.
+A *grant* is a row that records a rule with its reason: the VDC and the resource for which a group
+has it. So the rule is removed even if oned.conf has changed since, and it stays while another VDC
+or resource of the group needs it.
 """
 
 from __future__ import annotations
@@ -41,6 +42,7 @@ class Grant(NamedTuple):
         return Rule(GROUP | self.group_id, self.resource, self.rights, INDIVIDUAL | self.zone_id)
 
     def reason(self) -> tuple[int, ...]:
+        """Return the grant's origin: the VDC's ID, and the resource's type, zone and ID."""
         return self.vdc_id, self.member_type, self.zone_id, self.member_id
 
 
@@ -48,39 +50,50 @@ GRANTS = Table("vdc_grants", Grant, key=6, level=Level.OPERATIONS, shared=True)
 
 
 def _rights(config: Config, kind: ObjectType) -> dict[ObjectType, str]:
-    given = config.group_rights
+    """Return the rights that oned.conf grants for a VDC resource of ``kind``, by object type.
+
+    Each value is a text such as ``USE+MANAGE``. A cluster gives rights on three types.
+    """
+    rights = config.group_rights
     types = (ObjectType.HOST, ObjectType.NET, ObjectType.DATASTORE)
     if kind is ObjectType.CLUSTER:
-        return dict(zip(types, (given.hosts, given.networks, given.datastores), strict=True))
-    return {kind: (given.host, given.network, given.datastore)[types.index(kind)]}
+        return dict(zip(types, (rights.hosts, rights.networks, rights.datastores), strict=True))
+    return {kind: (rights.host, rights.network, rights.datastore)[types.index(kind)]}
 
 
 def wanted(config: Config, vdc: Vdc, gid: int) -> Iterator[Grant]:
-    """Yield the rules that a VDC gives one of its groups."""
+    """Yield the grants that a VDC's resources give to group ``gid``."""
     for kind in MEMBERS:
         selector = CLUSTER if kind is ObjectType.CLUSTER else INDIVIDUAL
         for member in sorted(vdc.members(kind)):
             objects = ALL if member.oid == ALL_RESOURCES else selector | member.oid
             for target, names in _rights(config, kind).items():
-                if rights := sum(it.value for it in Right if it.name in names.split("+")):
+                if rights := sum(right.value for right in Right if right.name in names.split("+")):
                     yield Grant(gid, vdc.oid, kind.value, *member, target.value | objects, rights)
 
 
 def update(draft: Draft, vdc: Vdc, gids: Iterable[int]) -> None:
-    """Give these groups the rules for what they have gained in a VDC, and remove the others."""
+    """Add and delete the grants and ACL rules of these groups, to match the VDC's content.
+
+    A rule stays if another grant of the group needs it.
+    """
     call = draft.call
-    reasons = {(vdc.oid, kind.value, *it) for kind in MEMBERS for it in vdc.members(kind)}
+    reasons = {(vdc.oid, kind.value, *member) for kind in MEMBERS for member in vdc.members(kind)}
     for gid in gids:
         is_member = gid in vdc.groups
         held = GRANTS.find(call.reader, group_id=gid)
-        kept = {it for it in held if it.vdc_id != vdc.oid or (is_member and it.reason() in reasons)}
-        known = {it.reason() for it in kept}
+        kept = {
+            grant
+            for grant in held
+            if grant.vdc_id != vdc.oid or (is_member and grant.reason() in reasons)
+        }
+        known = {grant.reason() for grant in kept}
         due = wanted(call.config, vdc, gid) if is_member else ()
-        added = [it for it in due if it.reason() not in known]
+        added = [grant for grant in due if grant.reason() not in known]
         for grant in added:
             draft.put(GRANTS, grant, is_new=True)
-        acls.add_missing(draft, dict.fromkeys(it.rule() for it in added))
-        needed = {it.rule() for it in (*kept, *added)}
+        acls.add_missing(draft, dict.fromkeys(grant.rule() for grant in added))
+        needed = {grant.rule() for grant in (*kept, *added)}
         for grant in sorted(set(held) - kept):
             draft.replace(GRANTS, grant[:-1], grant, None)
             if grant.rule() not in needed and (rule := call.rules.equal_to(grant.rule())):
@@ -88,7 +101,7 @@ def update(draft: Draft, vdc: Vdc, gids: Iterable[int]) -> None:
 
 
 def forget(draft: Draft, gids: Iterable[int], kind: ObjectType, member: Member) -> None:
-    """Drop the grants of a deleted resource. Its rules are deleted with it."""
+    """Delete these groups' grants for a deleted resource, whose deletion removes the rules."""
     for gid in gids:
         for grant in GRANTS.find(draft.call.reader, group_id=gid):
             if grant.reason()[1:] == (kind.value, *member):
@@ -96,7 +109,10 @@ def forget(draft: Draft, gids: Iterable[int], kind: ObjectType, member: Member) 
 
 
 def welcome(draft: Draft, gid: int) -> None:
-    """Add a new group to the default VDC. A zone without VDCs gives it the same rules."""
+    """Add a new group to the default VDC, and give it that VDC's ACL rules.
+
+    If the zone's level has no VDCs yet, the group gets only the rules.
+    """
     if draft.call.has(Vdc.KIND.level):
         vdc = draft.edit(Vdc, DEFAULT)
         vdc.groups.add(gid)
@@ -106,6 +122,7 @@ def welcome(draft: Draft, gid: int) -> None:
 
 
 def _default() -> Vdc:
+    """Build the initial default VDC, which contains all clusters of the local zone."""
     text = Template.parse('DESCRIPTION="New groups join this VDC and get access to its resources."')
     everything = Member(LOCAL_ZONE, ALL_RESOURCES)
     return Vdc(oid=DEFAULT, name="default", clusters={everything}, template=text)
@@ -113,13 +130,16 @@ def _default() -> Vdc:
 
 def group_rules(config: Config, gid: int) -> list[Rule]:
     """Return the rules that the default VDC gives a group, until that VDC is changed."""
-    return [each.rule() for each in wanted(config, _default(), gid)]
+    return [grant.rule() for grant in wanted(config, _default(), gid)]
 
 
 def first_rows(
     config: Config, gids: Iterable[int], exists: Callable[[Rule], object]
 ) -> Iterator[Statement]:
-    """Create the default VDC with the groups that already have all its rules. No rule changes."""
+    """Yield the SQL statements that create the default VDC. No ACL rule is changed.
+
+    Those of ``gids`` join it that already have all its rules, according to ``exists``.
+    """
     vdc = _default()
     yield vdc.insert()
     for gid in gids:

@@ -1,4 +1,8 @@
-"""``one.vdc.*``."""
+"""The API methods of virtual data centers, ``one.vdc.*``.
+
+A VDC gives its groups ACL rules for its *members*: clusters, hosts, datastores and networks of any
+zone. *Grants* record those rules. Deleted groups, members and zones are removed from VDCs here too.
+"""
 
 from __future__ import annotations
 
@@ -40,10 +44,12 @@ _ZONE_ID = BodyPath(Vdc.KIND, "HOSTS/HOST/ZONE_ID")
 
 
 def _delete_blocker(_call: Call, vdc: Vdc) -> str | None:
+    """Return why a VDC cannot be deleted (it is built in), or None."""
     return f"System VDCs (ID < {SYSTEM_IDS}) cannot be deleted." if vdc.oid < SYSTEM_IDS else None
 
 
 def _cascade(draft: Draft, vdc: Vdc) -> None:
+    """Remove all groups from a VDC that is being deleted, with the rules that it gave them."""
     gids = list(vdc.groups)
     for gid in gids:
         vdc.groups.discard(gid)
@@ -108,6 +114,7 @@ def _allocate(call: Call, given: TemplateArgument, _cluster_id: int) -> int:
 
 
 def _change_group(call: Call, oid: int, gid: int, *, adds: bool) -> int:
+    """Add a group to VDC ``oid`` or remove it, update its ACL rules, and return ``oid``."""
     vdc = call.load(Vdc, oid)
     group = call.load(Group, gid)
     call.authorize(needs(Right.ADMIN, vdc, Vdc.KIND), needs(Right.ADMIN, group, Group.KIND))
@@ -117,7 +124,7 @@ def _change_group(call: Call, oid: int, gid: int, *, adds: bool) -> int:
         )
     if adds:
         vdc.groups.add(gid)
-        if oid != DEFAULT:  # it takes every new group too
+        if oid != DEFAULT:  # New groups join the default VDC without a limit anyway.
             _check_size(vdc)
     else:
         vdc.groups.discard(gid)
@@ -129,10 +136,13 @@ def _change_group(call: Call, oid: int, gid: int, *, adds: bool) -> int:
 def _check_in_slave(
     call: Call, _oid: int, zone_id: int, member_id: int, *, model: type[PoolObject]
 ) -> str:
-    """Check the right on a slave's own object, which the master does not have."""
-    if zone_id != call.zone_id or (found := call.peek(model, member_id)) is None:
+    """Require ADMIN on a slave zone's own object, before the call goes to the master.
+
+    The master does not have the object. Returns ``_CHECKED``, or "" if this zone lacks it too.
+    """
+    if zone_id != call.zone_id or (member := call.peek(model, member_id)) is None:
         return ""
-    call.authorize(needs(Right.ADMIN, found, model.KIND))
+    call.authorize(needs(Right.ADMIN, member, model.KIND))
     return _CHECKED
 
 
@@ -146,9 +156,9 @@ def _authorize_member(
     check = AccessCheck(Right.ADMIN, model.KIND.type)
     # Only its own zone knows whether an object exists.
     if member.oid != ALL_RESOURCES and (member.zone_id == call.zone_id or member.oid < 0):
-        found = call.load(model, member.oid)
+        stored = call.load(model, member.oid)
         if call.caller.zone_id in (-1, call.zone_id):
-            check = needs(Right.ADMIN, found, model.KIND)
+            check = needs(Right.ADMIN, stored, model.KIND)
     if call.membership.epoch is None:
         call.authorize(*wanted, check)
         return
@@ -167,6 +177,11 @@ def _change_member(
     adds: bool,
     prepared: str = "",
 ) -> int:
+    """Add a member to VDC ``oid`` or remove it, update the ACL rules, and return ``oid``.
+
+    Adding ``ALL_RESOURCES`` replaces that zone's single members of the type. ``prepared`` is the
+    result of ``_check_in_slave``.
+    """
     vdc = call.load(Vdc, oid)
     zone = call.load(Zone, zone_id)
     kind = model.KIND
@@ -195,6 +210,7 @@ def _change_member(
 
 
 def _check_size(vdc: Vdc) -> None:
+    """Refuse a VDC with more than ``PAIRS_MAX`` pairs of a group and a member."""
     if max(len(vdc.groups), 1) * sum(len(vdc.members(kind)) for kind in MEMBERS) > PAIRS_MAX:
         raise internal_error(
             f"A VDC has {PAIRS_MAX} pairs of a group and a resource at most. Add clusters instead"
@@ -204,7 +220,7 @@ def _check_size(vdc: Vdc) -> None:
 
 @DELETED.of(Group)
 def _remove_group(draft: Draft, group: Group) -> None:
-    """Its rules are deleted with it."""
+    """Remove a deleted group from all VDCs, with its grants. Its deletion removes the rules."""
     if draft.call.has(Vdc.KIND.level):
         for (oid,) in draft.call.reader.rows(*_ALL()):
             draft.delete(REFERENCES, grants.GROUPS, oid, group.oid)
@@ -213,6 +229,7 @@ def _remove_group(draft: Draft, group: Group) -> None:
 
 
 def _remove_member(draft: Draft, deleted: PoolObject) -> None:
+    """Remove a deleted object from all VDCs, or queue that for the federation's master."""
     call = draft.call
     kind = deleted.KIND
     if call.membership.writes_shared:
@@ -232,9 +249,10 @@ def remove_member(draft: Draft, kind: Kind, zone_id: int, deleted: int) -> None:
 
 
 def _listing(call: Call, kind: Kind, member: Member) -> list[int]:
-    """Return the VDCs that have a member."""
+    """Return the IDs of the VDCs that contain ``member``."""
 
     def has_it(vdc: Vdc) -> bool:
+        """Return True if the VDC contains the member."""
         return kind.type in MEMBERS and member in vdc.members(kind.type)
 
     return [it.oid for it in search.matching(call.reader, Vdc, member.to_xml(kind.root), has_it)]
@@ -242,11 +260,16 @@ def _listing(call: Call, kind: Kind, member: Member) -> list[int]:
 
 @DELETED.of(Zone)
 def _remove_zone(draft: Draft, zone: Zone) -> None:
+    """Remove a deleted zone's members from all VDCs, with their grants."""
+
     def has_any(vdc: Vdc) -> bool:
+        """Return True if the VDC has a member in the deleted zone."""
         return any(it.zone_id == zone.oid for kind in MEMBERS for it in vdc.members(kind))
 
-    for found in search.matching(draft.call.reader, Vdc, _ZONE_ID.written(zone.oid), has_any):
-        vdc = draft.edit(Vdc, found.oid)
+    for matching_vdc in search.matching(
+        draft.call.reader, Vdc, _ZONE_ID.written(zone.oid), has_any
+    ):
+        vdc = draft.edit(Vdc, matching_vdc.oid)
         for kind in MEMBERS:
             for member in sorted(it for it in vdc.members(kind) if it.zone_id == zone.oid):
                 vdc.members(kind).remove(member)

@@ -29,21 +29,25 @@ class Member(NamedTuple):
 
 
 def _members(name: str) -> Element:
+    """Declare the XML element that stores the set of members ``name``, such as ``hosts``."""
     outer = name.upper()
     tag = name.upper().removesuffix("S")
     return Element(
         name,
         outer,
-        lambda found: f"<{outer}>{''.join([it.to_xml(tag) for it in sorted(found)])}</{outer}>",
+        lambda members: (
+            f"<{outer}>{''.join([member.to_xml(tag) for member in sorted(members)])}</{outer}>"
+        ),
         lambda body: {
-            Member(int(it["ZONE_ID"]), int(it[f"{tag}_ID"])) for it in body.nested(outer)
+            Member(int(element["ZONE_ID"]), int(element[f"{tag}_ID"]))
+            for element in body.nested(outer)
         },
     )
 
 
 @dataclass(slots=True, kw_only=True)
 class Vdc(PoolObject):
-    """Each of its groups has access rules for each of its resources."""
+    """A virtual data center. Each of its groups has access rules for each of its resources."""
 
     KIND: ClassVar[Kind] = Kind(
         type=ObjectType.VDC,
@@ -63,6 +67,6 @@ class Vdc(PoolObject):
     vnets: set[Member] = field(default_factory=set)
 
     def members(self, kind: ObjectType) -> set[Member]:
-        """Return its resources of one type, to read or change."""
-        found: set[Member] = getattr(self, MEMBERS[kind])
-        return found
+        """Return the mutable set of the VDC's resources of one type."""
+        members: set[Member] = getattr(self, MEMBERS[kind])
+        return members
