@@ -1,4 +1,20 @@
-"""Virtual machines. Each entry imports only those above it.
+"""Virtual machines: how they are defined, placed on hosts, changed and removed.
+
+The code here does no I/O. It reads rows through a ``Call``, collects its changes in a ``Draft``,
+which is stored as one transaction, and refuses a request by raising ``Failure``.
+
+Terms:
+
+- A VM's *spec* is its TEMPLATE, as the server resolved it. ``Vm.template`` is its USER_TEMPLATE.
+- A *vector* is a compound attribute, such as ``DISK = [ ... ]``. Its key-value pairs are *items*.
+- An *operation* is a change in several steps, such as a migration. A VM has at most one.
+- An *order* is a stored request to the agent on a host. Its payload is the *work*. Each step of an
+  operation creates one order, and continues with the order's result.
+- A *placement* reserves ("books") capacity for a VM on a host. The current one is the VM's *home*.
+- The zone's *level* is the version of the stored formats that all of its servers support.
+
+Begin with ``model``, and then read ``lifecycle`` and one module of ``operations``.
+Each entry below imports only those above it.
 
 model              a VM as it is stored
 origin             the template and the other input from which a VM is created
@@ -32,7 +48,7 @@ from pkgutil import walk_packages
 
 from oned.model.calls.registry import Registry
 
-_MODULES = [import_module(each.name) for each in walk_packages(__path__, f"{__name__}.")]
+_MODULES = [import_module(module.name) for module in walk_packages(__path__, f"{__name__}.")]
 
 
 def register(registry: Registry) -> None:

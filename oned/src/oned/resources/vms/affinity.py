@@ -1,6 +1,7 @@
-"""Applies the rules of a VM's group to hosts.
+"""Decides which hosts the affinity rules of a VM's group allow for the VM.
 
-A migrating VM keeps anti-affined VMs off both of its hosts, and draws affined ones to its target.
+*Affined* VMs must share a host, and *anti-affined* ones must not. A migrating VM keeps anti-affined
+VMs off both of its hosts, and draws affined ones to its target.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ from oned.resources.vms.model import Vm
 from oned.resources.vms.steps.migration.tables import MARKS
 
 FOLLOWERS_MAX, FOLLOWERS_SIZE_MAX = 64, 1 << 20
-"""The affined VMs, and their characters, for which a placement looks ahead."""
+"""Limits for ``Affinity.followers``: the VMs that it reads, and the total length of their XML."""
 
 
 class Affinity:
@@ -29,21 +30,27 @@ class Affinity:
     def __init__(
         self, call: Call, rules: Rules, own: Member, others: list[Member], *, moves: bool
     ) -> None:
+        """Compute the hosts that the rules require and exclude for the member ``own``.
+
+        ``others`` are the group's other members. ``moves`` is True if the VM is leaving its host:
+        affined VMs that must leave their host too then do not tie it to that host.
+        """
         self._call = call
         self._own = own
-        self._mates = [it for it in others if it.role in rules.together[own.role]]
-        staying = (it for it in self._mates if not (moves and self._is_leaving(it)))
-        self._anchors = {it.destination for it in staying} - {NOWHERE}
-        # The first VM decides for those that must follow it, so their rules apply too.
-        roles = {own.role, *(it.role for it in self._mates if not self._anchors)}
+        self._mates = [member for member in others if member.role in rules.together[own.role]]
+        staying = (mate for mate in self._mates if not (moves and self._is_leaving(mate)))
+        self._anchors = {mate.destination for mate in staying} - {NOWHERE}
+        # The first VM to be placed determines the host of its affined VMs, so their rules apply
+        # too.
+        roles = {own.role, *(mate.role for mate in self._mates if not self._anchors)}
         self._only = [hosts for role in roles if (hosts := rules.hosts(role, AFFINED))]
         self._never = {host for role in roles for host in rules.hosts(role, ANTI_AFFINED)}
         apart = {other for role in roles for other in rules.apart[role]}
-        rivals = (it for it in others if it.role in apart)
-        self._taken = {host for it in rivals for host in (it.host_id, it.target_id)}
+        rivals = (member for member in others if member.role in apart)
+        self._taken = {host for rival in rivals for host in (rival.host_id, rival.target_id)}
 
     def refusal(self, host_id: int) -> str:
-        """Name the rule that excludes a host; empty if none does."""
+        """Return an error message that names the rule excluding a host, or "" if it is allowed."""
         if any(host_id not in hosts for hosts in self._only):
             rule = f"HOST_{AFFINED}"
         elif host_id in self._never:
@@ -58,20 +65,26 @@ class Affinity:
 
     @cached_property
     def followers(self) -> list[Vm]:
-        """The affined VMs that will need room on whichever host this one gets."""
-        found = []
+        """The pending or deployed affined VMs that will need room on this VM's next host.
+
+        Empty if an affined VM already determines the host.
+        """
+        vms = []
         room = FOLLOWERS_SIZE_MAX
         for mate in [] if self._anchors else self._mates[:FOLLOWERS_MAX]:
             if room > 0 and (stored := objects.read_body(self._call.reader, Vm.KIND, mate.vm)):
-                found.append(Vm.parse(stored[1]))
+                vms.append(Vm.parse(stored[1]))
                 room -= len(stored[1])
         return [
-            vm
-            for vm in found
-            if vm.lifecycle_state.is_on_host or vm.lifecycle_state is State.PENDING
+            vm for vm in vms if vm.lifecycle_state.is_on_host or vm.lifecycle_state is State.PENDING
         ]
 
     def _is_leaving(self, mate: Member) -> bool:
+        """Return True if an affined VM is expected to leave its host.
+
+        That is so if the host is not MONITORED, or if it is this VM's host and the affined VM is
+        marked for rescheduling.
+        """
         if mate.destination == NOWHERE:
             return False
         if self._call.view(Host, mate.destination).state != MONITORED:
@@ -82,13 +95,13 @@ class Affinity:
 def load(
     call: Call, vm: Vm, *, moves: bool, planned: Mapping[int, int] | None = None
 ) -> Affinity | None:
-    """Return None for a VM without a group.
+    """Load the affinity constraints of a VM. Return None if it has no existing group and role.
 
     Args:
         call: provides the group and its members.
         vm: need not be stored.
-        moves: it leaves its host, and affined VMs that must leave too do not hold it back.
-        planned: the targets of migrations that have not begun, by VM id.
+        moves: the VM leaves its host, and affined VMs that must leave too do not hold it back.
+        planned: the target host IDs of migrations that have not begun, by VM ID.
     """
     if not (own := group_membership.of(vm)) or not (
         group := VmGroup.load(call.reader, own.group_id)
@@ -100,9 +113,11 @@ def load(
     others = []
     if rules.together[own.role] or rules.apart[own.role]:
         others = [
-            it._replace(target_id=planned[it.vm]) if planned and it.vm in planned else it
-            for it in MEMBERS.find(call.reader, group_id=group.oid)
-            if it.vm != vm.oid
+            member._replace(target_id=planned[member.vm])
+            if planned and member.vm in planned
+            else member
+            for member in MEMBERS.find(call.reader, group_id=group.oid)
+            if member.vm != vm.oid
         ]
     if moves:
         own = own._replace(host_id=vm.current_history.hid)
@@ -110,6 +125,9 @@ def load(
 
 
 def check(call: Call, vm: Vm, host_id: int, *, moves: bool) -> None:
-    """Refuse a host that the rules exclude. Another VM may have moved since it was chosen."""
+    """Raise ``Failure`` if the rules of the VM's group exclude a host. See ``load`` for ``moves``.
+
+    Another VM may have moved since the host was chosen.
+    """
     if (affinity := load(call, vm, moves=moves)) and (reason := affinity.refusal(host_id)):
         raise action_error(f"{reason} on hosts: {host_id}")

@@ -1,4 +1,9 @@
-"""The users in whose name the leader acts."""
+"""Builds the identities with which the leader does background work in a user's name.
+
+A login token can be restricted to one group, its *effective group* (``egid``). A VM or backup job
+stores that restriction, so that later work on it has no more rights than the owner's session had.
+``NO_EGID`` means that there is no restriction.
+"""
 
 from __future__ import annotations
 
@@ -18,30 +23,46 @@ from oned.resources.vms.model import Vm
 
 
 def caller(call: Call, uid: int, egid: int = NO_EGID) -> Caller:
-    """Return a user with its present groups, or only with ``egid``; raise ``Failure`` if gone."""
+    """Return a ``Caller`` for a user, with all current groups or restricted to ``egid``.
+
+    Raises:
+        Failure: the user is deleted or disabled, or has left the group ``egid``.
+    """
     user = denials.load(call.reader, uid)
     if user is None or not user.enabled:
         raise unauthorized(uid, "The user is deleted or disabled")
-    found = Caller(uid, user.gid, user.name, user.gname, frozenset(user.groups), call.caller.umask)
+    unrestricted = Caller(
+        uid, user.gid, user.name, user.gname, frozenset(user.groups), call.caller.umask
+    )
     if egid == NO_EGID:
-        return found
+        return unrestricted
     if egid not in user.groups:
         raise unauthorized(uid, f"The user has left group {egid}")
     group = call.view(Group, egid)
     return replace(
-        found, gid=group.oid, gname=group.name, groups=frozenset([group.oid]), restricted=True
+        unrestricted,
+        gid=group.oid,
+        gname=group.name,
+        groups=frozenset([group.oid]),
+        restricted=True,
     )
 
 
 def limited(user: Caller, egid: int) -> Caller:
-    """Leave a user only the group ``egid``, or none if the user has left it."""
+    """Return ``user`` restricted to the group ``egid``, or unchanged for ``NO_EGID``.
+
+    The result has no groups if the user has left that group.
+    """
     if egid == NO_EGID:
         return user
     return replace(user, gid=egid, groups=user.groups & {egid}, restricted=True)
 
 
 def keep_group(call: Call, found: Vm | BackupJob) -> None:
-    """Give the leader's later work on an object the groups of its owner's present session."""
+    """Set an object's ``egid`` to the group restriction of the calling session, or clear it.
+
+    Does nothing unless the caller owns the object and the zone's level supports the field.
+    """
     if call.caller.uid == found.uid and call.has(Level.SAFEGUARDS):
         found.egid = call.caller.egid if _is_limited(call, found) else NO_EGID
 
@@ -51,15 +72,20 @@ def group_for(call: Call, found: Vm | BackupJob) -> int:
     return call.caller.egid if _is_limited(call, found) else found.egid
 
 
-def _is_limited(call: Call, found: Vm | BackupJob) -> bool:
-    """Whether the owner calls, with a token for one group."""
-    return call.caller.restricted and call.caller.uid == found.uid and not call.author.is_admin
+def _is_limited(call: Call, owned: Vm | BackupJob) -> bool:
+    """Return True if the object's owner calls with a token for one group, and is no
+    administrator.
+    """
+    return call.caller.restricted and call.caller.uid == owned.uid and not call.author.is_admin
 
 
-def _forget_group(draft: Draft, found: Vm | BackupJob) -> None:
-    """A session cannot lift its own limit by changing the object's group."""
-    if not _is_limited(draft.call, found):
-        found.egid = NO_EGID
+def _forget_group(draft: Draft, owned: Vm | BackupJob) -> None:
+    """Clear an object's ``egid`` after a chown, unless its owner's restricted session did that.
+
+    A session must not lift its own restriction by changing the object's group.
+    """
+    if not _is_limited(draft.call, owned):
+        owned.egid = NO_EGID
 
 
 CHOWNED.of(Vm)(_forget_group)

@@ -67,18 +67,21 @@ class HistoryRecord:
 
     @staticmethod
     def parse(text: str) -> HistoryRecord:
+        """Parse the XML of one HISTORY element."""
         record = _read_record(Body(f"<VM><HISTORY_RECORDS>{text}</HISTORY_RECORDS></VM>"))
         assert record is not None
         return record
 
     def close(self, now: int) -> None:
-        """End the stay, and each of its phases that has begun."""
+        """Set the end time of the record, and of each started phase, to ``now`` if it is unset."""
         for phase in ("", "p", "r", "e"):
             if getattr(self, f"{phase}stime") and not getattr(self, f"{phase}etime"):
                 setattr(self, f"{phase}etime", now)
 
     def to_xml(self, form: str = "") -> str:
-        """Render it whole, or in a ``record_form``."""
+        """Return the HISTORY element with all fields, or those of a ``form`` from
+        ``record_form``.
+        """
         texts = map(xml.escape, (self.hostname, self.vm_mad, self.tm_mad))
         return (form or _RECORD_XML).format(self, *texts)
 
@@ -88,7 +91,7 @@ _ESCAPED = {"hostname": "{1}", "vm_mad": "{2}", "tm_mad": "{3}"}
 
 
 def record_form(*names: str) -> str:
-    """Return the format of a history record with these attributes."""
+    """Return a format string for ``HistoryRecord.to_xml`` that renders only the named fields."""
     return xml.record("HISTORY", {name: _ESCAPED.get(name, f"{{0.{name}}}") for name in names})
 
 
@@ -96,16 +99,19 @@ _RECORD_XML = record_form(*_RECORD_TYPES)
 
 
 def _write_record(record: HistoryRecord | None) -> str:
+    """Return the XML of a HISTORY_RECORDS element that holds the record, if there is one."""
     return f"<HISTORY_RECORDS>{record.to_xml() if record else ''}</HISTORY_RECORDS>"
 
 
 def _read_record(body: Body) -> HistoryRecord | None:
-    for found in body.nested("HISTORY_RECORDS"):
-        return _record(found[name.upper()] for name in _RECORD_TYPES)
+    """Return the first history record in a VM's XML, or None if it has none."""
+    for texts in body.nested("HISTORY_RECORDS"):
+        return _record(texts[name.upper()] for name in _RECORD_TYPES)
     return None
 
 
 def _record(texts: Iterable[str]) -> HistoryRecord:
+    """Build a history record from the text of each of its fields, in declaration order."""
     pairs = zip(_RECORD_TYPES.items(), texts, strict=True)
     values: dict[str, Any] = {name: convert(text) for (name, convert), text in pairs}
     return HistoryRecord(**values)
@@ -127,6 +133,7 @@ _RECORDS = Element(
 
 @cache
 def _state(state: int, lcm_state: int) -> State:
+    """Return the ``State`` for OpenNebula's STATE and LCM_STATE numbers."""
     return State((state, lcm_state))
 
 
@@ -139,7 +146,7 @@ class Vm(PoolObject):
         template: its USER_TEMPLATE, which ``update`` changes.
         record: its last history record; None until it is deployed.
         snapshots: those of its disks, by DISK_ID. System snapshots are in ``spec``.
-        loaded_as: see ``keeps_spec``. None has all of its derived rows built again.
+        loaded_as: a fingerprint for ``keeps_spec``. If None, all derived rows are rebuilt.
     """
 
     KIND: ClassVar[Kind] = Kind(
@@ -180,29 +187,35 @@ class Vm(PoolObject):
 
     @classmethod
     def load(cls, reader: Reader, oid: int) -> Self | None:
+        """Load a VM and remember its fingerprint for ``keeps_spec``.
+
+        Return None if it is missing.
+        """
         if vm := super(Vm, cls).load(reader, oid):  # A dataclass with slots needs the arguments.
             vm.loaded_as = vm._outline()  # noqa: SLF001  # its own class
         return vm
 
     def keeps_spec(self) -> bool:
-        """Whether the rows that are derived from ``spec`` still hold. Most changes leave it alone.
+        """Return True if the rows derived from ``spec`` are still valid, as after most changes.
 
-        After one answer False, all are: the draft may have been given other rows.
+        Compares the VM with its fingerprint from ``load``. A mismatch clears the fingerprint, so
+        all later calls return False too: the draft may have been given other rows meanwhile.
         """
         if self.loaded_as and self.loaded_as != self._outline():
             self.loaded_as = None
         return self.loaded_as is not None
 
     def _outline(self) -> tuple[object, ...]:
+        """Return the fingerprint for ``keeps_spec``: the values that derived rows depend on."""
         return self.oid, self.spec.to_xml(), self.lifecycle_state is State.DONE, self.unknown_xml
 
     @property
     def lifecycle_state(self) -> State:
-        """STATE and LCM_STATE as one."""
+        """The ``State`` that combines the VM's STATE and LCM_STATE."""
         return _state(self.state, self.lcm_state)
 
     @property
     def current_history(self) -> HistoryRecord:
-        """The history record of a VM that is on a host."""
+        """The VM's last history record. The VM must have been deployed at least once."""
         assert self.record is not None, f"VM {self.oid} was never deployed"
         return self.record

@@ -1,4 +1,4 @@
-"""What a new VM is created from."""
+"""The template from which a new VM is created, and the warnings that its creation collects."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ class Origin:
     fixed: dict[str, str] = field(default_factory=dict)
 
     def log_lines(self) -> list[str]:
-        """The warnings for the VM's log, each once and limited in number."""
+        """Return the warnings for the VM's log, without duplicates and limited in number."""
         lines = list(dict.fromkeys(self.warnings))
         if rest := lines[_WARNINGS_MAX:]:
             return [*lines[:_WARNINGS_MAX], f"The template has {len(rest)} more faults"]

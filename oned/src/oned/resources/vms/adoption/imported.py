@@ -1,4 +1,4 @@
-"""Gives a VM of OpenNebula the items that our operations rely on."""
+"""Adopts a VM imported from OpenNebula: adds the attributes that operations rely on."""
 
 from __future__ import annotations
 
@@ -33,25 +33,29 @@ _REQUIRED = {"DISK": ("TARGET",), "NIC": ("AR_ID", "MAC", "BRIDGE", "VN_MAD")}
 class View(Protocol):
     """Finds an image or a datastore, as ``Call.view`` does."""
 
-    def __call__(self, model: type[T], oid: int, /) -> T: ...
+    def __call__(self, model: type[T], oid: int, /) -> T:
+        """Return the object of type ``model`` with this ID, for reading only."""
 
 
 def is_deployed(vm: Vm) -> bool:
-    """Whether the VM has files."""
+    """Return True if the VM has files, on a host or kept from a stop or an undeploy."""
     state = vm.lifecycle_state
     return state.is_on_host or state in stored_files.STORED or stored_files.is_stored(vm)
 
 
 def update(vm: Vm, view: View) -> None:
-    """Add the items that a VM from an earlier version of OpenNebula lacks."""
+    """Add to ``vm.spec`` the DISK, SNAPSHOT and NIC items that old OpenNebula versions omit."""
     _replace(vm, "DISK", [disk for disk, _, _ in _disks(vm, view)])
     _replace(
-        vm, "SNAPSHOT", [{"SYSTEM_DISK_SIZE": "0", **it} for it in vm.spec.vectors("SNAPSHOT")]
+        vm,
+        "SNAPSHOT",
+        [{"SYSTEM_DISK_SIZE": "0", **snapshot} for snapshot in vm.spec.vectors("SNAPSHOT")],
     )
-    _replace(vm, "NIC", [{"NAME": f"NIC{it['NIC_ID']}", **it} for it in vm.spec.vectors("NIC")])
+    _replace(vm, "NIC", [{"NAME": f"NIC{nic['NIC_ID']}", **nic} for nic in vm.spec.vectors("NIC")])
 
 
 def _replace(vm: Vm, name: str, vectors: list[dict[str, str]]) -> None:
+    """Replace all attributes ``name`` in ``vm.spec`` with ``vectors``, unless they are equal."""
     if vectors != [dict(it) for it in vm.spec.vectors(name)]:
         vm.spec.remove(name)
         for items in vectors:
@@ -59,7 +63,10 @@ def _replace(vm: Vm, name: str, vectors: list[dict[str, str]]) -> None:
 
 
 def _disks(vm: Vm, view: View) -> Iterator[tuple[dict[str, str], Image | None, Datastore | None]]:
-    """Yield each updated DISK, with its image and the datastore of that."""
+    """Yield an updated copy of each DISK, with its image and the image's datastore.
+
+    Both are None for a volatile disk.
+    """
     for disk in vm.spec.vectors("DISK"):
         image = view(Image, int(disk["IMAGE_ID"])) if "IMAGE_ID" in disk else None
         home = view(Datastore, image.datastore_id) if image else None
@@ -67,19 +74,22 @@ def _disks(vm: Vm, view: View) -> Iterator[tuple[dict[str, str], Image | None, D
 
 
 def bound_disks(vm: Vm, view: View) -> list[dict[str, str]]:
-    """Return each DISK of a deployed VM without obstacles, as its adoption records it."""
+    """Return updated copies of a deployed VM's DISKs, with the items that describe their volumes.
+
+    The VM must have no ``obstacles``, and is not changed.
+    """
     system = view(Datastore, vm.current_history.ds_id)
-    found = list[dict[str, str]]()
+    bound = list[dict[str, str]]()
     for disk, image, home in _disks(vm, view):
         imported_disks.bind(disk, vm.oid, image, home, system)
         if image is None:
-            backends.of_disk(disk).join(disk, found)
-        found.append(checks.given(disk))
-    return found
+            backends.of_disk(disk).join(disk, bound)
+        bound.append(checks.given(disk))
+    return bound
 
 
 def obstacles(vm: Vm, view: View | None = None) -> Iterator[tuple[str, str]]:
-    """Yield why a VM cannot be adopted, and what to do about it under OpenNebula.
+    """Yield (problem, remedy under OpenNebula) for each reason why a VM cannot be adopted.
 
     Without a ``view``, its disks are not compared with their datastores.
     """
@@ -105,28 +115,34 @@ def obstacles(vm: Vm, view: View | None = None) -> Iterator[tuple[str, str]]:
 
 
 def _would_lose_snapshots(vm: Vm, disk: Mapping[str, str]) -> bool:
+    """Return True if a persistent disk has snapshots that its storage backend cannot keep."""
     if "PERSISTENT" not in disk or backends.of_disk(disk).can_snapshot_persistent:
         return False
     return bool(records.tree(vm, int(disk["DISK_ID"])).ids)
 
 
 def _has_layers(vm: Vm, disk: Mapping[str, str]) -> bool:
+    """Return True if a disk has snapshots in a qcow2 backing chain, which TM_MAD ssh never uses."""
     is_qcow2 = imported_disks.updated(disk, None)["FORMAT"] == "qcow2"
     has_snapshots = bool(records.tree(vm, int(disk["DISK_ID"])).ids)
     return disk.get("TM_MAD") != "ssh" and is_qcow2 and has_snapshots
 
 
 def complete(draft: Draft, vm: Vm, *, is_deployed: bool) -> None:
-    """Add what follows from the database. ``apply`` adds what only the host knows."""
+    """Mark a VM as imported, and add the attributes that can be derived from the database.
+
+    For a deployed VM, also update its persistent images and its history record's TM_MAD. ``apply``
+    later adds the facts that only the host can find.
+    """
     view = draft.call.view
     hardware.mark_imported(vm, draft.call.fresh)
     if not vm.record:
         hardware.prefer_q35(draft.call, vm)
     update(vm, view)
-    own = [dict(it) for it in vm.spec.vectors("NIC")]
-    for nic in (it for it in own if "AR_ID" in it):
+    nics = [dict(it) for it in vm.spec.vectors("NIC")]
+    for nic in (it for it in nics if "AR_ID" in it):
         nic.setdefault("TARGET", f"one-{vm.oid}-{nic['NIC_ID']}")
-    _replace(vm, "NIC", own)
+    _replace(vm, "NIC", nics)
     if not is_deployed:
         return
     record = vm.current_history
@@ -141,7 +157,11 @@ def complete(draft: Draft, vm: Vm, *, is_deployed: bool) -> None:
 
 
 def _update_image(draft: Draft, vm: Vm, disk: dict[str, str]) -> None:
-    """Here a persistent image has the format, size and snapshots of its disk at all times."""
+    """Copy a persistent disk's format, size and snapshots to its image.
+
+    In OneZone these agree at all times. The DISK keeps the image's former size and next snapshot ID
+    as ORIGINAL_SIZE and ORIGINAL_NEXT_SNAPSHOT.
+    """
     disk_id = int(disk["DISK_ID"])
     image = draft.edit(Image, int(disk["IMAGE_ID"]))
     if not backends.of_disk(disk).only_format:  # Otherwise it is converted on its way back.
@@ -154,14 +174,18 @@ def _update_image(draft: Draft, vm: Vm, disk: dict[str, str]) -> None:
 
 
 def apply(draft: Draft, vm: Vm, found: Findings) -> None:
-    """Record what the host has found."""
+    """Update an imported VM and its persistent images with the results of its host's inspection.
+
+    These are the disks' formats, which disks are thin clones, the snapshot IDs in use, and the
+    domain's hardware.
+    """
     for disk in vm.spec.vectors("DISK"):
         disk_id = int(disk["DISK_ID"])
         device = disk["TARGET"]
-        if known := found.get("formats", {}).get(device):
-            records.edit(vm, "DISK", disk_id, FORMAT=known, DRIVER=known)
+        if disk_format := found.get("formats", {}).get(device):
+            records.edit(vm, "DISK", disk_id, FORMAT=disk_format, DRIVER=disk_format)
             if "PERSISTENT" in disk:
-                draft.edit(Image, int(disk["IMAGE_ID"])).format = known
+                draft.edit(Image, int(disk["IMAGE_ID"])).format = disk_format
         if device not in found["thin"]:
             records.edit(vm, "DISK", disk_id, VOLUME_TYPE="")
         tree = records.tree(vm, disk_id)

@@ -1,7 +1,9 @@
-"""Reads the DISK of a VM of OpenNebula by its own items.
+"""Interprets and updates the DISK attributes of a VM that was imported from OpenNebula.
 
 A DISK keeps the drivers that created it, whatever its datastores and its image say today. And
 OpenNebula's upgrades do not rewrite VMs, so an old DISK lacks the items of later versions.
+
+``home`` is the datastore of a disk's image, and ``system`` is the VM's system datastore.
 """
 
 from __future__ import annotations
@@ -27,13 +29,19 @@ _RELINK = "Detach it, and attach its image again, with TM_MAD_SYSTEM=ssh if that
 
 
 def read_format(text: str) -> str:
-    """Before 6.0, a format could name the file system in a raw file."""
+    """Return a disk format in lower case, with "raw" in place of a file system's name.
+
+    Before OpenNebula 6.0, a format could name the file system in a raw file.
+    """
     text = bare(text).lower()
     return "raw" if text in _RAW else text
 
 
 def renamed(disk: Items, home: Datastore | None) -> Items:
-    """Give a DISK the driver of its image's datastore, if that took the place of its own."""
+    """Return the DISK with the TM_MAD of ``home``, if that driver has superseded the DISK's own.
+
+    Otherwise return it unchanged.
+    """
     if home and disk.get("TM_MAD") in home.backend.imports.former_drivers:
         return {**disk, "TM_MAD": home.tm_mad}
     return disk
@@ -51,8 +59,8 @@ def updated(given: Items, image: Image | None) -> dict[str, str]:
     written = disk.get("FORMAT", "").lower()
     if image is None and written in FILE_SYSTEMS:
         disk.setdefault("FS", written)
-    if found := read_format(disk.get("DRIVER") or written or (image.format if image else "raw")):
-        disk |= {"FORMAT": found, "DRIVER": found} if disk.get("DRIVER") else {"FORMAT": found}
+    if actual := read_format(disk.get("DRIVER") or written or (image.format if image else "raw")):
+        disk |= {"FORMAT": actual, "DRIVER": actual} if disk.get("DRIVER") else {"FORMAT": actual}
     if image:
         for key, value in (("SIZE", image.size), ("DATASTORE_ID", image.datastore_id)):
             disk.setdefault(key, str(value))
@@ -65,29 +73,32 @@ def updated(given: Items, image: Image | None) -> dict[str, str]:
 
 
 def was_shared(disk: Items) -> bool:
-    """Whether its file depends on its image: as a link, or as a thin clone."""
+    """Return True if the disk's drivers share its image's file, by a link or a thin clone."""
     drivers = (disk.get("TM_MAD", ""), disk.get("TM_MAD_SYSTEM") or disk.get("TM_MAD", ""))
     is_shared = all(BY_TM_MAD.get(it.lower(), LOCAL).shares_directories for it in drivers)
     return is_shared and disk.get("LN_TARGET", "NONE") == "NONE"
 
 
 def is_image_itself(disk: Items) -> bool:
-    """Whether its guest uses the image's own file or volume."""
+    """Return True if the guest uses the image's own file or volume, not a copy."""
     return was_link(disk) if volumes.is_in_directory(disk) else volumes.is_in_place(disk)
 
 
 def was_link(disk: Items) -> bool:
-    """Whether its guest uses the image's own file."""
+    """Return True if the disk is a link to its image's file, not a copy or a clone."""
     return was_shared(disk) and disk.get("CLONE") == "NO"
 
 
 def is_plain_cdrom(disk: Items) -> bool:
-    """Whether its file never changes and has no layers, so that a link is as good as a copy."""
+    """Return True for a raw CD-ROM.
+
+    Its file never changes and has no backing chain, so a link is as good as a copy.
+    """
     return disks.is_cdrom(disk) and disk.get("FORMAT") == "raw"
 
 
 def obstacles(disk: Items, home: Datastore | None, system: Datastore) -> Iterator[tuple[str, str]]:
-    """Yield why an updated DISK cannot stay as it is. ``home`` is the datastore of its image."""
+    """Yield (problem, remedy) for each reason why a DISK from ``updated`` cannot be adopted."""
     name = f"DISK {disk['DISK_ID']}"
     driver = disk.get("TM_MAD", system.tm_mad)
     if DUMMY in (driver, system.tm_mad) or system.read_only or (home and home.read_only):
@@ -110,18 +121,26 @@ def obstacles(disk: Items, home: Datastore | None, system: Datastore) -> Iterato
     elif backend.needs_own_system_datastore and not {driver, system.tm_mad} <= {*backend.tm_mads}:
         yield f"{name} has TM_MAD {driver}, which does not work with {_driver_of(system)}", _REPLACE
     elif home and was_link(disk) and not is_plain_cdrom(disk):
-        for each in (it for it in (home, system) if not it.backend.shares_directories):
-            yield f"{name} is a link to its image, which {_driver_of(each)} cannot keep", _RELINK
+        for datastore in (it for it in (home, system) if not it.backend.shares_directories):
+            yield (
+                f"{name} is a link to its image, which {_driver_of(datastore)} cannot keep",
+                _RELINK,
+            )
 
 
 def _driver_of(datastore: Datastore) -> str:
+    """Return a phrase for error messages that names a datastore and its TM_MAD."""
     return f"TM_MAD {datastore.tm_mad} of datastore {datastore.oid}"
 
 
 def bind(
     disk: dict[str, str], vm_id: int, image: Image | None, home: Datastore | None, system: Datastore
 ) -> None:
-    """Record what an updated DISK without obstacles is, as ``volumes.describe`` does."""
+    """Set the items of ``disk`` that describe its volume, such as LN_TARGET and VOLUME_TYPE.
+
+    The disk must come from ``updated``, and have no ``obstacles``. ``volumes.describe`` does the
+    same for a new disk.
+    """
     disk.pop("VOLUME_TYPE", None)
     if not (backend := backends.of_disk(disk)).disk_type.is_in_directory:
         backend.bind_imported(disk, vm_id, system)
@@ -133,4 +152,4 @@ def bind(
         )
         disk["LN_TARGET"] = "NONE" if is_shared else "SYSTEM"
         if is_shared and disk["CLONE"] == "YES" and disk.get("FORMAT") == image.format == "qcow2":
-            disk["VOLUME_TYPE"] = "THIN"  # until the host has told
+            disk["VOLUME_TYPE"] = "THIN"  # assumed until the host has inspected the file

@@ -1,4 +1,4 @@
-"""Keeps the hardware that a guest of OpenNebula knows, for its next boots.
+"""Copies an imported VM's hardware from its libvirt domain, so that later boots use the same.
 
 OpenNebula takes what a template leaves open from files on its front-end, and leaves bus addresses
 to libvirt. So the only record is the domain's XML on the host.
@@ -39,15 +39,22 @@ _NUMBER_MAX = 99
 
 
 def keep(vm: Vm, definition: str, *, keeps_cpu: bool = True) -> None:
-    """Store the hardware of a domain. An XML that cannot be read changes nothing."""
+    """Copy the hardware in the domain XML ``definition`` into ``vm.spec``.
+
+    That covers the UUID, machine, firmware, features, NIC models and bus addresses, and with
+    ``keeps_cpu`` the CPU model. Malformed XML changes nothing.
+    """
     try:
         domain = etree.fromstring(definition.encode(), _PARSER)
     except etree.XMLSyntaxError:
         return
     with suppress(ValueError):
         hardware.set_item(vm, "OS", "UUID", str(UUID(domain.findtext("uuid", ""))))
-    found = _defaults(domain)
-    hardware.store_defaults(vm, {it: fields.valid_items(PINNED[it], found[it]) for it in found})
+    defaults = _defaults(domain)
+    hardware.store_defaults(
+        vm,
+        {section: fields.valid_items(PINNED[section], defaults[section]) for section in defaults},
+    )
     if keeps_cpu:
         _keep_cpu(vm, domain)
     for nic in vm.spec.vectors("NIC"):
@@ -60,9 +67,12 @@ def keep(vm: Vm, definition: str, *, keeps_cpu: bool = True) -> None:
 
 
 def _defaults(domain: Node) -> dict[str, dict[str, str]]:
-    """The machine's version is left open, as in OpenNebula: hosts drop old ones."""
+    """Return the items of OS, FEATURES and VIDEO that describe a domain, by attribute name.
+
+    The machine type's version is left open, as in OpenNebula: hosts drop old ones.
+    """
     machine = _value(domain, "os/type/@machine")
-    family = next((it for it in ("q35", "virt") if it in machine), "")
+    family = next((name for name in ("q35", "virt") if name in machine), "")
     is_sata = domain.xpath(
         "devices/disk[@device='disk']/target[@bus='sata'][starts-with(@dev,'sd')]"
     )
@@ -72,7 +82,9 @@ def _defaults(domain: Node) -> dict[str, dict[str, str]]:
         "SD_DISK_BUS": "sata" if is_sata else "",
         "FIRMWARE": "UEFI" if _value(domain, "os/@firmware") else domain.findtext("os/loader", ""),
     }
-    features = {key: BOOLEAN.format(domain.find(it) is not None) for key, it in _SWITCHES.items()}
+    features = {
+        key: BOOLEAN.format(domain.find(path) is not None) for key, path in _SWITCHES.items()
+    }
     # On pc, a new video device would take the slot of the first NIC.
     has_video = bool(family or domain.xpath("devices/video | devices/graphics"))
     video = {} if has_video else {"TYPE": "none"}
@@ -80,25 +92,32 @@ def _defaults(domain: Node) -> dict[str, dict[str, str]]:
 
 
 def _keep_cpu(vm: Vm, domain: Node) -> None:
-    """A running domain shows host-model as a named model with features added and removed."""
+    """Copy the domain's CPU model and features into CPU_MODEL, unless the VM names a model.
+
+    QEMU's default models are not copied. A running domain shows host-model as a named model with
+    features added and removed.
+    """
     mode = _value(domain, "cpu/@mode")
     model = fields.CPU_MODEL.read(mode if "host" in mode else domain.findtext("cpu/model", ""), "")
     if model not in ("", "qemu64", "qemu32") and "MODEL" not in hardware.section(vm, "CPU_MODEL"):
         hardware.set_item(vm, "CPU_MODEL", "MODEL", model)
         flags = ",".join(
-            _POLICIES[policy] + it.get("name", "")
-            for it in domain.iterfind("cpu/feature")
-            if (policy := it.get("policy", "require")) in _POLICIES
+            _POLICIES[policy] + feature.get("name", "")
+            for feature in domain.iterfind("cpu/feature")
+            if (policy := feature.get("policy", "require")) in _POLICIES
         )
         if fields.CPU_FEATURES.read(flags, ()):
             hardware.set_item(vm, "CPU_MODEL", "FEATURES", flags)
 
 
 def _keep_addresses(vm: Vm, domain: Node) -> None:
+    """Store the bus addresses of the domain's devices in the VM, and derive the missing ones."""
     named = dict(_devices(vm, domain))
-    others = [it for it in domain.iterfind("devices/*") if it not in named.values()]
-    named |= {f"other{number}": it for number, it in enumerate(others)}
-    seen: Layout = {key: at for key, it in named.items() if (at := _address(vm, domain, it))}
+    others = [device for device in domain.iterfind("devices/*") if device not in named.values()]
+    named |= {f"other{number}": device for number, device in enumerate(others)}
+    seen: Layout = {
+        key: address for key, device in named.items() if (address := _address(vm, domain, device))
+    }
     if domain.find("devices/memballoon/address") is not None:
         bus_addresses.store_seen(vm, seen)
         return
@@ -106,11 +125,13 @@ def _keep_addresses(vm: Vm, domain: Node) -> None:
     bridges = domain.findall("devices/controller[@model='pcie-to-pci-bridge']")
     nics = [bus_addresses.name("NIC", nic) for nic in vm.spec.vectors("NIC")]
     controllers = [bus_addresses.SCSI] if bus_addresses.SCSI in named else []
-    bus_addresses.store_seen(vm, seen, [*["bridge0"] * len(bridges), *nics, *controllers])
+    bus_addresses.store_seen(vm, seen, [*(["bridge0"] if bridges else []), *nics, *controllers])
 
 
 def _devices(vm: Vm, domain: Node) -> Iterator[tuple[str, Node]]:
-    """Yield the domain's devices by their keys in a layout."""
+    """Yield (key, XML element) for each device that has a key in ``bus_addresses``, like
+    ``nic0``.
+    """
     for nic in vm.spec.vectors("NIC"):
         if (node := _interface(domain, nic.get("MAC", ""))) is not None:
             yield bus_addresses.name("NIC", nic), node
@@ -134,31 +155,41 @@ def _devices(vm: Vm, domain: Node) -> Iterator[tuple[str, Node]]:
 
 
 def _address(vm: Vm, domain: Node, device: Node) -> Address | None:
-    """None for a device of the chipset, and for one in a place that a layout cannot express."""
+    """Return the bus address of a device in the domain's XML.
+
+    Returns None if it has none, belongs to the chipset, or is in a place that ``Address`` cannot
+    express.
+    """
     try:
-        at = {
+        numbers = {
             key: int(_value(device, f"address/@{key}") or "0", 0)
             for key in ("bus", "slot", "controller", "target", "unit")
         }
     except ValueError:
         return None
-    found = None
+    address = None
     bus = _value(device, "target/@bus") or "scsi"
     if _value(device, "address/@type") == "drive":
-        port = at["controller"] * bus_addresses.SATA_PORTS + at["unit"]
+        port = numbers["controller"] * bus_addresses.SATA_PORTS + numbers["unit"]
         if bus == "sata" or (bus == "scsi" and not port):
-            found = Address(bus, port or at["target"])
+            address = Address(bus, port or numbers["target"])
     elif not hardware.is_express(vm):
-        found = Address("pci", at["slot"]) if at["slot"] > 1 and not at["bus"] else None
-    elif domain.xpath("devices/controller[@model='pcie-root-port'][@index=$n]", n=at["bus"]):
-        found = Address("pci", at["bus"])
-    return found if found and 0 <= found.number <= _NUMBER_MAX else None
+        address = (
+            Address("pci", numbers["slot"]) if numbers["slot"] > 1 and not numbers["bus"] else None
+        )
+    elif domain.xpath("devices/controller[@model='pcie-root-port'][@index=$n]", n=numbers["bus"]):
+        address = Address("pci", numbers["bus"])
+    return address if address and 0 <= address.number <= _NUMBER_MAX else None
 
 
 def _interface(domain: Node, mac: str) -> Node | None:
-    found = domain.iterfind("devices/interface")
-    return next((it for it in found if _value(it, "mac/@address").lower() == mac.lower()), None)
+    """Return the domain's interface element with this MAC address, or None."""
+    interfaces = domain.iterfind("devices/interface")
+    return next(
+        (node for node in interfaces if _value(node, "mac/@address").lower() == mac.lower()), None
+    )
 
 
 def _value(node: Node, path: str) -> str:
+    """Return the text at an XPath below ``node``, or "" if nothing matches."""
     return str(node.xpath(f"string({path})"))

@@ -1,8 +1,12 @@
-"""The type of each attribute of a VM, for ``allocate``, ``instantiate`` and ``update``.
+"""Declares and validates a VM's attributes, for ``allocate``, ``instantiate`` and ``update``.
 
-Each module with a ``TOPIC`` is discovered automatically. Names that no topic declares are the
-user's own, and are kept. Rules that involve several attributes are in ``domain``,
-``machine.hardware``, ``storage.disks`` and ``network.nics``.
+A *topic* declares the types of a group of related attributes. Each module with a ``TOPIC`` is
+discovered automatically. Names that no topic declares are the user's own, and are kept. A *vector*
+is a compound attribute such as DISK, and its key-value pairs are its *items*. Begin with ``topic``
+and ``core``.
+
+Rules that involve several attributes are in ``domain``, ``machine.hardware``, ``storage.disks`` and
+``network.nics``.
 """
 
 from __future__ import annotations
@@ -54,26 +58,28 @@ __all__ = [
 ]
 
 REPEATS_MAX = 32
-"""More of one vector than a VM can have. It bounds work that comes before their count."""
+"""An upper bound on the vectors of one name. It limits work done before they are counted."""
 
 _REMEMBERED, _REMEMBERED_LENGTH = 512, 4096
-"""How many checks of values are kept, and of what length: most VMs repeat those of others."""
+"""The entries of each validation cache, and the longest cached value. Most VMs share values."""
 
 _GRAPHICS = ("TYPE", "LISTEN", "PASSWD", "RANDOM_PASSWD")
 _REQUIREMENTS = ("SCHED_REQUIREMENTS", "SCHED_DS_REQUIREMENTS")
 
 
 def _has_no_console(graphics: Values) -> bool:
+    """Return True if the TYPE of a GRAPHICS vector is missing or NONE."""
     return bare(graphics.get("TYPE", "")).upper() in {"", "NONE"}
 
 
 def _vectors(topic: Topic) -> dict[str, Schema]:
-    found = {name: Schema(it) for name, it in {**topic.sections, **topic.devices}.items()}
-    nic = replace(found["NIC"], guarded=LINK.guarded, hinted=LINK.hinted)
-    return found | {
-        "GRAPHICS": replace(found["GRAPHICS"], hinted=_GRAPHICS, is_idle=_has_no_console),
+    """Return the schema of each vector of a topic, and of NIC_DEFAULT, by name."""
+    schemas = {name: Schema(fields) for name, fields in {**topic.sections, **topic.devices}.items()}
+    nic = replace(schemas["NIC"], guarded=LINK.guarded, hinted=LINK.hinted)
+    return schemas | {
+        "GRAPHICS": replace(schemas["GRAPHICS"], hinted=_GRAPHICS, is_idle=_has_no_console),
         "DISK": replace(
-            found["DISK"],
+            schemas["DISK"],
             guarded=("READONLY",),
             hinted=("SIZE", "TOTAL_BYTES_SEC", "TOTAL_IOPS_SEC"),
         ),
@@ -83,6 +89,7 @@ def _vectors(topic: Topic) -> dict[str, Schema]:
 
 
 def _schema(topic: Topic) -> Schema:
+    """Build the schema for an entire VM template from a topic."""
     vectors = _vectors(topic)
     repeated = {name: Repeated(vectors[name], most) for name, most in topic.most.items()}
     return Schema(
@@ -92,7 +99,7 @@ def _schema(topic: Topic) -> Schema:
     )
 
 
-_MODULES = [import_module(each.name) for each in iter_modules(__path__, f"{__name__}.")]
+_MODULES = [import_module(module.name) for module in iter_modules(__path__, f"{__name__}.")]
 _ALL = merge(CORE, REFUSED, *(module.TOPIC for module in _MODULES if hasattr(module, "TOPIC")))
 _AT_LEVEL_3 = _schema(merge(CORE, REFUSED))
 
@@ -110,11 +117,15 @@ SECTIONS = {name: VECTORS[name] for name in _ALL.sections}
 DISK = VECTORS["DISK"]
 
 _NO_LABELS = Schema({name: Repeated(Schema({})) for name in VECTORS if name in REFUSED.others})
-"""A plain value such as TPM = YES asks for something that the VM would lack."""
+"""Refuses a plain value in place of certain vectors: with TPM = YES, the VM would get no TPM."""
 
 
 def check_level(call: Call, given: Template, *stored: Template) -> None:
-    """Refuse the validated attributes that a server of level 3 would ignore."""
+    """Raise ``Failure`` if the zone is below level 4 and ``given`` uses attributes of that level.
+
+    Older servers would ignore them. ``given`` must be validated. Values that are already in a
+    ``stored`` template are accepted.
+    """
     if call.has(Level.OPERATIONS):
         return
     try:
@@ -123,63 +134,83 @@ def check_level(call: Call, given: Template, *stored: Template) -> None:
         call.require(Level.OPERATIONS, str(error).removesuffix(" is not supported yet"))
 
 
-def _applied(given: Template) -> Template:
-    """The declared vectors without the items that are ignored."""
+def _applied(template: Template) -> Template:
+    """Return a copy of a template with its declared vectors normalized, less the ignored items."""
     kinds = {**VM.fields, **VECTORS}
     return Template.stored(
         Attribute(name, Vector.stored(kind.canonical(value)))
         if isinstance(value, Vector) and isinstance(kind := kinds.get(name), Schema)
         else Attribute(name, value)
-        for name, value, _ in given
+        for name, value, _ in template
     )
 
 
 def validate(vm: Vm, old: Template) -> list[str]:
-    """Check the values of ``vm.template`` that are neither in ``old`` nor in ``vm.spec``.
+    """Validate the values of ``vm.template`` that are neither in ``old`` nor in ``vm.spec``.
 
-    Returns:
-        the warnings about them.
+    Returns the warnings about them, or raises ``Failure`` for an invalid one.
     """
     return _review(vm, (old, vm.spec), again=Fault.NONE)
 
 
 def validate_new(vm: Vm, source: Template) -> list[str]:
-    """Like ``validate``, for a new VM. Only its names are excused by the stored ``source``."""
+    """Validate a new VM's user template, and return the warnings or raise ``Failure``.
+
+    A misspelt name is tolerated if the stored template ``source`` has it too. An invalid value is
+    not.
+    """
     _check_inherited(vm.template)
     return _review(vm, (source,), again=Fault.VALUE)
 
 
 def _review(vm: Vm, stored: tuple[Template, ...], *, again: Fault) -> list[str]:
-    given = _declared(vm.template)
-    found = checks.reviewed(VM, given, *stored, old=again)
-    checks.validate(_NO_LABELS, given, *stored, old=again)
-    return found
+    """Validate ``vm.template``, and return the warnings or raise ``Failure``.
+
+    ``again`` is the kind of fault that is refused even in values that a ``stored`` template already
+    has.
+    """
+    suspect = _declared(vm.template)
+    messages = checks.reviewed(VM, suspect, *stored, old=again)
+    checks.validate(_NO_LABELS, suspect, *stored, old=again)
+    return messages
 
 
-def _check_inherited(given: Template) -> None:
-    """Refuse the bad items of NIC_DEFAULT that a NIC would get."""
-    if not (defaults := given.vector("NIC_DEFAULT")):
+def _check_inherited(template: Template) -> None:
+    """Raise ``Failure`` if a NIC would inherit an invalid item from NIC_DEFAULT."""
+    if not (defaults := template.vector("NIC_DEFAULT")):
         return
-    nics = [nic for nic in given.vectors("NIC") if items("NIC", nic)][:REPEATS_MAX]
-    inherited = {key: it for key, it in defaults.items() if not all(nic.get(key) for nic in nics)}
+    nics = [nic for nic in template.vectors("NIC") if items("NIC", nic)][:REPEATS_MAX]
+    inherited = {
+        key: value for key, value in defaults.items() if not all(nic.get(key) for nic in nics)
+    }
     with checks.inside("NIC_DEFAULT"), checks.within("NIC_DEFAULT"):
         checks.validate(VECTORS["NIC"], inherited, new=Fault.VALUE)
 
 
 def doubts(template: Template, *applied: Template) -> list[str]:
-    """Describe the faults of a template that is only stored, except for what is ``applied``."""
+    """Return warnings about all faults of a template that is only stored, so is not refused.
+
+    Values that are also in an ``applied`` template are skipped.
+    """
     return warnings.joined((), VM.warnings(_declared(template), *applied, also=Fault.ANY))
 
 
 def _declared(template: Template) -> Template:
-    """The attributes that may be refused, or get a warning."""
-    names = [it for it in filter(VM.concerns, template.names()) if _is_doubtful(template, it)]
+    """Return a template with only those attributes that may be refused or get a warning."""
+    names = [name for name in filter(VM.concerns, template.names()) if _is_doubtful(template, name)]
     return Template.stored(
-        it for name in names for it in template.attributes(name) if not _declines(it)
+        attribute
+        for name in names
+        for attribute in template.attributes(name)
+        if not _declines(attribute)
     )
 
 
 def _is_doubtful(template: Template, name: str) -> bool:
+    """Return True if an attribute needs full validation.
+
+    It does if the cached check finds a fault or a warning, or if it is too long for the cache.
+    """
     values = template.values(name)
     length = sum([len(element(name, it)) for it in values])
     return length > _REMEMBERED_LENGTH or _has_findings(name, *values)
@@ -187,43 +218,56 @@ def _is_doubtful(template: Template, name: str) -> bool:
 
 @lru_cache(maxsize=_REMEMBERED)
 def _has_findings(name: str, *values: Value) -> bool:
-    """Stored values only excuse findings, so an attribute without any is fine on every object."""
+    """Return True if an attribute, validated on its own, has a fault or causes a warning.
+
+    Stored values only excuse findings, so an attribute without any is fine on every object.
+    """
     alone = Template.stored(Attribute(name, it) for it in values)
     return any(any(schema.warnings(alone, also=Fault.ANY)) for schema in (VM, _NO_LABELS))
 
 
 def _declines(attribute: Attribute) -> bool:
-    """Whether it is a value such as TPM = NO, which stays valid once that vector is supported."""
+    """Return True if a plain value turns off a feature that is a vector, as in TPM = NO.
+
+    Such a value was valid before the vector was supported, and stays valid.
+    """
     name, value, _ = attribute
     return name in REFUSED.others and name in VECTORS and isinstance(value, str) and is_off(value)
 
 
 def items(name: str, vector: Mapping[str, str]) -> dict[str, str]:
-    """The items of a validated vector that have a value, in canonical form."""
+    """Return the non-empty items of a validated vector called ``name``, in canonical form."""
     if not vector:
         return {}
     is_short = sum(map(len, chain(vector.keys(), vector.values()))) <= _REMEMBERED_LENGTH
     return dict((_remembered_items if is_short else _items)(name, tuple(vector.items())))
 
 
-def _items(name: str, given: tuple[tuple[str, str], ...]) -> dict[str, str]:
+def _items(name: str, pairs: tuple[tuple[str, str], ...]) -> dict[str, str]:
+    """Return the non-empty items of a vector in canonical form, without using the cache."""
     fields = VECTORS[name].fields
-    values = VECTORS[name].canonical(dict(given))
+    values = VECTORS[name].canonical(dict(pairs))
     if not any(map(bare, values.values())):
         return {}
-    return {key: it for key, it in values.items() if (it if key in fields else bare(it))}
+    return {
+        key: value for key, value in values.items() if (value if key in fields else bare(value))
+    }
 
 
 _remembered_items = lru_cache(maxsize=_REMEMBERED)(_items)
 
 
 def take(vm: Vm, name: str) -> list[dict[str, str]]:
-    """Remove the vectors ``name`` from the user's template, and return those that count."""
-    if not (given := vm.template.attributes(name)):
+    """Remove the vectors ``name`` from ``vm.template``, and return their canonical items.
+
+    Empty vectors are dropped, as are all but the first of a vector that may not repeat. Plain
+    values of that name stay, unless they are blank or only turn the feature off.
+    """
+    if not (named := vm.template.attributes(name)):
         return []
     vectors = vm.template.vectors(name)[: None if name in _ALL.most else 1]
     vm.template.remove(name)
-    for each in given:
-        if isinstance(each.value, str) and bare(each.value) and not _declines(each):
-            vm.template.add(name, each.value)  # the user's label
+    for attribute in named:
+        if isinstance(attribute.value, str) and bare(attribute.value) and not _declines(attribute):
+            vm.template.add(name, attribute.value)  # the user's label
     return [values for vector in vectors if (values := items(name, vector))]

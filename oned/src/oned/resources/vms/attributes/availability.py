@@ -10,6 +10,7 @@ from oned.template.schema import lenient
 
 class _Autostart(types.Type[str]):
     def parse(self, text: str) -> str:
+        """Return "YES", "NO" or "ALWAYS" for a value of AUTOSTART, or raise ``BadValue``."""
         if types.bare(text).upper() == "ALWAYS":
             return "ALWAYS"
         try:

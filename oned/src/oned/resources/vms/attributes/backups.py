@@ -1,4 +1,4 @@
-"""BACKUP_CONFIG. That of a new VM moves to its element BACKUPS."""
+"""Declares BACKUP_CONFIG. When a VM is created, it moves into the VM's BACKUPS element."""
 
 from oned.resources.settings.backup_settings import FIELDS
 from oned.resources.vms.attributes.topic import Topic

@@ -31,7 +31,7 @@ VCPUS_MAX = 255
 
 TOPOLOGY = ("SOCKETS", "CORES", "THREADS")
 OF_HOST = ("VN_MAD", "BRIDGE", "BRIDGE_TYPE", "PHYDEV")
-"""A NIC always has its network's: the right to use one network opens no other bridge."""
+"""Items that a NIC always gets from its network, so that users cannot reach another bridge."""
 
 _DEV_PREFIX = Pattern(r"[hsv]d", "hd, sd or vd", lower=True)
 _TARGET = Pattern(r"[hsv]d[a-z]", "hd, sd or vd and one letter, such as vda", lower=True)

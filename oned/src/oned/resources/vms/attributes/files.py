@@ -6,6 +6,7 @@ from oned.template.types import TEXT, Pattern, is_off
 
 class _OptionalPath(Pattern):
     def parse(self, text: str) -> str:
+        """Return a valid path, or a value that means "off", such as NO. Else raise ``BadValue``."""
         return text if is_off(text) else super().parse(text)
 
 

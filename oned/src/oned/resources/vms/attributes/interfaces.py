@@ -15,6 +15,7 @@ class _Limit(Integer):
     """KiB, or KiB per second. NO stands for 0."""
 
     def parse(self, text: str) -> int:
+        """Parse a bandwidth limit, and return 0 for a value that means "off", such as NO."""
         return 0 if is_off(text) else super().parse(text)
 
 

@@ -13,10 +13,12 @@ from oned.template.types import HINT, TEXT, UNSUPPORTED, Choice, Unsupported
 
 
 def _unsupported(*names: str) -> dict[str, Unsupported]:
+    """Return field declarations that refuse each of these attributes as unsupported."""
     return dict.fromkeys(names, UNSUPPORTED)
 
 
 def _hints(*names: str) -> dict[str, Unsupported]:
+    """Return field declarations that accept each of these attributes with a warning."""
     return dict.fromkeys(names, HINT)
 
 

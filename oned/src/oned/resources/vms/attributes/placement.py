@@ -13,10 +13,14 @@ class _NetworkMode(Choice):
     """NO stands for manual."""
 
     def parse(self, text: str) -> str:
+        """Return the chosen NETWORK_MODE, or "NO" for a value that means "off"."""
         return "NO" if is_off(text) else super().parse(text)
 
     def fallback(self, text: str) -> str | None:
-        """As in OpenNebula, any other word means manual."""
+        """Return "" to ignore an unknown mode, or None to refuse a known but unsupported one.
+
+        As in OpenNebula, an unknown word means manual.
+        """
         return None if bare(text).lower() in self.later else ""
 
 

@@ -26,7 +26,7 @@ SNAPSHOT_ACTIONS = {
     "disk-snapshot-revert": ("disk_id", "snapshot_id"),
     "disk-snapshot-delete": ("disk_id", "snapshot_id"),
 }
-"""With their ARGS."""
+"""The names of the values that each snapshot action expects in ARGS."""
 
 _TIME = Pattern(r"\+?[0-9]{1,10}", "seconds since 1970, or +seconds after the VM's creation")
 _WARNING = Pattern(

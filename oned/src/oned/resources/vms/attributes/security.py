@@ -13,6 +13,10 @@ NONE = "NONE"
 
 class _Groups(types.Type[str]):
     def parse(self, text: str) -> str:
+        """Return security group IDs joined by commas, or "NONE".
+
+        Raise ``BadValue`` if malformed.
+        """
         if types.bare(text).upper() == NONE:
             return NONE
         try:

@@ -32,15 +32,16 @@ class Topic:
 def merge(*topics: Topic) -> Topic:
     """Combine topics. A later one overrides the type of an attribute or item."""
     return Topic(
-        singles={name: kind for it in topics for name, kind in it.singles.items()},
-        sections=_merge_vectors(it.sections for it in topics),
-        devices=_merge_vectors(it.devices for it in topics),
-        most={name: most for it in topics for name, most in it.most.items()},
-        others={name: kind for it in topics for name, kind in it.others.items()},
+        singles={name: kind for topic in topics for name, kind in topic.singles.items()},
+        sections=_merge_vectors(topic.sections for topic in topics),
+        devices=_merge_vectors(topic.devices for topic in topics),
+        most={name: most for topic in topics for name, most in topic.most.items()},
+        others={name: kind for topic in topics for name, kind in topic.others.items()},
     )
 
 
 def _merge_vectors(groups: Iterable[Mapping[str, Fields]]) -> dict[str, Fields]:
+    """Combine the fields of vectors that have the same name. A later declaration wins."""
     merged: dict[str, Fields] = {}
     for vectors in groups:
         for name, fields in vectors.items():

@@ -11,6 +11,7 @@ from oned.template.types import BadValue, Type, bare
 
 class _Uuid(Type[str]):
     def parse(self, text: str) -> str:
+        """Return the UUID in lower case with the usual hyphens, or raise ``BadValue``."""
         if not re.fullmatch(r"(?:-?[0-9a-fA-F]{2}){16}", bare(text)):
             raise BadValue("32 hexadecimal digits, such as 4dea22b3-1d52-48f3-9516-782e98ab3fa0")
         digits = bare(text).replace("-", "").lower()

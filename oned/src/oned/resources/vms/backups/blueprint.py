@@ -76,13 +76,18 @@ class Saved(NamedTuple):
 
     @property
     def vm(self) -> Vm:
+        """A temporary, nameless ``Vm`` with the saved owner, templates and backup settings."""
         return Vm(name="", stime=0, **self._asdict())
 
 
 def build(
     draft: Draft, vm: Vm, new_images: Mapping[int, int], *, has_nics: bool, has_ips: bool
 ) -> Template:
-    """Build the template. ``new_images`` has the image that replaces a disk's, by DISK_ID."""
+    """Return a VM template that recreates ``vm``, with warnings about what it cannot keep.
+
+    ``new_images`` maps a DISK_ID to the ID of the image that replaces the disk's own. ``has_nics``
+    keeps the NICs, and ``has_ips`` their addresses.
+    """
     if not has_nics:
         vm = _without_nics(vm)
     template = Template()
@@ -113,25 +118,39 @@ def build(
 
 
 def _without_nics(vm: Vm) -> Vm:
+    """Return a copy of the VM without NICs, NIC aliases and PCI NICs."""
     kept = (
-        each
-        for each in vm.spec
-        if each.name not in ("NIC", "NIC_ALIAS")
-        and not (each.name == "PCI" and isinstance(each.value, Vector) and pci.is_nic(each.value))
+        attribute
+        for attribute in vm.spec
+        if attribute.name not in ("NIC", "NIC_ALIAS")
+        and not (
+            attribute.name == "PCI"
+            and isinstance(attribute.value, Vector)
+            and pci.is_nic(attribute.value)
+        )
     )
     return replace(vm, spec=Template.stored(kept))
 
 
 def _positions(vm: Vm, kind: str) -> dict[str, int]:
-    """The new number of each DISK or NIC, by its ID: a new VM numbers them without gaps."""
-    return {it[f"{kind}_ID"]: at for at, it in enumerate(vm.spec.vectors(kind))}
+    """Map each DISK_ID or NIC_ID to the ID in a new VM, which numbers its devices without gaps."""
+    return {device[f"{kind}_ID"]: position for position, device in enumerate(vm.spec.vectors(kind))}
 
 
 def _vectors(draft: Draft, vm: Vm, name: str, notes: list[str]) -> Iterator[dict[str, str]]:
+    """Yield the template's items for each vector ``name`` of the VM, such as OS or CONTEXT.
+
+    Items that the server generated are left out, and the defaults that the VM was created with are
+    added. Warnings are appended to ``notes``.
+    """
     pinned = hardware.pinned_defaults(vm, name)  # The installed guest depends on them.
-    own = _ITEMS_OF_SERVER.get(name)
+    generated = _ITEMS_OF_SERVER.get(name)
     for vector in vm.spec.vectors(name) or [Vector()]:
-        items = pinned | {key: it for key, it in vector.items() if not (own and own.fullmatch(key))}
+        items = pinned | {
+            key: value
+            for key, value in vector.items()
+            if not (generated and generated.fullmatch(key))
+        }
         if name == "OS":
             if hardware.has_former_default(vm):
                 items["MACHINE"] = "pc"
@@ -148,7 +167,11 @@ def _vectors(draft: Draft, vm: Vm, name: str, notes: list[str]) -> Iterator[dict
 
 
 def _boot(vm: Vm) -> list[str]:
-    """ORDER stays with its device, whereas a number in OS/BOOT may now be another's."""
+    """Return the entries of the template's OS/BOOT, such as ``disk0``, with the new device IDs.
+
+    They are derived from ORDER, which stays with its device, whereas a number in the VM's OS/BOOT
+    may now be another device's.
+    """
     ordered = sorted(
         (int(device["ORDER"]), f"{kind.lower()}{at}")
         for kind in ("DISK", "NIC")
@@ -159,48 +182,67 @@ def _boot(vm: Vm) -> list[str]:
         return [name for _, name in ordered]
     # A disk that was attached later must not come first now.
     former = hardware.section(vm, "OS")[hardware.BOOT_DISKS].split()
-    found = vm.spec.vectors("DISK")
-    ranked = sorted(range(len(found)), key=lambda at: found[at]["DISK_ID"] not in former)
+    vm_disks = vm.spec.vectors("DISK")
+    ranked = sorted(range(len(vm_disks)), key=lambda at: vm_disks[at]["DISK_ID"] not in former)
     fixed = [
-        at for at in ranked if found[at]["DISK_ID"] in former and not disks.is_cdrom(found[at])
+        at
+        for at in ranked
+        if vm_disks[at]["DISK_ID"] in former and not disks.is_cdrom(vm_disks[at])
     ]
-    cdroms = [at for at in ranked if disks.is_cdrom(found[at])]
+    cdroms = [at for at in ranked if disks.is_cdrom(vm_disks[at])]
     return [f"disk{at}" for at in (fixed[0], *cdroms[:1])] if fixed else []
 
 
 def is_system(call: Call, vm: Vm, disk: Mapping[str, str]) -> bool:
-    """Whether a disk is of an image of type OS. Once that is deleted, the first disk counts."""
+    """Return True if the disk's image is of type OS.
+
+    If the image has been deleted, return True for the VM's first disk that has an image and is no
+    CD-ROM.
+    """
     if "IMAGE_ID" not in disk:
         return False
     if image := images.Image.load(call.reader, int(disk["IMAGE_ID"])):
         return image.type == images.Type.OS
-    fixed = (it for it in vm.spec.vectors("DISK") if "IMAGE_ID" in it and not disks.is_cdrom(it))
-    return disk == min(fixed, key=lambda it: it.get("TARGET", "")[2:], default=None)
+    fixed = (
+        other
+        for other in vm.spec.vectors("DISK")
+        if "IMAGE_ID" in other and not disks.is_cdrom(other)
+    )
+    return disk == min(fixed, key=lambda other: other.get("TARGET", "")[2:], default=None)
 
 
 def _context(draft: Draft, vm: Vm, items: dict[str, str], notes: list[str]) -> dict[str, str]:
+    """Return the template's CONTEXT, without the generated network variables.
+
+    The user's own ETH variables are renumbered. FILES_DS is rewritten in ``items`` to name images
+    by ID; if they are unknown, a warning is appended to ``notes``.
+    """
     if items.get("FILES_DS"):
-        files = (it for it in vm.spec.vectors(file_images.VECTOR) if it.get("USE") == "CONTEXT")
-        items["FILES_DS"] = " ".join(f"$FILE[IMAGE_ID={it['IMAGE_ID']}]" for it in files)
+        files = (
+            file for file in vm.spec.vectors(file_images.VECTOR) if file.get("USE") == "CONTEXT"
+        )
+        items["FILES_DS"] = " ".join(f"$FILE[IMAGE_ID={file['IMAGE_ID']}]" for file in files)
         if not items["FILES_DS"] and "/" in hardware.section(vm, "CONTEXT")["FILES_DS"]:
             notes.append("CONTEXT/FILES_DS is left out: the backup does not name its images.")
     if not context.describes_nics(vm):
         return items
-    own = {key: it for key, it in items.items() if not _OF_INTERFACE.fullmatch(key)}
+    kept = {key: value for key, value in items.items() if not _OF_INTERFACE.fullmatch(key)}
     with suppress(Failure, KeyError):  # Without its network, a NIC's settings cannot be told apart.
         generated, positions = context.network_items(draft, vm), _positions(vm, "NIC")
         for key, value in items.items():
-            found = _OF_INTERFACE.fullmatch(key)
-            if found and found[1] in positions and not generated.get(key) and _is_setting(found[2]):
-                own[f"ETH{positions[found[1]]}_{found[2]}"] = value
-    return own
+            match = _OF_INTERFACE.fullmatch(key)
+            if match and match[1] in positions and not generated.get(key) and _is_setting(match[2]):
+                kept[f"ETH{positions[match[1]]}_{match[2]}"] = value
+    return kept
 
 
 def _is_setting(key: str) -> bool:
+    """Return True unless the suffix of an ETH variable names an address, an alias or a router."""
     return key not in ("IP", "IP6", "MAC") and not key.startswith(("ALIAS", "VROUTER"))
 
 
 def _disk(disk: Vector, image_id: int | None) -> dict[str, str]:
+    """Return the template's DISK for a VM's disk, using the image ``image_id`` if one is given."""
     items = checks.given(disk, without=_OF_DISK)
     if image_id is None and "IMAGE_ID" not in disk:
         return checks.given(items, without=("DRIVER", "TM_MAD_SYSTEM"))
@@ -213,9 +255,13 @@ def _disk(disk: Vector, image_id: int | None) -> dict[str, str]:
 def _interfaces(
     draft: Draft, vm: Vm, notes: list[str], *, has_ips: bool
 ) -> Iterator[tuple[str, dict[str, str]]]:
-    """Yield the NICs, their aliases and the PCI devices."""
+    """Yield (attribute name, items) for each NIC, NIC_ALIAS and PCI of the template.
+
+    ``has_ips`` keeps their addresses. Warnings about security groups are appended to ``notes``.
+    """
 
     def request(nic: Vector) -> dict[str, str]:
+        """Return the items that request the same NIC again, with a generated NAME blanked."""
         items = nic_requests.build(draft.call, vm, nic, has_ip=has_ips)
         return items | {"NAME": ""} if _GENERATED_NAME.fullmatch(items.get("NAME", "")) else items
 
@@ -240,9 +286,14 @@ def _interfaces(
 
 
 def _backup_config(vm: Vm) -> dict[str, str]:
-    config = {key: it for key, it in vm.backups.config.items() if key in backup_settings.FIELDS}
+    """Return the template's BACKUP_CONFIG, with DISK_IDS renumbered for a new VM."""
+    config = {
+        key: value for key, value in vm.backups.config.items() if key in backup_settings.FIELDS
+    }
     if vm.backups.disk_ids == backup_settings.NO_DISKS:
         return checks.given(config)
     positions = _positions(vm, "DISK")
-    chosen = (positions[str(it)] for it in vm.backups.disk_ids if str(it) in positions)
+    chosen = (
+        positions[str(disk_id)] for disk_id in vm.backups.disk_ids if str(disk_id) in positions
+    )
     return checks.given(config | {"DISK_IDS": ",".join(map(str, chosen))})

@@ -1,4 +1,8 @@
-"""What a backup holds: its VM, and which disk each DISK_ID meant then. IDs are reused."""
+"""Finds out which VM and which disks a backup holds.
+
+DISK_IDs are reused, so each disk also gets an *identity*: a string, such as ``image-7``, that tells
+it from other disks that have had its ID.
+"""
 
 from __future__ import annotations
 
@@ -20,14 +24,20 @@ from oned.resources.vms.storage import disks
 
 
 def record(call: Call, image: Image, saved: Iterable[Mapping[str, str]]) -> None:
-    """Record the disks of a new backup, so that a restore need not ask the backup server."""
+    """Write the identities of the ``saved`` disks into a new backup's image, if the level allows.
+
+    A restore then need not ask the backup server.
+    """
     if call.has(Level.SAFEGUARDS):
         pairs = (f"{number}={identity}" for number, identity in _identities(saved).items())
         image.template.set(BACKUP_DISKS, " ".join(pairs))
 
 
 def describe(call: Call, backup: Image, source: str) -> tuple[Saved, set[int]]:
-    """Return the saved VM, and the disks that the backup has."""
+    """Query the repository for the backup at ``source``, and return its VM and its DISK_IDs.
+
+    A dummy backup returns the current VM. Raises ``Failure`` if the backup cannot be read.
+    """
     if backups.is_dummy(backup):
         vm = call.load(Vm, backups.saved_vm(backup))
         return Saved(vm.uid, vm.spec, vm.template, vm.backups), backup.backup_disk_ids
@@ -42,13 +52,13 @@ def describe(call: Call, backup: Image, source: str) -> tuple[Saved, set[int]]:
         text = b64decode("".join(result["details"]["description"])).decode()
     except (binascii.Error, UnicodeDecodeError):
         text = ""
-    return Saved.parse(text), {int(it.partition(".")[2]) for it in result["details"]["disks"]}
+    return Saved.parse(text), {int(name.partition(".")[2]) for name in result["details"]["disks"]}
 
 
 def difference(
     call: Call, backup: Image, increment: int, vm: Vm, targets: Iterable[Mapping[str, str]]
 ) -> str:
-    """Say why a backup is not one of these disks of a VM; empty if it is.
+    """Return why a backup does not hold the disks ``targets`` of this VM, or "" if it does.
 
     Raises:
         Failure: the backup has no record of its disks, and its vm.xml cannot be read.
@@ -63,17 +73,23 @@ def difference(
 
 
 def _saved_identities(call: Call, backup: Image, increment: int) -> dict[str, str]:
+    """Return the identities of a backup's disks by DISK_ID, from its image or its repository."""
     if recorded := backup.template.get(BACKUP_DISKS):
         return dict(pair.partition("=")[::2] for pair in recorded.split())
     saved, _ = describe(call, backup, backups.chain(backup, increment)[-1]["source"])
-    found = saved.spec.vectors("DISK")
-    if backups.is_dummy(backup):  # These are the present disks. Marked ones are newer than it.
-        found = [disk for disk in found if disks.ATTACHED not in disk]
-    return _identities(found)
+    saved_disks = saved.spec.vectors("DISK")
+    # A dummy backup reports the VM's current disks. Those marked as attached are newer than the
+    # backup.
+    if backups.is_dummy(backup):
+        saved_disks = [disk for disk in saved_disks if disks.ATTACHED not in disk]
+    return _identities(saved_disks)
 
 
-def _identities(found: Iterable[Mapping[str, str]]) -> dict[str, str]:
-    """A persistent image stays the same disk. Any other disk is new each time it is attached."""
+def _identities(vm_disks: Iterable[Mapping[str, str]]) -> dict[str, str]:
+    """Return the identity of each disk, by DISK_ID.
+
+    A persistent image stays the same disk. Any other disk is new each time it is attached.
+    """
 
     def identity(disk: Mapping[str, str]) -> str:
         if checks.is_yes(disk, "PERSISTENT"):
@@ -81,4 +97,4 @@ def _identities(found: Iterable[Mapping[str, str]]) -> dict[str, str]:
         origin = f"clone-{disk['IMAGE_ID']}" if "IMAGE_ID" in disk else "volatile"
         return f"{origin}@{disk[disks.ATTACHED]}" if disks.ATTACHED in disk else origin
 
-    return {disk.get("DISK_ID", ""): identity(disk) for disk in found}
+    return {disk.get("DISK_ID", ""): identity(disk) for disk in vm_disks}

@@ -1,4 +1,7 @@
-"""Reserves the image of a backup, or room for an increment, and gives it back."""
+"""Reserves and releases the image and the quota for a VM's backup.
+
+A full backup gets a new image. An increment is added to an existing one, the VM's *chain*.
+"""
 
 from __future__ import annotations
 
@@ -21,13 +24,16 @@ from oned.resources.vms.backups.rows import BACKUPS, Backup
 from oned.resources.vms.model import Vm
 
 BACKUPS_MAX = 4096
-"""Of one VM. Their ids are part of its row."""
+"""The most backups of one VM. Their IDs are part of its row."""
 
 _MONTHS = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec".split()  # noqa: SIM905
 
 
 def datastore_of(call: Call, vm: Vm, oid: int) -> Datastore:
-    """Load the datastore for a backup. For increments, -1 is that of the last one."""
+    """Load the datastore ``oid``, and raise ``Failure`` unless it is a backup datastore.
+
+    For a VM in incremental mode, -1 stands for the datastore of its last backup.
+    """
     if oid == -1 and vm.backups.is_incremental:
         chain = Image.load(call.reader, vm.backups.chain)
         oid = chain.datastore_id if chain else int(vm.backups.config.get("LAST_DATASTORE_ID", -1))
@@ -38,7 +44,10 @@ def datastore_of(call: Call, vm: Vm, oid: int) -> Datastore:
 
 
 def reserve(draft: Draft, vm: Vm, backup: Backup) -> Backup:
-    """Lock the image, and charge its owner for the disks' full size.
+    """Create or choose a backup's image, lock it, and charge its owner for the disks' full size.
+
+    Updates the chain in ``vm.backups``. Returns ``backup`` with its image, host, label and reserved
+    size, for the caller to store.
 
     Raises:
         Failure: the datastore or a quota has no room. The draft is unchanged then.
@@ -80,14 +89,14 @@ def attributes(call: Call, vm: Vm, disk_ids: set[int]) -> dict[str, str]:
 
 
 def release(draft: Draft, backup: Backup) -> None:
-    """Give back what ``reserve`` has taken, for a backup of which nothing is stored."""
+    """Refund the reserved size of a backup that stored nothing, and unlock or delete its image."""
     image = draft.edit(Image, backup.image)
     resize(draft, image, -backup.reserved_mb)
     unlock(draft, image)
 
 
 def unlock(draft: Draft, image: Image) -> None:
-    """Make an image ready, or delete it if it has no backup."""
+    """Set an image to READY, or delete it if no backup has been stored in it."""
     if image.source:
         image.state = State.READY
     else:
@@ -95,12 +104,20 @@ def unlock(draft: Draft, image: Image) -> None:
 
 
 def resize(draft: Draft, image: Image, growth_mb: int, *, check: bool = False) -> None:
+    """Add ``growth_mb``, which may be negative, to an image's size and its owner's quota usage.
+
+    With ``check``, raise ``Failure`` if that exceeds a quota.
+    """
     quota = ("DATASTORE", str(image.datastore_id), "SIZE")
     usage.charge(draft, image.uid, image.gid, {quota: growth_mb}, check=check)
     image.size += growth_mb
 
 
 def _check(call: Call, vm: Vm, datastore: Datastore, size_mb: int) -> None:
+    """Raise ``Failure`` if the VM cannot be backed up to the datastore.
+
+    The VM may have no disk to save or too many backups. The datastore may be a dummy or too full.
+    """
     is_dummy = vm.current_history.vm_mad == DUMMY
     if not size_mb and (vm.backups.disk_ids == NO_DISKS or not is_dummy):
         raise action_error(f"VM {vm.oid} has no disk to back up. See its {settings.NAME}")
@@ -132,6 +149,7 @@ def _chain(draft: Draft, vm: Vm, datastore: Datastore, disk_ids: set[int]) -> Im
 
 
 def _create(draft: Draft, vm: Vm, datastore: Datastore, size_mb: int) -> Image:
+    """Insert and return a new backup image for the VM's owner, and charge the owner's quota."""
     image = build(vm.oid, datastore, draft.call.now)
     image.uid = vm.uid
     image.uname = vm.uname
@@ -144,6 +162,7 @@ def _create(draft: Draft, vm: Vm, datastore: Datastore, size_mb: int) -> Image:
 
 
 def backup_name(vm: int, date: int) -> str:
+    """Return a backup image's name from a VM ID and a Unix time, such as ``7 01-Jan 12.30.00``."""
     time = datetime.fromtimestamp(date, UTC)
     return f"{vm} {time:%d}-{_MONTHS[time.month - 1]} {time:%H.%M.%S}"
 
@@ -177,6 +196,7 @@ def insert(draft: Draft, image: Image, vm: int, datastore: Datastore) -> None:
 
 @DELETED.of(Image)
 def _forget(draft: Draft, image: Image) -> None:
+    """Remove a deleted backup image from its VM's backups, and end the chain if it held that."""
     for oid in image.vms if image.is_backup else ():
         draft.delete(REFERENCES, "IMAGE/VMS", image.oid, oid)
         if objects.exists(draft.call.reader, Vm.KIND, oid):

@@ -1,4 +1,7 @@
-"""Writes BACKUP_JOB_ID into the VMs that join or leave a job, a few in each log entry."""
+"""Writes BACKUP_JOB_ID into the VMs that join or leave a backup job, a few in each log entry.
+
+Such an update is a *move*. Moves that do not fit into the current entry are queued in ``MOVES``.
+"""
 
 from __future__ import annotations
 
@@ -31,17 +34,26 @@ MOVES = Table("backupjob_moves", Move, level=Level.SAFEGUARDS, shared=False)
 
 @dataclass
 class _Batch:
+    """Counts the VMs that one log entry rewrites, and the length of their XML."""
+
     vms: int = 0
     characters: int = 0
 
     def takes(self, size: int) -> bool:
+        """Count a VM whose XML has ``size`` characters.
+
+        Return False if the batch was already full.
+        """
         is_full = self.vms >= BATCH_VMS or self.characters >= BATCH_CHARACTERS
         self.vms, self.characters = self.vms + 1, self.characters + size
         return not is_full
 
 
 def request(draft: Draft, sizes: Mapping[int, int], job: int) -> None:
-    """Move VMs, given with the sizes of their bodies. The leader does those that do not fit."""
+    """Move VMs into ``job``, or out of theirs for -1, and queue the moves that do not fit.
+
+    ``sizes`` has the length of each VM's XML, by VM ID. The leader applies queued moves later.
+    """
     batch = draft.row(MOVES, _Batch, lambda _: None)
     for oid, size in sorted(sizes.items()):
         if batch.takes(size) or not draft.call.has(MOVES.level):
@@ -51,7 +63,10 @@ def request(draft: Draft, sizes: Mapping[int, int], job: int) -> None:
 
 
 def settle(draft: Draft, vm: Vm) -> None:
-    """Complete a VM's move, before a decision that depends on its job."""
+    """Bring a VM's BACKUP_JOB_ID up to date, before a decision that depends on it.
+
+    Applies the VM's queued move, or else clears a job that is gone or no longer lists the VM.
+    """
     if move := draft.get(MOVES, vm.oid):
         _move(draft, draft.update(vm), move.job)
     elif vm.backups.job >= 0:
@@ -62,7 +77,7 @@ def settle(draft: Draft, vm: Vm) -> None:
 
 
 def advance(call: Call) -> None:
-    """Complete the next moves."""
+    """Apply the next batch of queued moves, and drop those of VMs that no longer exist."""
     batch = _Batch()
     with Draft(call) as draft:
         for move in MOVES.find(call.reader, limit=BATCH_VMS):
@@ -75,6 +90,10 @@ def advance(call: Call) -> None:
 
 
 def _move(draft: Draft, vm: Vm, job: int) -> None:
+    """Set a VM's BACKUP_JOB_ID, or clear it for -1, and delete its queued move.
+
+    Leaving a job makes the VM's next backup a full one.
+    """
     draft.delete(MOVES, vm.oid)
     if vm.backups.job not in (-1, job):
         vm.backups = vm.backups.without_chain()

@@ -51,14 +51,18 @@ class _Head(NamedTuple):
 
 
 class Turns:
-    """Remembers whose backups began last. A new leader may begin without that."""
+    """Remembers in memory whose backups began last. A new leader starts without that history."""
 
     def __init__(self) -> None:
         self._last: dict[int, int] = {}
         self._count = 0
 
     def next_vm(self, call: Call) -> int | None:
-        """Choose the VM to visit now, within MAX_BACKUPS and MAX_BACKUPS_HOST."""
+        """Return the ID of the VM whose backup to process next, or None if none can start now.
+
+        A running backup on a fenced host comes first. Otherwise choose a waiting one, within
+        MAX_BACKUPS and MAX_BACKUPS_HOST, and record that its user has had a turn.
+        """
         begun: list[Any] = call.reader.rows(_BEGUN)
         if lost := [vm for vm, host, _, _ in begun if fences.is_off(call.reader, host)]:
             return int(lost[0])
@@ -71,11 +75,12 @@ class Turns:
             return None
         on_host, of_job, of_user = (Counter(row[at] for row in begun) for at in (1, 2, 3))
         full = [host for host, count in on_host.items() if 0 < limits.per_host <= count]
-        found: list[Any] = call.reader.rows(
+        heads: list[Any] = call.reader.rows(
             _HEADS, (DEFAULT_PRIORITY, Role.HOME.value, json.dumps(full), _CHANGING)
         )
 
         def place(head: _Head) -> tuple[int, ...]:
+            """Return the sort key of a waiting backup. The lowest starts first."""
             # Only administrators set a priority above the default, so only that passes others.
             share = of_user[head.uid], self._last.get(head.uid, 0)
             return -max(head.priority, DEFAULT_PRIORITY), *share, -head.priority, head.turn
@@ -83,7 +88,7 @@ class Turns:
         # A job does not start while one of a higher priority waits.
         zone_floor = 0
         floors = Counter[int]()
-        for head in sorted(map(_Head._make, found), key=place):
+        for head in sorted(map(_Head._make, heads), key=place):
             is_job = head.job >= 0
             if is_job and head.priority < max(zone_floor, floors[head.uid]):
                 continue

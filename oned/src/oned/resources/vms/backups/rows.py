@@ -1,4 +1,8 @@
-"""The backups that wait or run. A VM has at most one. Its job's lists change with it."""
+"""Stores a row for each backup that waits or runs. A VM has at most one.
+
+A backup job lists its VMs by status: outdated, backing up, updated or failed. These lists change
+together with the rows.
+"""
 
 from __future__ import annotations
 
@@ -44,6 +48,7 @@ class Backup(NamedTuple):
         return self.image < 0
 
     def waiting(self) -> Backup:
+        """Return a copy in the waiting state, without image, host, label and reserved size."""
         return self._replace(image=-1, host=-1, label="", reserved_mb=0)
 
 
@@ -74,19 +79,23 @@ MESSAGE_LENGTH = 1000
 
 
 def set_requester(draft: Draft, vm: int, caller: Caller) -> None:
+    """Store who asked for a VM's backup, if the zone's level has the table for that."""
     if draft.call.has(REQUESTERS.level):
         draft.put(REQUESTERS, Requester(vm, caller.uid, caller.egid))
 
 
 def put(draft: Draft, backup: Backup) -> None:
-    """Store a backup that waits or runs."""
+    """Store the row of a waiting or running backup, and update the VM's status in its job."""
     draft.put(BACKUPS, backup)
     if job := _job(draft, backup):
         (job.outdated_vms if backup.is_waiting else job.backing_up_vms).add(backup.vm)
 
 
 def end(draft: Draft, backup: Backup, error: str | None) -> None:
-    """Delete a backup's row. ``error`` is empty after a success, and None if it was cancelled."""
+    """Delete a backup's row, and record the outcome in its job and in the VM's failure count.
+
+    ``error`` is "" after a success. None means that it was cancelled, which records no outcome.
+    """
     _delete(draft, backup.vm)
     if error:
         _count_failure(draft, backup, error)
@@ -97,7 +106,10 @@ def end(draft: Draft, backup: Backup, error: str | None) -> None:
 
 
 def _count_failure(draft: Draft, backup: Backup, error: str) -> None:
-    """Record a failure, unless the VM has ended or the job is not its own."""
+    """Increment the VM's count of failed backups, and store the error.
+
+    Does nothing if the zone's level is too low, or the VM has ended or is not in the backup's job.
+    """
     vm = Vm.load(draft.call.reader, backup.vm) if draft.call.has(FAILURES.level) else None
     if vm and vm.lifecycle_state.exists and backup.job in (-1, vm.backups.job):
         attempts = former.attempts if (former := draft.get(FAILURES, vm.oid)) else 0
@@ -110,7 +122,7 @@ def _forget_failures(draft: Draft, vm: int) -> None:
 
 
 def record(draft: Draft, job: BackupJob, vm: int, error: str) -> None:
-    """Show in a job how the backup of one of its VMs has ended."""
+    """List a VM as updated in its job, or as failed with ``error``, and set the job's duration."""
     now = draft.call.now
     (job.error_vms if error else job.updated_vms).add(vm)
     job.last_backup_duration = max(now - job.last_backup_time, 0)
@@ -139,12 +151,17 @@ def release(draft: Draft, vm: Vm) -> None:
 
 
 def _delete(draft: Draft, vm: int) -> None:
+    """Delete the rows of a VM's backup and of its requester."""
     draft.delete(BACKUPS, vm)
     if draft.get(REQUESTERS, vm):
         draft.delete(REQUESTERS, vm)
 
 
 def _job(draft: Draft, backup: Backup) -> BackupJob | None:
+    """Remove the VM from the status lists of the backup's job, and return the job for editing.
+
+    Returns None if the backup has no job.
+    """
     if backup.job < 0:
         return None
     job = draft.edit(BackupJob, backup.job)

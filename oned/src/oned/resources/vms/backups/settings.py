@@ -1,4 +1,4 @@
-"""A VM's BACKUP_CONFIG, and the disks that its backups have."""
+"""Applies a VM's BACKUP_CONFIG, and selects the disks to back up."""
 
 from __future__ import annotations
 
@@ -30,21 +30,29 @@ _DEFAULTS = {
 
 
 def take(call: Call, vm: Vm, origin: Origin) -> None:
-    """Move a new VM's BACKUP_CONFIG out of its user template."""
-    given = vm.template.vector(NAME)
-    if given is None or not call.has(Level.OPERATIONS):
+    """Move a new VM's BACKUP_CONFIG from its user template to ``vm.backups``, from level 4 on.
+
+    Invalid DISK_IDS are ignored, and an impossible incremental mode becomes FULL. Both add to
+    ``origin.warnings``.
+    """
+    config = vm.template.vector(NAME)
+    if config is None or not call.has(Level.OPERATIONS):
         return
     vm.template.remove(NAME)
     try:
-        apply(vm, given, appends=False)
+        apply(vm, config, appends=False)
     except Failure as failure:
         origin.warnings.append(f"{NAME}/DISK_IDS is ignored: {failure.text}")
-        apply(vm, checks.given(given, without=["DISK_IDS"]), appends=False)
+        apply(vm, checks.given(config, without=["DISK_IDS"]), appends=False)
     origin.warnings.extend(fall_back(vm))
 
 
 def update(call: Call, vm: Vm, given: Mapping[str, str], *, appends: bool) -> None:
-    """Change it for ``updateconf``."""
+    """Apply the BACKUP_CONFIG of ``one.vm.updateconf`` to the VM, merging it if ``appends``.
+
+    Raises ``Failure`` for invalid DISK_IDS, or if the mode is incremental and the disks do not
+    support that.
+    """
     apply(vm, given, appends=appends)
     if vm.backups.is_incremental and (reason := obstacle(vm, call)):
         raise internal_error(
@@ -53,17 +61,27 @@ def update(call: Call, vm: Vm, given: Mapping[str, str], *, appends: bool) -> No
 
 
 def check_update(vm: Vm, old: Template) -> None:
-    """Fail on new settings in USER_TEMPLATE, where they would have no effect."""
+    """Raise ``Failure`` if an update puts new backup settings into USER_TEMPLATE.
+
+    They would have no effect there. ``old`` is the user template before the update.
+    """
     current = _DEFAULTS | vm.backups.config
     for vector in vm.template.vectors(NAME):
-        items = {key: FIELDS[key].canonical(it) for key, it in vector.items() if key in FIELDS}
-        differs = any(it not in ("", current[key]) for key, it in items.items())
+        items = {
+            key: FIELDS[key].canonical(value) for key, value in vector.items() if key in FIELDS
+        }
+        differs = any(value not in ("", current[key]) for key, value in items.items())
         if differs and vector not in old.vectors(NAME):
             raise action_error(f"An update cannot change {NAME}: use onevm updateconf --append")
 
 
 def apply(vm: Vm, given: Mapping[str, str], *, appends: bool) -> None:
-    """Set validated items. The server's own stay as they are: clients send them back."""
+    """Store validated settings in ``vm.backups``. Without ``appends``, reset the omitted ones.
+
+    Items that the server maintains are ignored, because clients send them back. Full mode, or
+    another selection of disks, ends the chain of increments. Raises ``Failure`` if DISK_IDS names a
+    disk that cannot be backed up.
+    """
     old = vm.backups
     items = SCHEMA.canonical({name: given[name] for name in FIELDS if name in given})
     if appends:
@@ -89,7 +107,10 @@ def apply(vm: Vm, given: Mapping[str, str], *, appends: bool) -> None:
 
 
 def fall_back(vm: Vm) -> list[str]:
-    """Change to full backups if increments are impossible, as OpenNebula does, and say so."""
+    """Switch the VM to full backups if increments are impossible, as OpenNebula does.
+
+    Returns one warning if the mode was changed, and otherwise none.
+    """
     if vm.backups.is_incremental and (reason := obstacle(vm)):
         vm.backups = vm.backups.without_chain().configured(MODE="FULL")
         return [f"The backup mode is FULL: {reason}"]
@@ -97,7 +118,7 @@ def fall_back(vm: Vm) -> list[str]:
 
 
 def eligible(vm: Vm) -> list[Vector]:
-    """List the disks whose content is the guest's own."""
+    """Return the disks that can be backed up: all except read-only and swap disks."""
     return [
         disk
         for disk in vm.spec.vectors("DISK")
@@ -106,6 +127,7 @@ def eligible(vm: Vm) -> list[Vector]:
 
 
 def selected(vm: Vm) -> list[Vector]:
+    """Return the disks that a backup includes, according to BACKUP_VOLATILE and DISK_IDS."""
     config = vm.backups
     return [
         disk
@@ -116,7 +138,7 @@ def selected(vm: Vm) -> list[Vector]:
 
 
 def obstacle(vm: Vm, call: Call | None = None) -> str:
-    """Say why the changes of a VM's disks cannot be tracked; empty if they can.
+    """Return why the VM's disks do not support incremental backups, or "" if they do.
 
     Without a ``call``, an image that was still being imported for the VM counts as qcow2.
     """
@@ -125,12 +147,15 @@ def obstacle(vm: Vm, call: Call | None = None) -> str:
         disk_format = disk.get("FORMAT") or (image.format if image else "")
         is_tracked = disk_format != "raw" or disk_format in backends.of_disk(disk).tracked_formats
         if not is_tracked and disk.get("TM_MAD") != DUMMY:
-            able = backends.titles(lambda it: "raw" in it.tracked_formats)
+            able = backends.titles(lambda backend: "raw" in backend.tracked_formats)
             return f"disk {disk['DISK_ID']} is a raw file, and only qcow2 and {able} track changes"
     return ""
 
 
 def rewrite_disk(vm: Vm, disk_id: int) -> None:
-    """Make the next backup a full one, because a disk changes in a way that is not tracked."""
+    """Make the VM's next backup a full one, if backups include this disk.
+
+    Call it when the disk changes in a way that change tracking misses.
+    """
     if vm.backups.chain >= 0 and any(int(it["DISK_ID"]) == disk_id for it in selected(vm)):
         vm.backups = vm.backups.without_chain()

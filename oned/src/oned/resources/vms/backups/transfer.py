@@ -1,4 +1,8 @@
-"""The second part of a backup: the orders of its image, which store it and apply KEEP_LAST."""
+"""Moves a backup from its staging directory on a host to the repository, and applies KEEP_LAST.
+
+This is the second part of a backup. It runs as *orders*, stored requests to a host, that belong to
+the backup's image and not to the VM. A *chain* is a full backup with its increments.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +36,10 @@ MERGED = "ff"
 
 
 def begin(draft: Draft, backup: Backup, host: Target, staging: str, size_mb: int) -> None:
-    """Have a host store the copy that it has made. The estimate becomes the real size."""
+    """Order ``host`` to upload the copy in the directory ``staging`` to the repository.
+
+    The real ``size_mb`` replaces the estimate in the image, the quota and the backup's row.
+    """
     image = draft.edit(Image, backup.image)
     images.resize(draft, image, size_mb - backup.reserved_mb)
     rows.put(draft, backup._replace(reserved_mb=size_mb))
@@ -48,7 +55,11 @@ def begin(draft: Draft, backup: Backup, host: Target, staging: str, size_mb: int
 
 
 def finish(draft: Draft, order: OpenOrder, result: Result) -> None:
-    """Apply the result of an order whose purpose is one of ``backups.PURPOSES``."""
+    """Apply the result of a backup image's order to store, merge, prune or discard.
+
+    That may create the next order. After the last one, unlock the image, and end the backup and the
+    VM's operation.
+    """
     image = draft.edit(Image, order.oid)
     is_done = result["outcome"] == "done"
     backup = draft.get(BACKUPS, backups.saved_vm(image))
@@ -72,7 +83,12 @@ def finish(draft: Draft, order: OpenOrder, result: Result) -> None:
 
 
 def cancel(draft: Draft, backup: Backup, error: str | None) -> None:
-    """End a backup whose image has an order, at once. A merge is left to finish."""
+    """End a backup and its VM's operation without waiting for the image's open order.
+
+    An unfinished upload is discarded, and the backup ends with ``error``, which is None for a plain
+    cancellation. A later order, such as a merge, is left to finish, and the backup counts as
+    successful.
+    """
     order = orders.load(draft.call.reader, Image.KIND.root, backup.image)
     assert order is not None
     if order.purpose == STORE:
@@ -82,6 +98,10 @@ def cancel(draft: Draft, backup: Backup, error: str | None) -> None:
 
 
 def _add(draft: Draft, image: Image, backup: Backup, source: str) -> None:
+    """Record a backup that was stored at ``source`` in its image and VM, and apply KEEP_LAST.
+
+    KEEP_LAST may order a merge of old increments, and the deletion of older backups.
+    """
     image.source = image.source or source
     image.modtime = draft.call.now
     vm = _vm(draft, backup.vm) or Vm(name="", stime=0)
@@ -107,10 +127,13 @@ def _add(draft: Draft, image: Image, backup: Backup, source: str) -> None:
             _delete_older(draft, _deletable(draft, vm, backup, older), keep - 1)
 
 
-def _deletable(draft: Draft, vm: Vm, backup: Backup, found: Iterable[Image]) -> list[Image]:
-    """Return the images without a lock that the VM's owner and the requester may both delete."""
+def _deletable(draft: Draft, vm: Vm, backup: Backup, candidates: Iterable[Image]) -> list[Image]:
+    """Return the images without a lock or hold that the VM's owner and the requester may delete.
+
+    Logs a warning in the VM's log if either lacks the permission.
+    """
     call = draft.call
-    unlocked = [image for image in found if not (image.lock or backups.hold(call, image))]
+    unlocked = [image for image in candidates if not (image.lock or backups.hold(call, image))]
     try:
         users = [callers.caller(call, vm.uid)]
         if requester := draft.get(REQUESTERS, vm.oid):
@@ -132,9 +155,11 @@ def _deletable(draft: Draft, vm: Vm, backup: Backup, found: Iterable[Image]) -> 
     return allowed
 
 
-def _delete_older(draft: Draft, found: list[Image], keep: int) -> None:
-    """Delete all but the newest of these images."""
-    usable = [it for it in found if it.state in (State.READY, State.LOCKED)]
+def _delete_older(draft: Draft, candidates: list[Image], keep: int) -> None:
+    """Start to delete all but the last ``keep`` usable images, skipping those that are in use."""
+    usable = [
+        candidate for candidate in candidates if candidate.state in (State.READY, State.LOCKED)
+    ]
     for old in usable[: max(len(usable) - keep, 0)]:
         image = draft.edit(Image, old.oid)
         if image.state == State.READY and not backups.reader(draft.call, image):
@@ -142,6 +167,7 @@ def _delete_older(draft: Draft, found: list[Image], keep: int) -> None:
 
 
 def _merge(draft: Draft, image: Image, label: str, keep: int) -> None:
+    """Order a host to merge an image's oldest increments into one, so that ``keep`` remain."""
     call = draft.call
     label = f"{label}{MERGED}"
     work = Merge(
@@ -156,6 +182,10 @@ def _merge(draft: Draft, image: Image, label: str, keep: int) -> None:
 
 
 def _replace_merged(draft: Draft, image: Image, order: OpenOrder, result: Result) -> None:
+    """Replace the merged increments of an image with the result, and order their deletion.
+
+    The image's size and its owner's quota are adjusted.
+    """
     merged = order.order["work"]["chain"]
     image.source = result["details"]["source"]
     last, *later = image.increments[len(merged) - 1 :]
@@ -165,6 +195,7 @@ def _replace_merged(draft: Draft, image: Image, order: OpenOrder, result: Result
 
 
 def _discard(draft: Draft, order: OpenOrder, backup: Backup) -> None:
+    """Refund a backup's reserved size, and order the host to discard the data of its upload."""
     image = draft.edit(Image, backup.image)
     images.resize(draft, image, -backup.reserved_mb)
     work = {**order.order["work"], "action": "discard-backup"}
@@ -172,7 +203,11 @@ def _discard(draft: Draft, order: OpenOrder, backup: Backup) -> None:
 
 
 def _give_up(draft: Draft, backup: Backup, error: str) -> None:
-    """Without an error, the repository has lost a part of the chain: make a full backup."""
+    """Handle an upload that stored nothing, and end the VM's operation.
+
+    With an ``error``, the backup fails and the VM's ERROR is set. Without one, the repository has
+    lost a part of the chain, so the backup is queued again as a full one.
+    """
     vm = _vm(draft, backup.vm)
     if error or vm is None:
         rows.end(draft, backup, error or "The VM no longer exists")
@@ -193,10 +228,11 @@ def _free(draft: Draft, oid: int) -> None:
 
 
 def _log(draft: Draft, image: Image, severity: str, message: str) -> None:
+    """Add a line to the log of the VM that a backup image belongs to, if the VM still exists."""
     if vm := _vm(draft, backups.saved_vm(image)):
         transitions.log(draft, vm, severity, message)
 
 
 def _vm(draft: Draft, oid: int) -> Vm | None:
-    """The VM may have been terminated and purged since its disks were copied."""
+    """Return a VM for editing, or None if it has been purged since its disks were copied."""
     return draft.edit(Vm, oid) if objects.exists(draft.call.reader, Vm.KIND, oid) else None

@@ -36,27 +36,33 @@ class _Standing(NamedTuple):
 
 
 def capacity(vm: Vm) -> Capacity:
-    """Return its needs on a host that stores all of its files."""
+    """Return the CPU, memory and disk space that a VM needs on a host that stores all its files."""
     disk_mb = sum(map(total_mb, volumes.files(vm.spec.vectors("DISK"))))
     return Capacity(_hundredths(vm.spec), int(vm.spec.get("MEMORY")) * 1024, disk_mb)
 
 
 def _hundredths(spec: Template) -> int:
+    """Return the CPU attribute in hundredths of a CPU, rounded up."""
     return ceil(Decimal(spec.get("CPU")) * 100)
 
 
 def usage(vm: Vm) -> Usage:
-    """What it counts for in the quotas of its user and its group."""
+    """Return the amounts that a VM counts for in the quotas of its user and its group."""
     return _usage(_standing(vm), vm.spec)
 
 
 def _standing(vm: Vm) -> _Standing:
+    """Return whether a VM exists and counts as running, and the cluster keys of its quotas.
+
+    The key "" stands for the zone-wide quota.
+    """
     state = vm.lifecycle_state
     clusters = ("", str(vm.current_history.cid)) if state.is_on_host else ("",)
     return _Standing(state.exists, state.counts_as_running, clusters)
 
 
 def _usage(standing: _Standing, spec: Template) -> Usage:
+    """Return the quota usage of a VM with this state and TEMPLATE; empty if it has ended."""
     if not standing.exists:
         return {}
     disks = spec.vectors("DISK")
@@ -66,7 +72,9 @@ def _usage(standing: _Standing, spec: Template) -> Usage:
         "MEMORY": int(spec.get("MEMORY")),
     }
     if devices := spec.vectors("PCI"):
-        amounts.update(Counter("PCI_NIC" if pci.is_nic(it) else "PCI_DEV" for it in devices))
+        amounts.update(
+            Counter("PCI_NIC" if pci.is_nic(device) else "PCI_DEV" for device in devices)
+        )
     if standing.is_running:
         amounts |= {f"RUNNING_{name}": amount for name, amount in amounts.items()}
     amounts["SYSTEM_DISK_SIZE"] = volumes.system_mb(disks) + sum(
@@ -80,13 +88,18 @@ def _usage(standing: _Standing, spec: Template) -> Usage:
     )
     for disk in filter(volumes.is_cloned_beside_image, disks):
         references["DATASTORE", disk["DATASTORE_ID"], "SIZE"] += total_mb(disk)
-    own = {("VM", key, name): it for key in standing.clusters for name, it in amounts.items()}
-    return {**own, **references}
+    vm_usage = {
+        ("VM", key, name): amount for key in standing.clusters for name, amount in amounts.items()
+    }
+    return {**vm_usage, **references}
 
 
 @contextmanager
 def recounted(draft: Draft, vm: Vm, *, check: bool) -> Iterator[None]:
-    """Charge or refund the difference that changes of the VM inside this block make."""
+    """Charge or refund the change in the VM's quota usage when the ``with`` block ends.
+
+    With ``check``, raise ``Failure`` if the change exceeds a quota.
+    """
     standing = _standing(vm)
     spec = vm.spec.copy()
     yield
@@ -95,7 +108,13 @@ def recounted(draft: Draft, vm: Vm, *, check: bool) -> Iterator[None]:
     before = _usage(standing, spec)
     after = usage(vm)
     difference = {key: after.get(key, 0) - before.get(key, 0) for key in {**before, **after}}
-    charge(draft, vm.uid, vm.gid, {key: it for key, it in difference.items() if it}, check=check)
+    charge(
+        draft,
+        vm.uid,
+        vm.gid,
+        {key: amount for key, amount in difference.items() if amount},
+        check=check,
+    )
 
 
 def check_running_quota(draft: Draft, vm: Vm) -> None:
@@ -108,8 +127,8 @@ def check_running_quota(draft: Draft, vm: Vm) -> None:
 def check_cluster_quota(draft: Draft, vm: Vm, cluster_id: int) -> None:
     """Refuse if the VM does not fit into its owners' quotas for another cluster."""
     record = vm.current_history
-    own = vm.current_history.cid
+    current_cluster = vm.current_history.cid
     with recounted(draft, vm, check=True):
         record.cid = cluster_id
     with recounted(draft, vm, check=False):
-        record.cid = own
+        record.cid = current_cluster

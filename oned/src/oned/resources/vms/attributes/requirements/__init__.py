@@ -1,4 +1,8 @@
-"""A VM's scheduling requirements, checked when they are set."""
+"""Validates a VM's scheduling requirements when they are set.
+
+A *requirement* is a boolean expression over the attributes of a host, datastore or network. Begin
+with ``expressions``, which parses and evaluates them. ``patterns`` matches their wildcards.
+"""
 
 from __future__ import annotations
 
@@ -15,9 +19,11 @@ _FORMER_NAMES = {_OF_HOST: "REQUIREMENTS", "SCHED_RANK": "RANK"}
 
 
 def resolve(new: Template, old: Template, expand: Callable[[str], str] = str) -> list[str]:
-    """Expand the expressions of ``new`` that differ from ``old``, and warn of malformed ones.
+    """Normalize the requirements in ``new``, and return a warning for each malformed one.
 
-    They are kept, and match nothing: ignoring one could put a VM where it must not run.
+    Where they differ from ``old``, REQUIREMENTS and RANK get their SCHED_ names, and the
+    requirements are passed through ``expand``. Malformed ones are kept, and match nothing: ignoring
+    one could put a VM where it must not run.
     """
     warnings = []
     for name, former in _FORMER_NAMES.items():
@@ -40,6 +46,7 @@ def check_nic(nic: Mapping[str, str]) -> None:
 
 
 def _fault(name: str, text: str) -> str:
+    """Return the syntax error in the expression ``text`` of attribute ``name``, or "" if none."""
     try:
         parse(text)
     except ExpressionError as error:

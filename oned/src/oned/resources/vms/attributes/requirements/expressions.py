@@ -22,7 +22,7 @@ TOKENS_MAX = 256
 """Users write these, and each is evaluated for every host."""
 
 _CHARACTERS_A_STEP = 16
-"""For what is scanned in C."""
+"""The characters that count as one step of the budget when C code scans them."""
 
 _TOKEN = re.compile(r'"[^"]*"|[\w.-]+|!=|@>|\S')
 _OPERAND = re.compile(r'"[^"]*"|[\w.-]+')
@@ -31,11 +31,15 @@ _ORDER = {"<": operator.lt, ">": operator.gt}
 
 
 class ExpressionError(ValueError):
-    """The text is no expression."""
+    """The expression is malformed or too long."""
 
 
 def parse(text: str) -> Requirement:
-    """What tests an object's attributes; an empty text accepts all."""
+    """Compile an expression into a predicate on an object's attributes.
+
+    An empty text accepts every object. Raises ``ExpressionError`` if the text is malformed or too
+    long.
+    """
     tokens = deque(_TOKEN.findall(text[:LENGTH_MAX]))
     if len(text) > LENGTH_MAX or len(tokens) > TOKENS_MAX:
         raise ExpressionError(f"more than {LENGTH_MAX} characters or {TOKENS_MAX} words")
@@ -48,11 +52,13 @@ def parse(text: str) -> Requirement:
 
 
 def _expression(tokens: deque[str]) -> Requirement:
+    """Consume terms joined by ``&`` and ``|`` from ``tokens``, and return their predicate."""
     terms = [("&", _term(tokens))]
     while tokens and tokens[0] in ("&", "|"):
         terms.append((tokens.popleft(), _term(tokens)))
 
     def evaluate(attributes: Attributes, budget: Budget) -> bool:
+        """Evaluate the terms from left to right with short-circuiting, and charge the budget."""
         budget.spend(len(terms))
         holds = True
         for sign, term in terms:
@@ -64,6 +70,7 @@ def _expression(tokens: deque[str]) -> Requirement:
 
 
 def _term(tokens: deque[str]) -> Requirement:
+    """Consume a negation, a parenthesized expression or a comparison, and return its predicate."""
     first = _next(tokens)
     if first == "!":
         return _negation(_term(tokens))
@@ -81,19 +88,24 @@ def _term(tokens: deque[str]) -> Requirement:
 
 
 def _next(tokens: deque[str]) -> str:
+    """Remove and return the first token, or raise ``ExpressionError`` if there is none."""
     if not tokens:
         raise ExpressionError("unexpected end")
     return tokens.popleft()
 
 
 def _operand(token: str) -> str:
+    """Return a name or value without its quotes. Raise ``ExpressionError`` for any other token."""
     if not _OPERAND.fullmatch(token):
         raise ExpressionError(f"unexpected {token}")
     return token.strip('"')
 
 
 def _negation(term: Requirement) -> Requirement:
+    """Return a predicate that is true where ``term`` is false."""
+
     def evaluate(attributes: Attributes, budget: Budget) -> bool:
+        """Return the opposite of ``term``'s result, and charge the budget one step."""
         budget.spend(1)
         return not term(attributes, budget)
 
@@ -101,18 +113,25 @@ def _negation(term: Requirement) -> Requirement:
 
 
 def _comparison(name: str, sign: str, value: str) -> Requirement:
+    """Return a predicate that compares attribute ``name`` with ``value`` by operator ``sign``."""
     pattern = Pattern(value)
     number = float(value) if _NUMBER.fullmatch(value) else None
 
-    def matches(found: str, budget: Budget) -> bool:
-        budget.spend(1 + len(found) // _CHARACTERS_A_STEP)
-        if number is not None and _NUMBER.fullmatch(found):
-            return bool(_ORDER.get(sign, operator.eq)(float(found), number))
-        return sign not in _ORDER and pattern.matches(found, budget)
+    def matches(actual: str, budget: Budget) -> bool:
+        """Compare one actual value with ``value``: as numbers if both are, else as a pattern.
+
+        ``<`` and ``>`` are false for other text. ``!=`` is treated as ``=``, which the caller
+        negates.
+        """
+        budget.spend(1 + len(actual) // _CHARACTERS_A_STEP)
+        if number is not None and _NUMBER.fullmatch(actual):
+            return bool(_ORDER.get(sign, operator.eq)(float(actual), number))
+        return sign not in _ORDER and pattern.matches(actual, budget)
 
     def evaluate(attributes: Attributes, budget: Budget) -> bool:
-        if (found := attributes.get(name)) is None:
+        """Return True if the attribute exists and any of its values matches, or none for ``!=``."""
+        if (values := attributes.get(name)) is None:
             return False
-        return any(matches(each, budget) for each in found) != (sign == "!=")
+        return any(matches(actual, budget) for actual in values) != (sign == "!=")
 
     return evaluate

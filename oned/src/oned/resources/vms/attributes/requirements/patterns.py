@@ -50,6 +50,7 @@ class _Class(NamedTuple):
     is_negated: bool = False
 
     def accepts(self, character: str, budget: Budget) -> bool:
+        """Return True if the character class matches ``character``, and charge the budget."""
         budget.spend(1 + len(self.ranges))
         for bounds in self.ranges:
             if bounds[0] <= character <= bounds[1]:
@@ -69,7 +70,7 @@ class Pattern:
         self._items = [] if is_plain else _parse(text)
 
     def matches(self, text: str, budget: Budget) -> bool:
-        """Whether all of ``text`` matches; raises ``TooExpensive``."""
+        """Return True if all of ``text`` matches. Raise ``TooExpensive`` if the budget runs out."""
         if self._pieces:
             budget.spend(len(self._pieces))
             return _has_pieces(text, self._pieces)
@@ -112,7 +113,7 @@ def _has_pieces(text: str, pieces: list[str]) -> bool:
 
 
 def _parse(text: str) -> list[_Class | None]:
-    """Return the items of a pattern, with None for a star."""
+    """Return a character class for each position of a pattern, with None for a star."""
     items: list[_Class | None] = []
     at = 0
     may_close = True
@@ -120,9 +121,9 @@ def _parse(text: str) -> list[_Class | None]:
         if text[at] in "*?":
             items.append(None if text[at] == "*" else _ANY)
             at += 1
-        elif text[at] == "[" and may_close and (found := _bracket(text, at + 1)):
-            items.append(found[0])
-            at = found[1]
+        elif text[at] == "[" and may_close and (bracket := _bracket(text, at + 1)):
+            items.append(bracket[0])
+            at = bracket[1]
         else:
             may_close = may_close and text[at] != "["  # searching again would be quadratic
             character, at = _character(text, at)
@@ -131,9 +132,13 @@ def _parse(text: str) -> list[_Class | None]:
 
 
 def _bracket(text: str, at: int) -> tuple[_Class, int] | None:
-    """Read a class after its ``[``, and return where it ends; None if it is never closed."""
+    """Parse the character class that starts at index ``at``, just after its ``[``.
+
+    Returns the class and the index after its ``]``, or None if it is never closed.
+    """
     is_negated = text.startswith(("!", "^"), at)
-    at += is_negated
+    if is_negated:
+        at += 1
     ranges: list[str] = []
     while at < len(text):
         if text[at] == "]" and ranges:
@@ -151,6 +156,7 @@ def _bracket(text: str, at: int) -> tuple[_Class, int] | None:
 
 
 def _character(text: str, at: int) -> tuple[str, int]:
+    """Return the character at index ``at``, resolving a backslash escape, and the next index."""
     if text[at] == "\\" and at + 1 < len(text):
         at += 1
     return text[at], at + 1
