@@ -57,13 +57,18 @@ async def servers(site, database):
 
 
 @pytest.fixture
-async def call(servers, database, config):
+async def call(servers, database, config, monkeypatch):
     """Starts a call of one user to the current leader."""
+    monkeypatch.setattr(forwarding, "CONNECTIONS_EACH", 2)
     forwarder = Forwarder()
     leader = Leader(Services(database, config), forwarder)
-    yield lambda body: asyncio.create_task(
-        asyncio.wait_for(leader.post("/RPC2", body, uid=2, is_slow=True), PATIENCE_SECONDS)
-    )
+
+    async def forward(body):
+        async with asyncio.timeout(PATIENCE_SECONDS), forwarder.turn(2, database.term):
+            endpoint = await leader.endpoint(0)
+            return await leader.forward(endpoint, body, hops=0, writes=True, is_slow=True)
+
+    yield lambda body: asyncio.create_task(forward(body))
     await forwarder.close()
 
 
@@ -108,7 +113,6 @@ async def test_a_living_former_leader_keeps_its_calls_and_leaves_room_for_the_su
     servers, database, call, monkeypatch
 ):
     monkeypatch.setattr(forwarding, "CONNECTIONS_MAX", 2)
-    monkeypatch.setattr(forwarding, "CONNECTIONS_EACH", 2)
     servers[0].may_answer.clear()
     waiting = [call(b"slow") for _ in range(2)]
     for _ in waiting:

@@ -13,7 +13,6 @@ import xmlrpc.client
 from collections.abc import AsyncIterator, Callable, Collection
 from contextlib import asynccontextmanager
 from typing import Any, cast
-from weakref import WeakValueDictionary
 from xml.parsers.expat import ExpatError
 
 import aiohttp
@@ -27,6 +26,7 @@ from oned.model.calls.values import with_warnings
 from oned.net import descriptors
 from oned.net.resolver import ServerResolver
 from oned.template import warnings
+from oned.transactions.keyed_semaphores import KeyedSemaphores
 
 HOPS_HEADER = "X-One-Hops"
 """Counts how often a call was forwarded, to stop loops."""
@@ -108,9 +108,7 @@ class Forwarder:
         self._slow_timeout = aiohttp.ClientTimeout(
             total=SLOW_TIMEOUT_SECONDS, connect=self._timeout.connect
         )
-        self._by_user: WeakValueDictionary[tuple[int, int], asyncio.Semaphore] = (
-            WeakValueDictionary()
-        )
+        self._by_user = KeyedSemaphores(CONNECTIONS_EACH)
         self._session: aiohttp.ClientSession | None = None
 
     def _client(self) -> aiohttp.ClientSession:
@@ -136,13 +134,15 @@ class Forwarder:
             self._session = None
 
     @asynccontextmanager
-    async def turn(self, uid: int, term: int = 0) -> AsyncIterator[None]:
+    async def turn(self, uid: int | str, term: int = 0) -> AsyncIterator[None]:
         """Hold one of a user's connections to the leader of ``term``.
+
+        Calls that are made for no user pass the name of their procedure as ``uid``.
 
         Raises:
             Failure: none became free in time.
         """
-        connections = self._by_user.setdefault((uid, term), asyncio.Semaphore(CONNECTIONS_EACH))
+        connections = self._by_user[uid, term]
         try:
             async with asyncio.timeout(self._timeout.total):
                 await connections.acquire()

@@ -12,7 +12,6 @@ from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from dataclasses import replace
 from functools import partial
 from typing import Any
-from weakref import WeakValueDictionary
 
 from oned.errors import NotLeader, OutcomeUnknown, ProposalError
 from oned.federation.denials import Denials
@@ -39,6 +38,7 @@ from oned.model.federation.membership import Epoch
 from oned.model.federation.messages import Done, Failed, Forward, LinkError, OtherEpoch, Reply
 from oned.resources.accounts import revocations
 from oned.resources.federation import denials, secrets, status
+from oned.transactions.keyed_semaphores import KeyedSemaphores
 
 CONTACT_SECONDS = 1.0
 """How long a call waits for the slave to reach the master and catch up."""
@@ -78,7 +78,7 @@ class Forwarding:
         self._slave = slave
         self._denials = Denials(peers, slave)
         self._places = asyncio.Semaphore(CALLS_MAX)
-        self._by_user: WeakValueDictionary[int, asyncio.Semaphore] = WeakValueDictionary()
+        self._by_user = KeyedSemaphores(CALLS_EACH)
 
     async def forward(
         self, method: Method, arguments: list[Any], authenticate: Callable[[], Caller]
@@ -181,8 +181,7 @@ class Forwarding:
             try:
                 async with asyncio.timeout(ANSWER_SECONDS):
                     if not caller.is_admin:
-                        own = self._by_user.setdefault(caller.uid, asyncio.Semaphore(CALLS_EACH))
-                        await stack.enter_async_context(own)
+                        await stack.enter_async_context(self._by_user[caller.uid])
                     await stack.enter_async_context(self._places)
             except TimeoutError:
                 raise transient(

@@ -20,9 +20,10 @@ import types
 from collections.abc import Callable, Coroutine, Generator, Hashable
 from dataclasses import dataclass
 from typing import Any, TypeAlias, TypeVar
-from weakref import WeakValueDictionary
 
 from msgspec import Struct
+
+from oned.transactions.keyed_semaphores import KeyedSemaphores
 
 T = TypeVar("T")
 
@@ -138,7 +139,7 @@ class Turns:
         """Background work names the turns of the ``clients``, whose modest users it must favour."""
         self._clients = clients or self
         self.exclusive = asyncio.Lock()
-        self._long_call_slots: WeakValueDictionary[int, asyncio.Semaphore] = WeakValueDictionary()
+        self._long_call_slots = KeyedSemaphores(LONG_CALLS_EACH)
         self._clock = clock
         self._accounts: dict[Hashable, Account] = {}
         self._modest = _Queue()
@@ -162,7 +163,7 @@ class Turns:
 
     def places(self, uid: int) -> asyncio.Semaphore:
         """Return the semaphore that enforces ``LONG_CALLS_EACH`` for a user."""
-        return self._long_call_slots.setdefault(uid, asyncio.Semaphore(LONG_CALLS_EACH))
+        return self._long_call_slots[uid]
 
     def _evict_idle_accounts(self) -> None:
         now = self._clock()
