@@ -65,7 +65,7 @@ def _readable(call: Call, oid: int, body: str) -> str:
 
 
 def _keep_hidden(call: Call, user: User, new: Template) -> None:
-    """Copy into ``new`` the attributes of the user's template that the caller cannot see."""
+    """Copy into ``new`` the secrets of the user's template that the caller could not see."""
     disclosure.keep_hidden(call.caller, user.oid, user.template, new)
 
 

@@ -33,7 +33,8 @@ def _updated(call: Call, job: BackupJob, _former: Template) -> None:
     """Validate a job's new template, add its defaults, and move PRIORITY to ``job.priority``.
 
     Scheduled actions are removed from the template: clients may send the existing ones back, but
-    new ones are refused. Only group oneadmin may raise the priority above the default.
+    new ones are refused. Only group oneadmin may raise the priority above the default. If the
+    caller is the owner, the job records the group to which their session is limited.
     """
     priority = checks.optional(job.template, "PRIORITY", PRIORITY, job.priority)
     if priority > max(job.priority, DEFAULT_PRIORITY) and not call.caller.is_admin:
@@ -53,7 +54,7 @@ def _updated(call: Call, job: BackupJob, _former: Template) -> None:
 
 @UPDATED.of(BackupJob)
 def _follow_template(draft: Draft, job: BackupJob) -> None:
-    """Apply an updated job's VM list and backup settings to its VMs."""
+    """Add and remove a job's VMs after its template was updated."""
     members.follow(draft, job, draft.call.load(BackupJob, job.oid).template)
 
 

@@ -1,4 +1,4 @@
-"""``one.vm.backup``, ``one.vm.backupcancel`` and ``one.image.restore``."""
+"""The API methods ``one.vm.backup``, ``one.vm.backupcancel`` and ``one.image.restore``."""
 
 from __future__ import annotations
 
@@ -64,6 +64,7 @@ def register(registry: Registry) -> None:
 
 
 def _back_up(call: Call, oid: int, datastore_id: int, reset: bool) -> int:
+    """Start a backup of VM ``oid``, and return ``oid``. ``reset`` begins a new chain."""
     with Draft(call) as draft:
         vm = draft.update(call.load_authorized(Vm, oid, lifecycle.right(call, "backup")))
         backup_queue.request(draft, vm, datastore_id, reset=reset)
@@ -72,6 +73,7 @@ def _back_up(call: Call, oid: int, datastore_id: int, reset: bool) -> int:
 
 
 def _cancel(call: Call, oid: int) -> int:
+    """Cancel the queued or running backup of VM ``oid``, and return ``oid``. Refuse if none."""
     call.load_authorized(Vm, oid, lifecycle.right(call, "backup"))
     if (backup := BACKUPS.get(call.reader, oid)) is None:
         raise internal_error(f"Could not cancel backup for VM {oid}, no backup in progress")
@@ -81,6 +83,12 @@ def _cancel(call: Call, oid: int) -> int:
 
 
 def _restore(call: Call, oid: int, datastore_id: int, given: TemplateArgument) -> str:
+    """Create images and a VM template from backup ``oid``, and order a host to fill the images.
+
+    Returns:
+        The template's ID and the images' IDs, separated by spaces. With the option DISK_ID, only
+        that disk is restored, and the template's ID is -1.
+    """
     if not call.load_authorized(Image, oid, Right.USE).is_backup:
         raise action_error("Can only restore images of type BACKUP", attribute="IMAGE_ID")
     datastore = call.load_authorized(Datastore, datastore_id, Right.USE)
@@ -95,7 +103,7 @@ def _restore(call: Call, oid: int, datastore_id: int, given: TemplateArgument) -
             f"Cannot restore disk {only}, it is not part of the backup", attribute="DISK_ID"
         )
     name = options.get("NAME") or f"{backups.saved_vm(backup)}-{chain[-1]['source']}"
-    made = {}
+    image_ids = {}
     with Draft(call) as draft:
         for disk in saved.spec.vectors("DISK"):
             if (number := int(disk["DISK_ID"])) in disk_ids and only in (-1, number):
@@ -115,16 +123,20 @@ def _restore(call: Call, oid: int, datastore_id: int, given: TemplateArgument) -
                 if spare_mb := backends.of_disk(disk).spare_mb:
                     work["spare_mb"] = spare_mb
                 files.order(draft, image, datastores.required_target(call, datastore), work)
-                made[number] = image.oid
+                image_ids[number] = image.oid
         template_id = -1
         if only < 0:
             has_nics, has_ips = (not checks.is_yes(options, it) for it in ("NO_NIC", "NO_IP"))
-            built = blueprint.build(draft, saved.vm, made, has_nics=has_nics, has_ips=has_ips)
+            built = blueprint.build(draft, saved.vm, image_ids, has_nics=has_nics, has_ips=has_ips)
             template_id = vm_copies.insert(draft, saved.vm, name, built)
-    return " ".join(map(str, (template_id, *made.values())))
+    return " ".join(map(str, (template_id, *image_ids.values())))
 
 
 def _check(backup: Image, datastore: Datastore, only: int) -> None:
+    """Refuse to restore a backup to an unsuitable datastore, or a partial backup as a full VM.
+
+    ``only`` is the ID of the single disk to restore, or -1 for all.
+    """
     if datastore.type != datastores.Type.IMAGE_DS:
         raise action_error("Destination can be only an image datastore", attribute="DATASTORE_ID")
     if backups.is_dummy(backup) and not datastore.is_dummy:
@@ -138,6 +150,7 @@ def _check(backup: Image, datastore: Datastore, only: int) -> None:
 
 
 def _new_image(name: str, disk: Vector, backup: Image, datastore: Datastore) -> Image:
+    """Build the unsaved DATABLOCK image into which one disk of a backup is restored."""
     is_raw = disk.get("FORMAT", disk.get("DRIVER")) == "raw"
     image = Image(
         name=name,

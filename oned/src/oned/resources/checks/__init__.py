@@ -1,9 +1,12 @@
-"""Checks a host against what the zone will ask of it. ``oned.controller.checker`` asks the hosts.
+"""Checks that a host is set up for its cluster. ``oned.controller.checker`` queries the hosts.
 
-needs       what a network or a datastore needs on a host
-plans       what to check on each host, and with which peers
-comparison  the findings that take two machines: clock, shared storage, migration and fencing
-methods     the API
+A *finding* is a message about a misconfiguration. A host's *peers* are the few other hosts of its
+cluster with which it is compared. Begin with ``plans``.
+
+- ``needs``: what a network or a datastore requires on a host.
+- ``plans``: what to check on each host, and with which peers.
+- ``comparison``: the findings that involve two machines: clock, storage, migration and fencing.
+- ``methods``: the API.
 """
 
 from oned.resources.checks.methods import register

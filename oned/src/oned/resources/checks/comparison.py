@@ -1,4 +1,8 @@
-"""Judges what the answers of two machines show together."""
+"""Compares a host's check results with those of other machines, and yields warnings as text.
+
+``own`` is the checked host's result, and its *peers* are other hosts of its cluster. A *stamp* is a
+number that a host reads from a datastore: hosts that share the storage see the same one.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +19,11 @@ Peers = Mapping[str, Checked]
 
 
 def clock(own: Checked, asked: int, answered: int) -> Iterator[str]:
-    """Compare with the leader's whole seconds around the query. A slow answer proves nothing."""
+    """Yield a warning if the host's clock is more than ``CLOCK_SECONDS`` from the leader's.
+
+    ``asked`` and ``answered`` are the leader's time before and after the query, in whole seconds.
+    So a slow answer causes no warning.
+    """
     for seconds, side in (
         (own["ended"] - answered - 1, "ahead of"),
         (asked - own["began"], "behind"),
@@ -29,25 +37,30 @@ def clock(own: Checked, asked: int, answered: int) -> Iterator[str]:
 
 
 def differing(own: Checked, peers: Peers) -> list[str]:
-    """List the datastores that look like those of no peer. They may have just changed."""
+    """Return the datastore paths whose stamp matches no peer's. They may have just changed."""
     return [
         path
         for path, stamp in own["stamps"].items()
-        if not any(_is_same(stamp, stamp, it["stamps"].get(path)) for it in peers.values())
+        if not any(_is_same(stamp, stamp, peer["stamps"].get(path)) for peer in peers.values())
     ]
 
 
 def sharing(own: Checked, peers: Peers, later: Mapping[str, Stamp]) -> Iterator[str]:
-    """Judge shared datastores. The peers looked between ``own`` and ``later``.
+    """Yield a warning for each shared datastore that is other storage than on the peers.
 
-    One peer with the same storage is enough: the check of the odd host names the others.
+    The host has read its stamps before (``own``) and after (``later``) the peers. One matching peer
+    is enough: a peer that differs is reported by its own check.
     """
     for path, stamp in own["stamps"].items():
-        seen = {name: it["stamps"][path] for name, it in peers.items() if path in it["stamps"]}
-        if any(_is_same(stamp, later.get(path, stamp), it) for it in seen.values()):
+        seen = {
+            name: peer["stamps"][path] for name, peer in peers.items() if path in peer["stamps"]
+        }
+        if any(_is_same(stamp, later.get(path, stamp), other) for other in seen.values()):
             continue
-        others = [name for name, it in seen.items() if it["is_mounted"] or not stamp["is_mounted"]]
-        if others and not any(f"{path} is not mounted" in it for it in own["findings"]):
+        others = [
+            name for name, other in seen.items() if other["is_mounted"] or not stamp["is_mounted"]
+        ]
+        if others and not any(f"{path} is not mounted" in finding for finding in own["findings"]):
             yield (
                 f"{path} is not shared: it is other storage than on {', '.join(others)}."
                 " Give all hosts of the cluster the same storage under that name"
@@ -55,13 +68,19 @@ def sharing(own: Checked, peers: Peers, later: Mapping[str, Stamp]) -> Iterator[
 
 
 def _is_same(before: Stamp, after: Stamp, other: Stamp | None) -> bool:
+    """Return True if a peer's stamp lies between this host's two, so the storage is shared."""
     return other is not None and 0 < before["number"] <= other["number"] <= after["number"]
 
 
 def migration(name: str, own: Checked, peers: Peers) -> Iterator[str]:
-    """Judge the way from each peer to this host. The host itself has tried the other direction."""
-    if closed := {peer: it["ports"] for peer, it in peers.items() if it["ports"]}:
-        ports = " and ".join(map(str, sorted({port for it in closed.values() for port in it})))
+    """Yield a warning for each obstacle to migrating VMs from a peer to the host ``name``.
+
+    The host itself has tested the other direction.
+    """
+    if closed := {peer: result["ports"] for peer, result in peers.items() if result["ports"]}:
+        ports = " and ".join(
+            map(str, sorted({port for numbers in closed.values() for port in numbers}))
+        )
         yield (
             f"VMs cannot migrate live to it: {', '.join(closed)} cannot connect to {name} at port"
             f" {ports}. Open libvirt's migration ports between the hosts, by default TCP 49152"
@@ -79,14 +98,22 @@ def migration(name: str, own: Checked, peers: Peers) -> Iterator[str]:
 def _firmware(
     own: Mapping[str, list[str]], other: Mapping[str, list[str]], peer: str
 ) -> Iterator[str]:
-    """A loader's path counts only if both have it: each release of a distribution has others."""
-    if missing := sorted(it for it in other.keys() - own.keys() if not it.startswith("/")):
+    """Yield warnings for UEFI firmware and machine types that ``peer`` has and the host lacks.
+
+    A loader that is named by its path is compared only if both have it, because paths differ
+    between releases of a distribution.
+    """
+    if missing := sorted(
+        loader for loader in other.keys() - own.keys() if not loader.startswith("/")
+    ):
         yield (
             f"It has no UEFI firmware for {', '.join(missing)}, so such VMs cannot move to it from"
             f" {peer}. Install the same firmware on all hosts, such as the package ovmf"
         )
     common = (name for name in own.keys() & other.keys() if own[name])
-    if lacking := {it for name in common for it in other[name] if it not in own[name]}:
+    if lacking := {
+        machine for name in common for machine in other[name] if machine not in own[name]
+    }:
         yield (
             f"It has no UEFI firmware for the machine type {', '.join(sorted(lacking))}, so such"
             f" VMs cannot move to it from {peer}. Give them OS/MACHINE = q35, or install the same"
@@ -95,6 +122,7 @@ def _firmware(
 
 
 def _compatibility(own: Identity, other: Identity, peer: str) -> Iterator[str]:
+    """Yield warnings if host name, UUID, QEMU or confinement hinder migration from ``peer``."""
     if own["hostname"] == other["hostname"]:
         yield (
             f"It has the same host name as {peer}, so libvirt refuses to migrate between them."
@@ -116,7 +144,7 @@ def _compatibility(own: Identity, other: Identity, peer: str) -> Iterator[str]:
 
 
 def fencing(plan: Plan) -> Iterator[str]:
-    """Judge the settings of the host's fence device."""
+    """Yield a warning if the host lacks a needed fence device, or shares one with another host."""
     if plan.host and plan.needs_device and not plan.host.fence_agent:
         yield (
             "It has no fence device, so HA_POLICY cannot restart its VMs when it fails."
@@ -130,7 +158,10 @@ def fencing(plan: Plan) -> Iterator[str]:
 
 
 def power(oid: int, executor: str, answer: Checked) -> Iterator[str]:
-    """Judge the status that another host got from the fence device of a host that is running."""
+    """Yield warnings if the fence device of the running host ``oid`` fails, or reports "off".
+
+    ``answer`` comes from ``executor``, the host that has queried the device.
+    """
     advice = f"FENCE_* attributes with `onehost update {oid}`"
     for error in answer["findings"]:
         if "is not installed" in error:

@@ -1,4 +1,4 @@
-"""``one.host.check``, which OpenNebula does not have."""
+"""The API method ``one.host.check``, which checks a host's setup. OpenNebula does not have it."""
 
 from __future__ import annotations
 
@@ -48,6 +48,10 @@ def register(registry: Registry) -> None:
 
 
 def _check(call: Call, oid: int, name: str) -> str:
+    """Check a host now, and return its findings as XML. Refuse an offline host.
+
+    If ``oid`` is negative, ``name`` selects a host, or a datastore's storage host.
+    """
     if oid < 0 and name:
         if (named := objects.named(call.reader, Host.KIND, name)) is None:
             call.authorize(AccessCheck(Right.ADMIN, Host.KIND.type))
@@ -68,7 +72,10 @@ def _check(call: Call, oid: int, name: str) -> str:
 
 
 def _ask(call: Call, oid: int, name: str) -> Outcome:
-    """The call is decided again afterwards, and then reads what the check has stored."""
+    """Have the leader check a host, and return the outcome. Refuse if the check cannot run.
+
+    The handler runs again when the answer arrives, and then reads the findings that were stored.
+    """
     request = Request(query=CHECK_HOST, id=oid, name=name)
     result = call.reader.ask(Target(SSH, ""), cast("Query", request))
     if result["outcome"] != "done":
@@ -77,6 +84,7 @@ def _ask(call: Call, oid: int, name: str) -> Outcome:
 
 
 def _document(oid: int, name: str, outcome: Outcome) -> str:
+    """Render a check's outcome as ``HOST_CHECK`` XML."""
     findings = "".join(
         xml.record("FINDING", {"SEVERITY": severity, "TEXT": xml.printable(line)})
         for severity, lines in (("ERROR", outcome["errors"]), ("WARNING", outcome["warnings"]))

@@ -1,4 +1,4 @@
-"""What a network or a datastore needs on a host."""
+"""Derives what a network or a datastore requires on a host, for the check of hosts."""
 
 from __future__ import annotations
 
@@ -18,6 +18,8 @@ _GENERATED = "onebr"
 
 
 class OfNetwork(NamedTuple):
+    """The links (bridge, uplink and MTU) that a network needs on the hosts of its clusters."""
+
     clusters: frozenset[int]
     links: list[NetworkNeed]
 
@@ -39,7 +41,10 @@ class OfDatastore(NamedTuple):
 
 
 def of_network(network: Network | None) -> OfNetwork | None:
-    """A reservation needs only what its parent needs."""
+    """Return what a network needs on hosts; None if it is missing, read-only or a reservation.
+
+    A reservation needs only what its parent needs.
+    """
     if network is None or network.read_only or network.is_reservation:
         return None
     distinct = {repr(it): it for it in _links(network)}
@@ -47,6 +52,7 @@ def of_network(network: Network | None) -> OfNetwork | None:
 
 
 def _links(network: Network) -> Iterator[NetworkNeed]:
+    """Yield the bridge, uplink and MTUs of each address range, or of a network without ranges."""
     by_range = links.by_range(network)
     parts = [(by_range[it.id], it.attributes.get("GUEST_MTU")) for it in network.ranges]
     for items, own_mtu in parts or [(it, None) for it in by_range.values()]:
@@ -66,12 +72,16 @@ def _links(network: Network) -> Iterator[NetworkNeed]:
 
 
 def kind_of(need: NetworkNeed) -> str:
-    """Describe a link without its VLAN and its generated names, which differ for each tenant."""
+    """Return a key that is equal for links that differ only in VLAN and generated names.
+
+    Those differ for each tenant.
+    """
     uplink = need["uplink"] and {**need["uplink"], "name": "", "options": []}
     return repr({**need, "id": 0, "bridge": need["is_named"] and need["bridge"], "uplink": uplink})
 
 
 def of_datastore(datastore: Datastore | None) -> OfDatastore | None:
+    """Return a datastore's needs, or None if it is missing, read-only, disabled or a dummy."""
     if datastore is None or datastore.read_only or datastore.is_dummy or not datastore.is_enabled:
         return None
     if datastore.is_backup:
@@ -95,7 +105,10 @@ def of_datastore(datastore: Datastore | None) -> OfDatastore | None:
 
 
 def _of_backups(datastore: Datastore) -> OfDatastore:
-    """Another account than oneadmin may allow only SFTP or rsync, so its login is not tried."""
+    """Return what a backup datastore needs: its driver's program, and a login to its server.
+
+    The login is tested only for oneadmin, since another account may allow only SFTP or rsync.
+    """
     user, server = repositories.address(datastore)
     login = server if user == repositories.LOGIN else ""
     need = DatastoreNeed(id=datastore.oid, directory="", place=None, programs=[datastore.ds_mad])

@@ -1,4 +1,7 @@
-"""Plans the check of each host. The cost of one plan does not depend on the number of hosts."""
+"""Plans the check of each host: which networks, datastores and other hosts to test from it.
+
+The cost of one plan does not depend on the number of hosts.
+"""
 
 from __future__ import annotations
 
@@ -17,9 +20,9 @@ from oned.resources.hosts.model import OFFLINE, Host
 from oned.resources.vms.ha import policy
 
 PEERS_MAX = 4
-"""A host is compared with its neighbours by ID, in a ring. Smaller clusters are covered whole."""
+"""The most hosts that one is compared with: its neighbours by ID, in a ring."""
 LINKS_MAX = 1024
-"""Of a cluster's networks. One of each kind comes first."""
+"""The most network links that are checked in a cluster. One of each kind comes first."""
 
 
 class Member(NamedTuple):
@@ -64,7 +67,10 @@ class _Shared(NamedTuple):
 
 
 class Planner:
-    """Follows hosts, networks and datastores. It sets ``has_changed`` when a plan may differ."""
+    """Tracks hosts, networks and datastores in memory, and builds plans from them.
+
+    ``has_changed`` is set whenever a plan may have changed.
+    """
 
     def __init__(self) -> None:
         self.hosts: dict[int, Member] = {}
@@ -76,6 +82,9 @@ class Planner:
         self._shared: dict[int, _Shared] = {}
 
     def put_host(self, oid: int, host: Host | None) -> None:
+        """Record a host's current state (None if deleted), and set ``has_changed`` if it
+        differs.
+        """
         former = self.hosts.get(oid)
         member = _member(host)
         if former == member:
@@ -93,6 +102,7 @@ class Planner:
                 insort(self._rings[member.cluster, member.role], oid)
 
     def put_network(self, oid: int, need: OfNetwork | None) -> None:
+        """Record a network's needs (None for none). A change invalidates all plans."""
         former = self._networks.pop(oid, None)
         if need:
             self._networks[oid] = need
@@ -100,6 +110,7 @@ class Planner:
             self.forget_clusters()
 
     def put_datastore(self, oid: int, need: OfDatastore | None) -> None:
+        """Record a datastore's needs (None for none). A change invalidates all plans."""
         former = self._datastores.pop(oid, None)
         if need:
             self._datastores[oid] = need
@@ -107,15 +118,17 @@ class Planner:
             self.forget_clusters()
 
     def forget_clusters(self) -> None:
+        """Clear the cached needs of all clusters, and set ``has_changed``."""
         self._shared.clear()
         self.has_changed = True
 
     def plan(self, call: Call, oid: int) -> Plan | None:
-        """None if the host is gone, offline or a dummy."""
+        """Return the check plan of host ``oid``, or None if it is gone, offline or a dummy."""
         if (host := self.hosts.get(oid)) is None:
             return None
-        shared, (peers, others) = self._of_cluster(call, host.cluster), self._peers(host)
-        used = {it["id"]: it for each in shared.datastores if (it := each.on_hypervisors)}
+        shared = self._of_cluster(call, host.cluster)
+        peers, others = self._peers(host)
+        used = {need["id"]: need for store in shared.datastores if (need := store.on_hypervisors)}
         served = {it["id"]: it for it in self._served_by(host.name)}
         logins = {it.name: "VMs cannot migrate" for it in peers} | {
             it.login: f"Datastore {it.on_storage_hosts['id']}"
@@ -141,16 +154,23 @@ class Planner:
         return Plan(host.name, subjects, host, peers, twin, needs_device, tuple(skipped), basis)
 
     def plan_storage_host(self, name: str) -> Plan | None:
-        """For a machine that is not a host of the zone. None unless a datastore names it."""
+        """Return the plan for a storage host that is not a host of the zone.
+
+        Returns None if no datastore names it.
+        """
         served = self._served_by(name)
         return Plan(name, Subjects(role="storage", datastores=served)) if served else None
 
     def _served_by(self, name: str) -> list[DatastoreNeed]:
-        found = (it for it in self._datastores.values() if name in it.storage_hosts)
-        return sorted((it.on_storage_hosts for it in found), key=lambda it: it["id"])
+        """Return the needs of the datastores that have ``name`` as a storage host, by ID."""
+        stores = (store for store in self._datastores.values() if name in store.storage_hosts)
+        return sorted((store.on_storage_hosts for store in stores), key=lambda need: need["id"])
 
     def _peers(self, host: Member) -> tuple[tuple[Member, ...], int]:
-        """Return the neighbours, the next one first, and the number of the other hosts."""
+        """Return the hosts to compare ``host`` with, and how many more of its ring are left out.
+
+        The ring has the cluster's monitored hosts with the same driver. The next by ID comes first.
+        """
         ring = self._rings[host.cluster, host.role]
         at = bisect_left(ring, host.oid)
         steps = (sign * step for step in range(1, PEERS_MAX // 2 + 1) for sign in (1, -1))
@@ -159,34 +179,43 @@ class Planner:
         return peers, len(ring) - len(peers) - host.has_reported
 
     def _of_cluster(self, call: Call, cluster: int) -> _Shared:
+        """Return the needs that all hosts of a cluster share, and cache them."""
         if cluster not in self._shared:
-            networks = (it for _, it in sorted(self._networks.items()) if cluster in it.clusters)
+            networks = (
+                network
+                for _, network in sorted(self._networks.items())
+                if cluster in network.clusters
+            )
             first: dict[str, NetworkNeed] = {}
             rest = [
                 link
-                for each in networks
-                for link in each.links
+                for network in networks
+                for link in network.links
                 if first.setdefault(needs.kind_of(link), link) is not link
             ]
             links = [*first.values(), *rest]
-            stores = [it for _, it in sorted(self._datastores.items()) if cluster in it.clusters]
+            stores = [
+                store for _, store in sorted(self._datastores.items()) if cluster in store.clusters
+            ]
             self._shared[cluster] = _Shared(
                 links=links[:LINKS_MAX],
-                links_left_out=len({it["id"] for it in links[LINKS_MAX:]}),
+                links_left_out=len({link["id"] for link in links[LINKS_MAX:]}),
                 datastores=stores,
                 needs_devices=_needs_devices(call, cluster),
-                digest=_digest([(kind, it["id"]) for kind, it in first.items()]),
+                digest=_digest([(kind, link["id"]) for kind, link in first.items()]),
             )
         return self._shared[cluster]
 
 
 def _needs_devices(call: Call, cluster: int) -> bool:
+    """Return True if a cluster restarts failed hosts' VMs, and may not fence by blocklist."""
     if call.peek(Cluster, cluster) is None or policy.allows_blocklist(call, cluster):
         return False
     return policy.of_cluster(call, cluster) != policy.NONE
 
 
 def _member(host: Host | None) -> Member | None:
+    """Summarize a host for planning; None if it is missing, offline or not reached by SSH."""
     if host is None or host.state == OFFLINE or not host.target or host.target.driver != SSH:
         return None
     template = host.template
@@ -199,4 +228,5 @@ def _member(host: Host | None) -> Member | None:
 
 
 def _digest(*values: object) -> str:
+    """Return a hash of the values' ``repr``, as 16 hexadecimal digits."""
     return sha256(repr(values).encode()).hexdigest()[:16]

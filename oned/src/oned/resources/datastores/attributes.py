@@ -32,12 +32,13 @@ _LATER = ("CACHE_ENABLE", "NFS_AUTO_ENABLE", "REPLICA_HOST")
 
 
 def directories(text: str) -> list[str]:
-    """Split at blanks, and at a comma, colon or semicolon that ends a path."""
+    """Split a list of paths at blanks, and at a comma, colon or semicolon that ends a path."""
     return re.sub(r"[,:;](?=[/\s]|$)", " ", types.bare(text)).split()
 
 
 class _Directories(types.Type[str]):
     def parse(self, text: str) -> str:
+        """Validate a list of absolute paths, and return it separated by blanks."""
         paths = directories(text[: _LENGTH_MAX + 1])
         if len(text) > _LENGTH_MAX or not paths or not all(it.startswith("/") for it in paths):
             raise types.BadValue(
@@ -48,6 +49,7 @@ class _Directories(types.Type[str]):
 
 class _Subnet(types.Type[str]):
     def parse(self, text: str) -> str:
+        """Validate an IP address or a network in CIDR notation, and return it as text."""
         try:
             ip_network(types.bare(text), strict=False)
         except ValueError:
@@ -57,6 +59,7 @@ class _Subnet(types.Type[str]):
 
 class _StorageHosts(types.Type[str]):
     def parse(self, text: str) -> str:
+        """Validate a list of host names or addresses, and return it separated by spaces."""
         hosts = types.ListOf(types.TEXT, most=64).parse(text)
         if "%" in text or not all(map(is_host, hosts)):  # an IPv6 scope can be any text
             raise types.BadValue("a host name or an IP address.")
@@ -65,6 +68,7 @@ class _StorageHosts(types.Type[str]):
 
 class _Bandwidth(types.Size):
     def parse(self, text: str) -> int:
+        """Parse a bandwidth limit in bytes. Return 0 for a value that turns the limit off."""
         return 0 if types.is_off(text) else super().parse(text)
 
 
@@ -98,8 +102,8 @@ SCHEMA = Schema(
 
 
 def first_datastores(config: Config, uname: str, gname: str) -> list[Datastore]:
-    """The datastores that every zone has, in the default cluster; oneadmin owns them."""
-    made = []
+    """Build a new zone's three datastores, which oneadmin owns in the default cluster."""
+    datastores = []
     for oid, name, text in (
         (0, "system", "TYPE=SYSTEM_DS\nTM_MAD=local"),
         (1, "default", "TYPE=IMAGE_DS\nTM_MAD=local\nDS_MAD=fs"),
@@ -107,14 +111,14 @@ def first_datastores(config: Config, uname: str, gname: str) -> list[Datastore]:
     ):
         datastore = Datastore(oid=oid, name=name, uname=uname, gname=gname, clusters={DEFAULT})
         initialize(datastore, Template.parse(text), config, lambda level: level <= Level.VMS)
-        made.append(datastore)
-    return made
+        datastores.append(datastore)
+    return datastores
 
 
 def initialize(
     datastore: Datastore, template: Template, config: Config, has_level: Callable[[int], bool]
 ) -> None:
-    """Complete a new datastore that has its id."""
+    """Validate ``template``, and fill in a new datastore from it. The ID must be set already."""
     datastore.base_path = f"{config.datastore_location}/{datastore.oid}"
     datastore.permissions = MEMBERS_USE
     datastore.template = template
@@ -127,7 +131,9 @@ def initialize(
 
 
 def apply_template(datastore: Datastore, has_level: Callable[[int], bool]) -> None:
-    """Take type and drivers from the template; those that it does not name stay.
+    """Set a datastore's type and drivers from its template, and add the derived attributes.
+
+    A type or driver that the template does not name stays as it is.
 
     Raises:
         Failure: an attribute is wrong, or asks for what is not supported.
@@ -169,6 +175,10 @@ def apply_template(datastore: Datastore, has_level: Callable[[int], bool]) -> No
 
 
 def _apply_backend(datastore: Datastore) -> None:
+    """Validate a datastore against its backend, and set its ``disk_type``.
+
+    If the backend supports only one host in BRIDGE_LIST, the others are dropped with a warning.
+    """
     backend = datastore.backend
     if datastore.type == Type.FILE_DS and not backend.disk_type.is_in_directory:
         raise internal_error(f"A FILE_DS cannot be on {backend.title}: use DS_MAD=fs.")
@@ -180,21 +190,26 @@ def _apply_backend(datastore: Datastore) -> None:
         )
     # After a change of drivers, the template still has the former type.
     if datastore.disk_type == backend.disk_type.number:
-        given = types.bare(datastore.template.get("DISK_TYPE")).upper()
-        wanted = backends.of_disk({"DISK_TYPE": given})
+        type_name = types.bare(datastore.template.get("DISK_TYPE")).upper()
+        wanted = backends.of_disk({"DISK_TYPE": type_name})
         if wanted.disk_type.name not in (disk_types.FILE.name, backend.disk_type.name):
-            raise internal_error(f"DISK_TYPE {given} needs TM_MAD {wanted.tm_mads[0]}.")
+            raise internal_error(f"DISK_TYPE {type_name} needs TM_MAD {wanted.tm_mads[0]}.")
     backend.check(datastore)
     datastore.disk_type = backend.disk_type.number
 
 
 def _type(text: str) -> Type:
+    """Parse a datastore's TYPE, ignoring case. Refuse an unknown one."""
     with suppress(KeyError):
         return Type[text.upper()]
     raise internal_error(f"TYPE must be one of {', '.join(Type.__members__)}.")
 
 
 def _driver(datastore: Datastore, attribute: str, current: str, supported: tuple[str, ...]) -> str:
+    """Return the driver that the template's ``attribute`` names, or else ``current``.
+
+    Writes it back to the template in lower case. Refuses a missing or unsupported driver.
+    """
     name = types.bare(datastore.template.get(attribute)).lower() or current
     if name in ("", NO_DRIVER):
         raise internal_error(f"No {attribute} in template.")
@@ -209,10 +224,13 @@ def _driver(datastore: Datastore, attribute: str, current: str, supported: tuple
 
 
 def _check_base_path(datastore: Datastore) -> None:
-    """Warn about another location. Any id will do: templates are copied between datastores."""
+    """Add a warning to the template if its BASE_PATH, which is ignored, names another location.
+
+    The path may end in any ID, because templates are copied between datastores.
+    """
     location = datastore.base_path.rpartition("/")[0]
-    given = types.bare(datastore.template.get("BASE_PATH"))
-    if given and not re.fullmatch(rf"{re.escape(location)}(/+[0-9]*)?/?", given):
+    path = types.bare(datastore.template.get("BASE_PATH"))
+    if path and not re.fullmatch(rf"{re.escape(location)}(/+[0-9]*)?/?", path):
         checks.warn(
             datastore.template,
             f"BASE_PATH has no effect: mount or link the storage at {datastore.base_path}.",

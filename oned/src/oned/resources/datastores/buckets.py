@@ -45,14 +45,14 @@ def is_s3(datastore: Datastore) -> bool:
 
 
 def store(datastore: Datastore) -> ObjectStore:
-    """Describe the bucket, without its keys."""
-    name, region, authority, given = (
-        types.bare(datastore.template.get(f"RESTIC_S3_{it}"))
-        for it in ("BUCKET", "REGION", "CACERT", "ENDPOINT")
+    """Return the bucket's URL, region and TLS settings for hosts, with empty access keys."""
+    name, region, authority, address = (
+        types.bare(datastore.template.get(f"RESTIC_S3_{suffix}"))
+        for suffix in ("BUCKET", "REGION", "CACERT", "ENDPOINT")
     )
     region = region or "us-east-1"
-    given = given.removeprefix("s3:").rstrip("/") or _AMAZON
-    endpoint = given if "://" in given else f"https://{given}"
+    address = address.removeprefix("s3:").rstrip("/") or _AMAZON
+    endpoint = address if "://" in address else f"https://{address}"
     if urlsplit(endpoint).netloc == _AMAZON:  # It redirects to other regions.
         endpoint = f"https://s3.{region}.amazonaws.com"
     url = f"{endpoint}/{name}"
@@ -64,7 +64,10 @@ def store(datastore: Datastore) -> ObjectStore:
 
 
 def space(call: Call, datastore: Datastore) -> Space:
-    """As in OpenNebula, the backups are counted against TOTAL_MB."""
+    """Return the datastore's space: TOTAL_MB, of which its backup images' sizes count as used.
+
+    OpenNebula does the same.
+    """
     total = TOTAL_MB.read(datastore.template.get("TOTAL_MB"), _DEFAULT_TOTAL_MB)
     bodies = (body for oid in datastore.images for (body,) in call.reader.rows(*_IMAGE(oid)))
     used = sum(Body(str(body)).integer("SIZE") for body in bodies)

@@ -1,4 +1,7 @@
-"""Asks for the space of a datastore, and records the answer."""
+"""Builds the query by which a host measures a datastore, and records the answer.
+
+*Orphans* are directories or volumes in the datastore that belong to no live VM.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +28,10 @@ _LIVE_AMONG = rows.loose("vm_pool", f"{_LIVE} AND oid IN (SELECT value FROM json
 
 
 def settings(datastore: Datastore) -> Template:
-    """The template without what ``record`` writes, which must not cause another measurement."""
+    """Return a copy of the template without ERROR and ORPHANS, to detect changed settings.
+
+    ``record`` writes those two, which must not cause another measurement.
+    """
     template = datastore.template.copy()
     for name in ("ERROR", "ORPHANS"):
         template.remove(name)
@@ -33,16 +39,17 @@ def settings(datastore: Datastore) -> Template:
 
 
 def query(call: Call, datastore: Datastore) -> Measure | Describe:
+    """Build the query that asks a host for the datastore's space, and perhaps its orphans."""
     if datastore.is_backup:
         repository = repositories.repository(datastore)
         if "store" in repository:
             with suppress(Failure):  # This server lacks the zone's key: S3's refusal is recorded.
                 repository = repositories.with_password(call, repository)
         return Describe(query="backup", repository=repository, source="")
-    asked = datastore.backend.measure(datastore)
-    if datastore.is_system or "vms" in asked:
-        asked["vms"] = _live_vms(call)
-    return asked
+    measure = datastore.backend.measure(datastore)
+    if datastore.is_system or "vms" in measure:
+        measure["vms"] = _live_vms(call)
+    return measure
 
 
 def record(call: Call, oid: int, result: Result) -> None:
@@ -70,6 +77,7 @@ def record(call: Call, oid: int, result: Result) -> None:
 
 
 def _live_vms(call: Call, among: list[int] | None = None) -> list[int]:
+    """Return the IDs of the VMs that are not DONE, optionally only those in ``among``."""
     query = _ALL_LIVE() if among is None else _LIVE_AMONG(json.dumps(sorted(among)))
-    found: list[int] = json.loads(str(call.reader.rows(*query)[0][0]))
-    return found
+    vm_ids: list[int] = json.loads(str(call.reader.rows(*query)[0][0]))
+    return vm_ids

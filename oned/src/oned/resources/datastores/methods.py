@@ -1,4 +1,7 @@
-"""``one.datastore.*``; ``rename`` is with the images, which carry the name too."""
+"""The API methods of datastores, ``one.datastore.*``.
+
+Images store their datastore's name too: their package updates it after a ``rename``.
+"""
 
 from __future__ import annotations
 
@@ -40,17 +43,18 @@ _ORDER_LIKE = rows.search(
 
 
 def _in_use(call: Call, datastore: Datastore) -> str | None:
-    """Say which images or VM keep a datastore in use; None if it is empty."""
+    """Return a message if a datastore holds images or a VM's disks, or None if it is empty."""
     if datastore.images:
         return f"Datastore {datastore.oid} is not empty."
     if datastore.is_system:
         for (vm_id,) in call.reader.rows(*_PLACED(datastore.oid)):
             return f"Datastore {datastore.oid} has the disks of VM {vm_id}."
-        unplaced = [int(it or 0) for (it,) in call.reader.rows(*_UNPLACED())]
+        unplaced = [int(oid or 0) for (oid,) in call.reader.rows(*_UNPLACED())]
         vms = MODELS[ObjectType.VM]
         path = BodyPath(vms.KIND, "HISTORY_RECORDS/HISTORY/DS_ID")
 
         def is_here(vm: Any) -> bool:
+            """Return True if the VM's current history record names this datastore."""
             return bool(vm.record and vm.record.ds_id == datastore.oid)
 
         for vm in search.matching(
@@ -61,6 +65,7 @@ def _in_use(call: Call, datastore: Datastore) -> str | None:
 
 
 def _check_level(call: Call, datastore: Datastore) -> None:
+    """Refuse a datastore whose type, backend or attributes not all servers support yet."""
     for name, kind in ((COMPATIBLE, IDS), ("LIMIT_TRANSFER_BW", BANDWIDTH)):
         if kind.read(datastore.template.get(name), None):
             call.require(Level.OPERATIONS, name)
@@ -84,12 +89,13 @@ def _places(datastore: Datastore) -> dict[str, str]:
 
 
 def _fixed(datastore: Datastore) -> tuple[object, ...]:
-    """Return what cannot change while a datastore has volumes."""
+    """Return the disk type and the settings that cannot change while a datastore is in use."""
     backend = datastore.backend
     return backend.disk_type, *map(backend.read_settings(datastore).get, backend.fixed_settings)
 
 
 def _check_place_rights(call: Call, datastore: Datastore, former: dict[str, str]) -> None:
+    """Refuse non-administrators if the connection settings (``_places``) differ from ``former``."""
     changed = _places(datastore).items() ^ former.items()
     if changed and not call.caller.is_admin:
         name, _ = min(changed)
@@ -97,7 +103,10 @@ def _check_place_rights(call: Call, datastore: Datastore, former: dict[str, str]
 
 
 def _updated(call: Call, datastore: Datastore, former: Template) -> None:
-    """Apply a new template, unless that separates images or VMs from their files."""
+    """Apply a datastore's new template. Refuse if images or VMs would lose their files.
+
+    If the storage has changed, the measured space is reset.
+    """
     old = replace(datastore, template=former)
     is_confirmed = checks.is_yes(datastore.template, MOVED) and call.caller.is_admin
     datastore.template.remove(MOVED)
@@ -125,13 +134,17 @@ def _updated(call: Call, datastore: Datastore, former: Template) -> None:
 
 
 def _check_no_dependents(call: Call, datastore: Datastore) -> None:
-    """Thin clones and disks that are used in place need their images on every host."""
+    """Refuse to move a shared file datastore while a VM's disks depend on its images.
+
+    Thin clones and disks that are used in place need their images on every host.
+    """
     if not datastore.backend.shares_directories:
         return
     vms = MODELS[ObjectType.VM]
     needs = {"DATASTORE_ID": str(datastore.oid), "LN_TARGET": "NONE"}
 
     def depends(vm: Any) -> bool:
+        """Return True if a live VM has a disk that links to an image of this datastore."""
         disks = vm.spec.vectors("DISK") if vm.lifecycle_state is not State.DONE else ()
         return any(needs.items() <= disk.items() for disk in disks)
 
@@ -146,6 +159,11 @@ def _check_no_dependents(call: Call, datastore: Datastore) -> None:
 
 
 def _check_move(call: Call, datastore: Datastore, *, is_confirmed: bool) -> None:
+    """Refuse to point a datastore with images to other storage, unless that is safe.
+
+    It needs a way to reach the storage, an administrator's confirmation that the files were copied,
+    and no pending host action on the former storage.
+    """
     path = datastore.base_path
     if not (datastore.bridge or datastore.backend.shares_directories or datastore.is_backup):
         raise internal_error(
@@ -213,7 +231,11 @@ def _allocate(call: Call, given: TemplateArgument, cluster_id: int) -> int:
 
 
 def _insert(draft: Draft, new: Datastore) -> Datastore:
-    """Add a datastore. One that a restore has lost gets its ID back, which names its directory."""
+    """Add a new datastore to the draft, assign its ID, and return it.
+
+    If an administrator recreates one that a restore of the zone has lost, it gets its former ID,
+    which names its directory.
+    """
     call = draft.call
     former_id = comparison.LOST_DATASTORES.get(call.reader, comparison.host_key(new.name))
     if former_id is None or not call.caller.is_admin or call.peek(Datastore, former_id):

@@ -94,27 +94,36 @@ class Datastore(Member):
 
     @property
     def is_dummy(self) -> bool:
-        """Whether it only pretends to have files."""
+        """Whether the datastore has a dummy driver, and so stores no real files."""
         return orders.DUMMY in (self.ds_mad, self.tm_mad)
 
     @property
     def backend(self) -> Backend:
-        found = LOCAL if self.is_backup or self.read_only else BY_TM_MAD[self.tm_mad]
-        return found if self.is_system else found.images or found
+        """The storage backend that TM_MAD selects; ``LOCAL`` for backup and read-only
+        datastores.
+        """
+        backend = LOCAL if self.is_backup or self.read_only else BY_TM_MAD[self.tm_mad]
+        return backend if self.is_system else backend.images or backend
 
     @property
     def has_own_space(self) -> bool:
-        """False for a local system datastore: each host reports its own part of that."""
+        """Whether the datastore's space is measured as one.
+
+        False for a local system datastore, of which each host reports its own part.
+        """
         return not self.is_system or self.backend.shares_volumes
 
     @property
     def bridge(self) -> str:
-        """The host that creates and deletes its images, if it names one."""
+        """The first host of BRIDGE_LIST, which creates and deletes the images; "" if none."""
         return next(iter(self.bridges), "")
 
     @property
     def bridges(self) -> list[str]:
-        """All such hosts. A backup datastore can have several, and so can some backends."""
+        """The hosts of BRIDGE_LIST that may create and delete the datastore's images.
+
+        A backup datastore can have several, and so can some backends.
+        """
         names = self.template.get("BRIDGE_LIST").split()
         backend = self.backend
         # Only the first has the files. In OpenNebula, such a list does not say where they are.
@@ -127,20 +136,22 @@ class Datastore(Member):
 
     @property
     def disk_defaults(self) -> dict[str, str]:
-        """The items that its disks inherit, unless they have their own."""
+        """The DISK attributes that disks inherit from this datastore unless they set them."""
         sparse = types.BOOLEAN.read(self.template.get("SPARSE"), None)
         return {} if sparse is None else {"SPARSE": types.BOOLEAN.format(sparse)}
 
     @property
     def available_mb(self) -> int:
+        """The free space, reduced to what LIMIT_MB still allows."""
         limit = LIMIT.read(self.template.get("LIMIT_MB"), -1)
         return self.free_mb if limit < 0 else max(0, min(self.free_mb, limit - self.used_mb))
 
     def set_space(self, space: Space) -> None:
         self.total_mb = space["total_mb"]
-        self.used_mb, self.free_mb = space["used_mb"], space["free_mb"]
+        self.used_mb = space["used_mb"]
+        self.free_mb = space["free_mb"]
 
     def debit(self, size_mb: int) -> None:
-        """Count new volumes as used until the next measurement."""
+        """Move up to ``size_mb`` from the free to the used space, until the next measurement."""
         taken = min(size_mb, self.free_mb)
         self.used_mb, self.free_mb = self.used_mb + taken, self.free_mb - taken

@@ -1,4 +1,4 @@
-"""The settings of backup datastores, and what hosts are told about them."""
+"""Validates the settings of restic and rsync backup datastores, and describes them for hosts."""
 
 from __future__ import annotations
 
@@ -21,6 +21,7 @@ LOGIN = "oneadmin"
 
 class _Host(types.Type[str]):
     def parse(self, text: str) -> str:
+        """Validate a host name or an IP address, and return it."""
         if "%" in text or not is_host(types.bare(text)):
             raise types.BadValue("a host name or an IP address")
         return types.bare(text)
@@ -81,7 +82,7 @@ _SCHEMA = Schema(
 
 
 def check(datastore: Datastore) -> None:
-    """Validate the whole template of a backup datastore."""
+    """Validate the entire template of a backup datastore, and add any warnings to it."""
     template = datastore.template
     checks.validate(_SCHEMA, template)
     required = buckets.REQUIRED if buckets.is_s3(datastore) else _REQUIRED.get(datastore.ds_mad, ())
@@ -102,7 +103,11 @@ def places(datastore: Datastore) -> dict[str, str]:
 
 
 def address(datastore: Datastore) -> tuple[str, str]:
-    """Return the user and the backup server; no user for a bucket, and no server for a dummy."""
+    """Return the login user and the backup server.
+
+    For S3, that is "" and the bucket's URL. For drivers other than restic and rsync, the server is
+    "".
+    """
     if buckets.is_s3(datastore):
         return "", buckets.store(datastore)["bucket"]["url"]
     if datastore.ds_mad not in _ADDRESSES:
@@ -112,9 +117,9 @@ def address(datastore: Datastore) -> tuple[str, str]:
 
 
 def repository(datastore: Datastore, name: str = "") -> Repository:
-    """Describe a directory of the datastore, without the password."""
+    """Return how hosts reach the datastore's subdirectory ``name``, without credentials."""
     user, host = address(datastore)
-    found = Repository(
+    described = Repository(
         datastore=datastore.oid,
         driver=datastore.ds_mad,
         user=user,
@@ -123,18 +128,22 @@ def repository(datastore: Datastore, name: str = "") -> Repository:
         options=_options(datastore),
     )
     if buckets.is_s3(datastore):
-        found["store"], found["path"] = buckets.store(datastore), name
-    return found
+        described["store"] = buckets.store(datastore)
+        described["path"] = name
+    return described
 
 
 def scratch(datastore: Datastore) -> str:
     """Return the directory in which increments are merged."""
-    given = datastore.template.get(f"{datastore.ds_mad.upper()}_TMP_DIR")
-    return _DIRECTORY.read(given, datastore.base_path)
+    path = datastore.template.get(f"{datastore.ds_mad.upper()}_TMP_DIR")
+    return _DIRECTORY.read(path, datastore.base_path)
 
 
 def with_password(call: Call, given: Repository) -> Repository:
-    """Add the password and the keys of a bucket in clear text, which the log must not have."""
+    """Return a copy of a restic repository with its password and S3 keys in clear text.
+
+    The result must never be written to the log. Other repositories are returned unchanged.
+    """
     datastore = Datastore.load(call.reader, given["datastore"])
     if datastore is None or given["driver"] != "restic":
         return given
@@ -152,6 +161,7 @@ def with_password(call: Call, given: Repository) -> Repository:
 
 
 def _options(datastore: Datastore) -> list[str]:
+    """Return the command-line options for rsync or restic that the template asks for."""
     if datastore.ds_mad == "rsync":
         return list(_RSYNC_ARGS.read(datastore.template.get("RSYNC_ARGS"), ()))
     backend = "s3" if buckets.is_s3(datastore) else "sftp"

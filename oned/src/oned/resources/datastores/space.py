@@ -20,9 +20,9 @@ DUMMY_STORAGE = Target(DUMMY, "dummy-storage")
 
 
 def target(call: Call, datastore: Datastore, turn: int = 0) -> Target | None:
-    """The host that measures a datastore and creates its images; None if there is none.
+    """Return the host that measures a datastore and creates its images, or None.
 
-    If several hosts could, each ``turn`` gives the next one.
+    If several hosts qualify, increasing ``turn`` rotates through them.
     """
     if not datastore.has_own_space:
         return None
@@ -51,18 +51,21 @@ def target(call: Call, datastore: Datastore, turn: int = 0) -> Target | None:
 
 
 def _choose_bridge(call: Call, names: list[str], turn: int) -> str:
-    """Skip the hosts that are known not to work, unless that leaves none."""
+    """Pick one of the named storage hosts, round-robin by ``turn``.
+
+    Hosts of the zone that are not MONITORED are skipped, unless that leaves none.
+    """
     if len(names) > 1:
         bodies = (body for name in names for (body,) in call.reader.rows(*_NAMED(name)))
-        down = {it.name for it in map(Host.parse, map(str, bodies)) if it.state != MONITORED}
+        down = {host.name for host in map(Host.parse, map(str, bodies)) if host.state != MONITORED}
         names = [name for name in names if name not in down] or names
     return names[turn % len(names)]
 
 
 def required_target(call: Call, datastore: Datastore) -> Target:
-    """See ``target``; without one, a ``Failure`` says what to set."""
-    if found := target(call, datastore):
-        return found
+    """Return the host that works on a datastore, or raise a ``Failure`` that says what to set."""
+    if host := target(call, datastore):
+        return host
     update = f"echo BRIDGE_LIST=HOST | onedatastore update {datastore.oid} --append"
     if datastore.backend.shares_volumes or datastore.is_backup:
         raise action_error(
@@ -82,12 +85,16 @@ def required_target(call: Call, datastore: Datastore) -> Target:
 
 
 def is_checked(call: Call, datastore: Datastore) -> bool:
+    """Return whether the capacity check is on, by the datastore's template or else oned.conf."""
     own = datastore.template.get("DATASTORE_CAPACITY_CHECK")
     return types.BOOLEAN.read(own, call.config.images.capacity_check)
 
 
 def check_space(call: Call, datastore: Datastore, size_mb: int) -> None:
-    """Refuse an image that does not fit, unless DATASTORE_CAPACITY_CHECK is off."""
+    """Refuse an image that does not fit, unless DATASTORE_CAPACITY_CHECK is off.
+
+    Before refusing, this asks a host for a fresh measurement.
+    """
     if not is_checked(call, datastore) or size_mb <= datastore.available_mb:
         return
     # The last measurement may be minutes old, and a new datastore has none.

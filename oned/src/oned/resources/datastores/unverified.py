@@ -1,7 +1,8 @@
-"""The backups that the zone cannot rely on, because its database has gone back in time.
+"""Tracks the backups that must be verified, because the zone was restored to an earlier state.
 
-A backup is *held* until its datastore is surveyed, and if it differs, until it is reclaimed.
-Nothing extends, merges or deletes it meanwhile. ``oned.resources.backups.chains`` writes the rows.
+A *survey* compares a datastore's files with the backup images. A backup is *held* until then, and
+if it differs, until an administrator has reclaimed it. Nothing extends, merges or deletes it
+meanwhile. ``oned.resources.backups.chains`` writes the rows.
 """
 
 from __future__ import annotations
@@ -39,20 +40,22 @@ DIFFERING = JsonRows("RESTORE_BACKUP_IMAGE_", bool)
 
 
 def load(reader: Reader, datastore: int) -> Awaited | None:
+    """Return the state of a datastore's unfinished survey, or None if it has none."""
     return _AWAITED.get(reader, datastore)
 
 
 def awaited(reader: Reader) -> list[Awaited]:
-    """List the backup datastores that the zone waits for."""
+    """List the unfinished surveys, except those that the zone has stopped waiting for."""
     return [survey for survey in _AWAITED.values(reader) if not survey.is_given_up]
 
 
 def save(draft: Draft, survey: Awaited) -> None:
+    """Store the state of a datastore's unfinished survey."""
     _AWAITED.put(draft, survey.datastore, survey)
 
 
 def survey_new(draft: Draft, datastore: Datastore) -> None:
-    """Survey a backup datastore that a restored zone creates: it may have existed before."""
+    """Request a survey of a new backup datastore if the zone was restored: it may hold backups."""
     if repositories.has_backup_files(datastore) and zone_history.was_rebuilt(
         zone_history.read(draft.call.reader)
     ):

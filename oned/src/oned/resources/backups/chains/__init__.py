@@ -1,13 +1,19 @@
-"""After a new history, makes the zone's backups of VMs those that their datastores hold.
+"""Reconciles the zone's backup images with their datastores, after a restore or rebuild.
 
-opening     holds all backups, and requeues those that were running
-stored      reads what a datastore says about one backup
-assembly    puts such backups together into chains
-comparison  compares those with the zone's images, and stores the differences
-rows        the stored differences
-reclaiming  takes a difference in
+The database may then be older than the backup files. So all backups are *held* (not extended,
+merged or deleted) until a *survey* has listed their datastore. Where files and images differ, a
+*difference* is stored, which an administrator *reclaims*: applies to the images. A *chain* is a
+full backup with its increments. Read the modules in this order:
 
-``datastores.unverified`` says which backups are held, and ``controller.backup_survey`` asks.
+- ``opening``: holds all backups, and requeues those that were running.
+- ``stored``: parses a datastore's metadata of one backup.
+- ``assembly``: links such backups into chains.
+- ``comparison``: compares the chains with the zone's images.
+- ``rows``: stores the differences.
+- ``reclaiming``: applies a difference.
+
+``datastores.unverified`` records which backups are held, and ``controller.backup_survey`` queries
+the datastores.
 """
 
 from oned.resources.backups.chains.opening import begin, give_up

@@ -1,7 +1,9 @@
-"""Puts the backups of one VM together into chains that can be restored.
+"""Links the backups of one VM into chains: a full backup followed by its increments.
 
-Numbers and dates do not say what belongs together: a VM has many chains, and two histories may
-each have continued the same one. Labels do, since each increment names its parent's.
+Numbers and dates do not show what belongs together: a VM has many chains, and a zone may have
+continued the same one both before and after it was restored. So backups are linked by *label*, a
+unique name: each increment records its parent's. A *merge* is a full backup that replaces the
+oldest part of a chain.
 """
 
 from __future__ import annotations
@@ -30,16 +32,17 @@ def assemble(backups: Iterable[Stored]) -> list[list[Stored]]:
 
 
 def _rank(backup: Stored) -> tuple[int, bool, int, str]:
+    """Return the sort key by which the ends of chains are chosen: the highest is tried first."""
     return backup.increment.id, bool(backup.merged_by), backup.increment.date, backup.label
 
 
 def _ending_in(
     last: Stored, unused: Mapping[str, Stored], merges: Mapping[str, Stored]
 ) -> list[Stored]:
-    """Follow the parents back to a full backup. Return nothing if one is missing.
+    """Return the chain from a full backup to ``last``, or [] if a parent is missing.
 
-    A merge stands in for the increment with its number. It comes first even if that increment
-    still exists, because the former leader may have ordered its deletion.
+    A merge replaces the increment with its number. It is preferred even if that increment still
+    exists, because the former leader may have ordered its deletion.
     """
     chain = [last]
     merged = dict[int, Stored]()

@@ -1,4 +1,9 @@
-"""Compares one directory of a backup datastore with the zone's images, and stores what differs."""
+"""Compares one directory of a backup datastore with the zone's images, and stores what differs.
+
+This is part of the *survey* that follows a restore of the zone; until it ends, backups are *held*
+unchanged. A backup's *source* is its ID in the datastore, and its *label* the name by which an
+increment refers to its parent. A *chain* is a full backup with its increments.
+"""
 
 from __future__ import annotations
 
@@ -45,7 +50,7 @@ def directory_of(call: Call, oid: int) -> str:
 
 
 def known_sources(call: Call, directory: Directory) -> set[str]:
-    """Return the backups that the zone lists in a directory.
+    """Return the sources of the backups that the zone's images list in a directory.
 
     Raises:
         Failure: a backup is writing to the directory, so it must be compared later.
@@ -60,14 +65,16 @@ def record(
     labels: Mapping[str, str],
     later: Sequence[Stored],
 ) -> None:
-    """Store how a directory differs, and mark the images that cannot be restored.
+    """Store how a directory differs from the zone's images, and fail those that lack files.
+
+    If anything changes, the counter of VM IDs is raised too, so that no new VM gets these backups.
 
     Args:
-        call: the leader's decision.
-        directory: the one that was listed.
-        known: what ``known_sources`` returned before that.
-        labels: those of all its backups, by source.
-        later: its backups that the zone does not know.
+        call: the leader's call.
+        directory: the directory that was listed.
+        known: the result of ``known_sources`` from before the listing.
+        labels: the label of each backup in the directory, by source.
+        later: the directory's backups that no image lists.
 
     Raises:
         Failure: the zone has changed the directory meanwhile, so it must be listed again.
@@ -99,7 +106,10 @@ def record(
 
 
 def conclude(call: Call, datastore: int, error: str, left: Sequence[Directory]) -> None:
-    """End the survey of a datastore, or record its error and the directories that are ``left``."""
+    """End a datastore's survey if ``error`` is empty. Otherwise store the error.
+
+    ``left`` lists the directories that could not be compared. If they are few, only they stay held.
+    """
     survey = unverified.load(call.reader, datastore)
     if survey is None:
         return
@@ -117,6 +127,10 @@ def conclude(call: Call, datastore: int, error: str, left: Sequence[Directory]) 
 
 
 def _images(call: Call, directory: Directory) -> list[Image]:
+    """Load the backup images whose files are in ``directory``, ordered by ID.
+
+    Raises a transient failure while the directory's VM is being backed up.
+    """
     ids = set(directory.images)
     if directory.name.isdecimal():
         vm = Vm.load(call.reader, int(directory.name))
@@ -134,6 +148,7 @@ def _images(call: Call, directory: Directory) -> list[Image]:
 
 
 def _has_files(image: Image) -> bool:
+    """Return True if the image is a backup with real files, not an unfinished or dummy one."""
     return image.is_backup and bool(image.source) and not backups.is_dummy(image)
 
 
@@ -146,7 +161,11 @@ def _is_of(backup: Stored, oid: int, vm: Vm | None) -> bool:
 def _compare(
     images: Sequence[Image], labels: Mapping[str, str], later: Sequence[Stored]
 ) -> Iterator[Change]:
-    """Yield the changes to the images of one VM, and then its new images, the oldest first."""
+    """Yield the changes that make one VM's images match its backups in the datastore.
+
+    Existing images come first, then the images to add, oldest first. See ``record`` for ``labels``
+    and ``later``.
+    """
     remaining = [backup for image in images for backup in _remaining(image, labels)]
     emptied = {image.oid for image in images} - {backup.image for backup in remaining}
     chains: dict[int, list[Stored]] = {}
@@ -174,7 +193,10 @@ def _compare(
 
 
 def _remaining(image: Image, labels: Mapping[str, str]) -> Iterator[Stored]:
-    """Yield the backups of an image that still exist. A source stands in for a missing label."""
+    """Yield the backups of an image that still exist, that is, whose source is in ``labels``.
+
+    A backup without a label gets its source as its label.
+    """
     parent = ""
     for increment in image.increments or [Increment(0, image.source, image.size, image.regtime)]:
         label = labels.get(increment.source) or increment.source
@@ -184,7 +206,10 @@ def _remaining(image: Image, labels: Mapping[str, str]) -> Iterator[Stored]:
 
 
 def _describe(image: Image, chain: Sequence[Stored]) -> str:
-    """Say what has happened to an image whose files are ``chain``; empty if nothing has."""
+    """Describe how the stored ``chain`` differs from what the image lists; "" if it does not.
+
+    A failed image that matches is described as complete again.
+    """
     listed = backups.chain(image)
     first = chain[0].increment
     last = chain[-1].increment
@@ -200,6 +225,7 @@ def _describe(image: Image, chain: Sequence[Stored]) -> str:
 
 
 def _change(reason: str, image: int, chain: Sequence[Stored]) -> Change:
+    """Build the ``Change`` that gives an image (-1 for a new one) the increments of ``chain``."""
     last = chain[-1]
     is_tracked = last.origin is not None and last.origin.chain != NO_OID and not last.merged_by
     increments = tuple(backup.increment for backup in chain)

@@ -1,4 +1,8 @@
-"""Begins the survey of the backup datastores, and gives one up."""
+"""Begins the survey of the backup datastores, or stops waiting for one of them.
+
+After the zone is restored, the *survey* compares its backup images with the real files. Until then
+the backups are *held*: nothing extends, merges or deletes them.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +24,10 @@ _DATASTORES = loose(Datastore.KIND.table, "SELECT body FROM datastore_pool")
 
 
 def begin(draft: Draft) -> None:
-    """Hold all backups until their datastore is surveyed, and forget an earlier survey."""
+    """Hold all backups until their datastore is surveyed.
+
+    Also deletes the results of an earlier survey, and puts running backups back in the queue.
+    """
     reader = draft.call.reader
     if not draft.call.has(queue.BACKUPS.level):
         return

@@ -1,4 +1,8 @@
-"""Makes a VM's backup images those that the survey has found. It changes no file."""
+"""Updates a VM's backup images to match their datastore, after the zone was restored.
+
+A *difference* lists the changes that the survey of the datastore has found. A VM's *chain* is the
+image that its next incremental backup extends, starting from a *checkpoint*. No file is changed.
+"""
 
 from __future__ import annotations
 
@@ -40,9 +44,10 @@ def preview(call: Call, difference: ChainDifference) -> list[str]:
 
 
 def reclaim(draft: Draft, difference: ChainDifference) -> None:
-    """Update, add and remove the images of a difference, unless that is done already.
+    """Update, add and remove images as a difference says, and delete the difference.
 
-    Quotas are charged without a check: the files exist.
+    The VM's list of backups and its chain are updated too. Does nothing if the difference is no
+    longer stored. Quotas are charged without a check, since the files exist.
 
     Raises:
         Failure: a backup is being restored.
@@ -73,10 +78,10 @@ def reclaim(draft: Draft, difference: ChainDifference) -> None:
 
 
 def relink(draft: Draft, vm: Vm) -> None:
-    """Give a VM from a record the backups, the chain and the job that this zone has for it.
+    """Replace the backup images, chain and job in ``vm`` by those in this zone's database.
 
-    The record's checkpoint may be ahead of the zone's chain. An increment from there would lack
-    the changes in between.
+    This is for a VM that was recovered from the record beside its disks. The record's checkpoint
+    may be ahead of the zone's chain, and an increment from there would lack the changes in between.
     """
     reader = draft.call.reader
     if former := Vm.load(reader, vm.oid):
@@ -90,7 +95,11 @@ def relink(draft: Draft, vm: Vm) -> None:
 
 
 def _owner(call: Call, origin: Origin) -> tuple[User, Group]:
-    """Return the accounts that still have their ID and name. Another may have the ID by now."""
+    """Return the user and group who get a recovered backup.
+
+    The original accounts count only if both ID and name still match, since an ID may have been
+    reused. The fallbacks are oneadmin for the user, and the user's primary group.
+    """
     user = User.load(call.reader, origin.user.oid)
     group = Group.load(call.reader, origin.group.oid)
     if user is None or user.name != origin.user.name:
@@ -99,6 +108,7 @@ def _owner(call: Call, origin: Origin) -> tuple[User, Group]:
 
 
 def _add(draft: Draft, difference: ChainDifference, origin: Origin, date: int) -> Image:
+    """Insert and return the image for a newly found backup, and charge its owner's quotas."""
     user, group = _owner(draft.call, origin)
     datastore = draft.edit(Datastore, difference.datastore)
     image = images.build(difference.vm, datastore, date)
@@ -114,6 +124,7 @@ def _add(draft: Draft, difference: ChainDifference, origin: Origin, date: int) -
 
 
 def _update(draft: Draft, image: Image, change: Change) -> None:
+    """Give an image the increments, size and attributes of ``change``, and make it ready."""
     if change.origin:
         image.backup_disk_ids = set(change.origin.disk_ids)
         for name, value in change.origin.template.items():
@@ -130,9 +141,10 @@ def _update(draft: Draft, image: Image, change: Change) -> None:
 
 
 def _link(draft: Draft, vm: Vm, image: Image, checkpoint: str) -> None:
-    """List an image in its VM, and continue it unless the VM has a newer chain.
+    """Add an image to its VM's backups, and make it the VM's chain if possible.
 
-    A wrong guess is safe: a host that lacks the checkpoint makes a full backup.
+    That needs a checkpoint, incremental mode, no running backup and no newer chain. A wrong guess
+    is safe: a host that lacks the checkpoint makes a full backup.
     """
     vm.backups = replace(vm.backups, images=vm.backups.images | {image.oid})
     running = draft.get(BACKUPS, vm.oid)

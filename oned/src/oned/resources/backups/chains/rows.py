@@ -1,4 +1,8 @@
-"""The stored differences between a VM's backup images and their datastore."""
+"""Stores the differences between a VM's backup images and the files in their datastore.
+
+They are found after a restore of the zone. The affected images are *held* (not extended, merged or
+deleted) until an administrator *reclaims* the difference, which applies it.
+"""
 
 from __future__ import annotations
 
@@ -49,6 +53,7 @@ class ChainDifference(msgspec.Struct, frozen=True):
 
     @property
     def key(self) -> str:
+        """The row's key, which sorts by VM: the VM's ID, the datastore's ID and the directory."""
         return f"{self.vm:010}_{self.datastore}_{self.directory}"
 
 
@@ -67,7 +72,10 @@ def differing_vms(reader: Reader) -> set[int]:
 
 
 def save(draft: Draft, difference: ChainDifference) -> None:
-    """Store a difference in the place of the former one, and hold its images."""
+    """Store a difference, replacing the former one, and hold its images.
+
+    A difference without changes only deletes the former one.
+    """
     delete(draft, difference)
     if difference.changes:
         _ROWS.put(draft, difference.key, difference)
@@ -77,7 +85,7 @@ def save(draft: Draft, difference: ChainDifference) -> None:
 
 
 def delete(draft: Draft, difference: ChainDifference) -> ChainDifference | None:
-    """Delete a difference and release its images. Return it as it was stored, if it still was."""
+    """Delete a difference and release its images. Return the stored version, or None if gone."""
     if current := _ROWS.drafted(draft, difference.key):
         _ROWS.put(draft, current.key, None)
         for change in current.changes:
@@ -87,6 +95,7 @@ def delete(draft: Draft, difference: ChainDifference) -> ChainDifference | None:
 
 @DELETED.of(Datastore)
 def _forget(draft: Draft, datastore: Datastore) -> None:
+    """Delete the differences of a deleted datastore."""
     for difference in differences(draft.call.reader):
         if difference.datastore == datastore.oid:
             delete(draft, difference)

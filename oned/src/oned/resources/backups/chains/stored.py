@@ -1,4 +1,4 @@
-"""Reads what a datastore says about a backup that the zone does not know."""
+"""Parses a datastore's metadata of a backup that is missing from the zone's database."""
 
 from __future__ import annotations
 
@@ -52,8 +52,8 @@ class Stored(NamedTuple):
     """A backup in a datastore.
 
     Attributes:
-        parent: the label of the backup whose changes it holds; empty for a full one.
-        origin: None if the zone knows it, as a part of ``image``.
+        parent: the label of the backup that this increment is based on; empty for a full one.
+        origin: None if the database already lists the backup, as a part of ``image``.
     """
 
     increment: Increment
@@ -64,13 +64,19 @@ class Stored(NamedTuple):
 
     @property
     def merged_by(self) -> str:
-        """The label of the backup whose KEEP_LAST has made this one; empty if none has."""
+        """The label of the backup that caused this one to be merged from older ones, or "".
+
+        Such merges enforce KEEP_LAST.
+        """
         match = LABEL.fullmatch(self.label)
         return self.label.removesuffix(MERGED) if match and match[1] else ""
 
 
 def _accounts(call: Call, vm: Vm, sealed: str) -> tuple[Reference, Reference]:
-    """Return the owner and group from a backup's record, or from its ``vm`` if it has none."""
+    """Return a backup's owner and group, from its encrypted VM record ``sealed``.
+
+    If the record is missing or unreadable, they are taken from ``vm``.
+    """
     user = group = None
     with suppress(envelope.Unreadable):
         record = envelope.unseal(sealing.find_key(call), sealed, subject_of(vm))
@@ -83,7 +89,7 @@ def _accounts(call: Call, vm: Vm, sealed: str) -> tuple[Reference, Reference]:
 
 
 def parse(call: Call, source: str, label: str, details: BackupDetails) -> Stored | None:
-    """Return a backup, or None if it is too damaged to be restored."""
+    """Build a ``Stored`` from a backup's metadata, or return None if it is too damaged to use."""
     files = [match for name in details["files"] if (match := _DISK.fullmatch(name))]
     disk_ids = {int(match[1]) for match in files}
     try:

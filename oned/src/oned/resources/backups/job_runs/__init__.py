@@ -1,6 +1,6 @@
-"""The runs of backup jobs.
+"""The runs of backup jobs. A *run* queues one backup for each of the job's VMs.
 
-members    adds and removes a job's VMs, and queues their backups
-survey     what a job must know about its VMs
-schedules  a job's scheduled actions
+- ``members``: adds and removes a job's VMs, and queues their backups. Begin here.
+- ``survey``: reads the owner, state and job of many VMs cheaply.
+- ``schedules``: the scheduled actions that start runs.
 """

@@ -1,4 +1,4 @@
-"""The VMs of a backup job, and its runs."""
+"""Adds and removes the VMs of a backup job, and queues or cancels their backups."""
 
 from __future__ import annotations
 
@@ -25,7 +25,10 @@ from oned.template import Template
 
 
 def follow(draft: Draft, job: BackupJob, former: Template) -> None:
-    """Add and remove VMs after a change of the template, if the caller may use what it names."""
+    """Add and remove the job's VMs by comparing its template with the ``former`` one.
+
+    Refuses a new VM or datastore on which the caller lacks rights.
+    """
     call = draft.call
     before = set(VMS.read(former.get("BACKUP_VMS"), ()))
     after = set(job.vms)
@@ -39,29 +42,36 @@ def leave(draft: Draft, job: BackupJob, vms: Collection[int]) -> None:
     """Take VMs out of a job. Their backups that have begun continue."""
     for oid in sorted(vms):
         rows.leave(draft, job, oid)
-    found = survey.members(draft.call, job, vms)
-    moves.request(draft, {oid: it.size for oid, it in found.items() if it.job == job.oid}, -1)
+    members = survey.members(draft.call, job, vms)
+    moves.request(draft, {oid: vm.size for oid, vm in members.items() if vm.job == job.oid}, -1)
 
 
 def run(draft: Draft, job: BackupJob) -> None:
-    """Queue the backups of all VMs. Those that have ended leave the job."""
+    """Start a run: queue a backup of each of the job's VMs. Refuse if a run is in progress.
+
+    Terminated VMs are removed from the job.
+    """
     if job.is_running:
         raise action_error("Unable to execute Backup Job, pending backups in progress")
-    found = survey.members(draft.call, job, job.vms)
-    if ended := {oid for oid, it in found.items() if it.has_ended}:
+    members = survey.members(draft.call, job, job.vms)
+    if ended := {oid for oid, vm in members.items() if vm.has_ended}:
         leave(draft, job, ended)
-        job.template.set("BACKUP_VMS", VMS.format(tuple(it for it in job.vms if it not in ended)))
+        job.template.set(
+            "BACKUP_VMS", VMS.format(tuple(oid for oid in job.vms if oid not in ended))
+        )
     job.updated_vms = set()
     job.last_backup_time = draft.call.now
-    _enqueue(draft, job, job.vms, found)
+    _enqueue(draft, job, job.vms, members)
 
 
 def retry(draft: Draft, job: BackupJob) -> None:
+    """Queue the backups of those VMs again that have failed in the job's last run."""
     failed = [oid for oid in job.vms if oid in job.error_vms]
     _enqueue(draft, job, failed, survey.members(draft.call, job, failed))
 
 
 def cancel(draft: Draft, job: BackupJob) -> None:
+    """Cancel the job's queued and running backups."""
     for oid in sorted(job.outdated_vms | job.backing_up_vms):
         if (backup := draft.get(BACKUPS, oid)) and backup.job == job.oid:
             backup_queue.cancel(draft, backup)
@@ -70,22 +80,29 @@ def cancel(draft: Draft, job: BackupJob) -> None:
 
 
 def _join(draft: Draft, job: BackupJob, vms: set[int]) -> None:
+    """Assign VMs to a job. Refuse one that the caller may not manage, or that another job has.
+
+    Only the job's owner and administrators may name VMs that do not exist yet.
+    """
     call = draft.call
-    found = survey.members(call, job, vms)
+    members = survey.members(call, job, vms)
     # Clients create jobs before their VMs. Each run checks the rights of the job's owner.
-    if (absent := vms - found.keys()) and call.caller.uid != job.uid and not call.caller.is_admin:
+    if (absent := vms - members.keys()) and call.caller.uid != job.uid and not call.caller.is_admin:
         raise not_found(Vm.KIND.word, min(absent))
 
     @cache
     def keeps(oid: int) -> Callable[[Member], bool]:
-        """A job does not keep a VM from another if it does not list it, or may not back it up."""
+        """Return a predicate that tells whether job ``oid`` still has a claim on a VM.
+
+        It has one if it lists the VM, and its owner may manage the VM.
+        """
         if (other := BackupJob.load(call.reader, oid)) is None:
             return lambda _member: False
         listed = set(other.vms)
         refusal_of = _refusals(call, other.uid, other.egid)
         return lambda member: member.header.oid in listed and not refusal_of(member)
 
-    for oid, member in found.items():
+    for oid, member in members.items():
         if refusal := member.refusal(call, call.caller):
             raise refusal
         if member.job not in (-1, job.oid) and keeps(member.job)(member):
@@ -93,12 +110,16 @@ def _join(draft: Draft, job: BackupJob, vms: set[int]) -> None:
                 f"Unable to add VM {oid} to Backup Job {job.oid}. It's already in Backup Job"
                 f" {member.job}"
             )
-    moves.request(draft, {oid: it.size for oid, it in found.items()}, job.oid)
+    moves.request(draft, {oid: vm.size for oid, vm in members.items()}, job.oid)
 
 
 def _enqueue(
     draft: Draft, job: BackupJob, vms: Collection[int], found: Mapping[int, Member]
 ) -> None:
+    """Queue a backup for each of ``vms``, which ``found`` describes.
+
+    The job's errors are replaced by those of the VMs that cannot be queued.
+    """
     call = draft.call
     egid = callers.group_for(draft.call, job)
     if is_narrowed := egid != job.egid:
@@ -112,7 +133,8 @@ def _enqueue(
     for oid in vms:
         if (member := found.get(oid)) is None:
             errors[oid] = not_found(Vm.KIND.word, oid).text
-        # Nobody else can use the place of a VM in this job. Its turn shows the refusal on the VM.
+        # A VM of this job is queued without a check, since that blocks nobody else. If rights are
+        # missing, the error appears on the VM when its backup starts.
         elif (is_narrowed or member.job != job.oid) and (refusal := refusal_of(member)):
             errors[oid] = refusal.text
         elif draft.get(BACKUPS, oid):
@@ -125,7 +147,7 @@ def _enqueue(
 
 
 def _refusals(call: Call, uid: int, egid: int) -> Callable[[Member], Failure | None]:
-    """Return a function that says why a job's owner may not manage a VM."""
+    """Return a function that gives the ``Failure`` if ``uid`` may not manage a VM, else None."""
     try:
         owner = callers.caller(call, uid, egid)
     except Failure as failure:
@@ -135,11 +157,16 @@ def _refusals(call: Call, uid: int, egid: int) -> Callable[[Member], Failure | N
 
 
 def _check_datastore(call: Call, job: BackupJob) -> None:
-    if found := Datastore.load(call.reader, _datastore(job)):
-        call.authorize(needs(Right.USE, found, Datastore.KIND))
-        if not found.is_backup:
+    """Refuse the job's datastore if it is not for backups, or the caller may not use it.
+
+    A datastore that does not exist is accepted.
+    """
+    if datastore := Datastore.load(call.reader, _datastore(job)):
+        call.authorize(needs(Right.USE, datastore, Datastore.KIND))
+        if not datastore.is_backup:
             raise action_error("DATASTORE_ID: Datastore needs to be of type BACKUP")
 
 
 def _datastore(job: BackupJob) -> int:
+    """Return the job's DATASTORE_ID, or -1."""
     return DATASTORE_ID.read(job.template.get("DATASTORE_ID"), -1)

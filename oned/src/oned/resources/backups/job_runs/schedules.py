@@ -17,7 +17,10 @@ from oned.resources.vms.schedules.model import JOB_SCHEDULES, SCHEDULES, Schedul
 
 
 def allocate(draft: Draft, job: BackupJob) -> ScheduledAction:
-    """Return an empty action for ``write``. At the limit, it replaces the oldest finished one."""
+    """Return an empty action with a new ID, to pass to ``write``.
+
+    If the job has ``ACTIONS_MAX`` actions, deletes the oldest finished one, or refuses if none is.
+    """
     if len(job.sched_actions) >= ACTIONS_MAX:
         finished = [it for it in draft.find(JOB_SCHEDULES, vm=job.oid) if not it.is_pending]
         if not finished:
@@ -27,13 +30,17 @@ def allocate(draft: Draft, job: BackupJob) -> ScheduledAction:
 
 
 def find(draft: Draft, job: BackupJob, sched_id: int) -> ScheduledAction:
-    if (found := draft.get(JOB_SCHEDULES, job.oid, sched_id)) is None:
+    """Return one of the job's scheduled actions. Refuse if it does not exist."""
+    if (action := draft.get(JOB_SCHEDULES, job.oid, sched_id)) is None:
         raise internal_error(f"{NAME} with id = {sched_id} doesn't exist")
-    return found
+    return action
 
 
 def write(draft: Draft, job: BackupJob, old: ScheduledAction, vector: Mapping[str, str]) -> int:
-    """Store an action with the vector's items. A relative TIME counts from now."""
+    """Store ``old``, updated with the vector's items, in the job. Return the action's ID.
+
+    A relative TIME counts from now.
+    """
     if vector.get("ACTION", "").strip().lower() not in ("", BACKUP):
         raise internal_error(f"The ACTION of a backup job is always {BACKUP}")
     now = draft.call.now
@@ -44,18 +51,23 @@ def write(draft: Draft, job: BackupJob, old: ScheduledAction, vector: Mapping[st
 
 
 def delete(draft: Draft, job: BackupJob, *ids: int) -> None:
-    for each in sorted(ids):
-        job.sched_actions.discard(each)
-        draft.delete(JOB_SCHEDULES, job.oid, each)
+    """Delete the job's scheduled actions with these IDs."""
+    for sched_id in sorted(ids):
+        job.sched_actions.discard(sched_id)
+        draft.delete(JOB_SCHEDULES, job.oid, sched_id)
 
 
 def to_xml(call: Call, oid: int) -> str:
+    """Return the XML of the scheduled actions of job ``oid``."""
     actions = JOB_SCHEDULES.find(call.reader, vm=oid)
     return "".join(each.to_xml(BackupJob.KIND.root) for each in actions)
 
 
 def run_due(call: Call, oid: int) -> None:
-    """Start one run for all due actions. While the last run continues, they stay due."""
+    """Start one run of job ``oid`` if any action is due, and advance those actions.
+
+    Expired actions are skipped. While the last run continues, the others stay due, with a message.
+    """
     actions = JOB_SCHEDULES.find(call.reader, vm=oid)
     now = timing.latest_now(call)
     if not (due := [each for each in actions if each.is_due(now)]):

@@ -1,4 +1,4 @@
-"""What a job must know about up to 1,024 VMs, read without parsing their bodies."""
+"""Reads the owner, state and job of up to 1,024 VMs for a backup job, without parsing XML."""
 
 from __future__ import annotations
 
@@ -20,7 +20,8 @@ from oned.model.vm_states import State
 from oned.resources.vm_sets.backupjobs.model import BackupJob
 from oned.resources.vms.model import Vm
 
-# Untracked, or a job would wait for all its VMs to rest. Each backup checks its rights again.
+# This query ignores uncommitted changes, or a job would have to wait until none of its VMs is
+# changing. Each backup checks its rights again.
 _MEMBERS = rows.loose(
     Vm.KIND.table,
     """SELECT oid, uid, gid, state, m.job, body FROM vm_pool
@@ -47,14 +48,17 @@ class Member(NamedTuple):
     size: int
 
     def refusal(self, call: Call, caller: Caller) -> Failure | None:
-        """Return why a user may not manage it."""
+        """Return the failure if ``caller`` may not manage this VM, or None."""
         wanted = access.needs(Right.MANAGE, self.header, Vm.KIND)
         reason = access.refusal(caller, wanted, call.rules)
         return unauthorized(caller.uid, reason) if reason else None
 
 
 def members(call: Call, job: BackupJob, oids: Collection[int]) -> dict[int, Member]:
-    """Describe those that exist. After a pause, this begins again if the job has changed."""
+    """Return a ``Member`` for each of the VMs ``oids`` that exists, by ID.
+
+    The reading may pause, and starts over if the job has changed meanwhile.
+    """
     if not oids:
         return {}
     wanted = tuple(sorted(oids))
@@ -63,10 +67,11 @@ def members(call: Call, job: BackupJob, oids: Collection[int]) -> dict[int, Memb
 
 
 def _read(oids: tuple[int, ...], call: Call) -> Steps[dict[int, Member]]:
+    """Query the VMs in batches, yielding each one's cost, and return their ``Member`` by ID."""
     described = {}
     for start in range(0, len(oids), _VMS_A_QUERY):
-        found: list[Any] = call.reader.rows(*_MEMBERS(str([*oids[start : start + _VMS_A_QUERY]])))
-        for oid, uid, gid, state, moved, body in found:
+        vm_rows: list[Any] = call.reader.rows(*_MEMBERS(str([*oids[start : start + _VMS_A_QUERY]])))
+        for oid, uid, gid, state, moved, body in vm_rows:
             (mode,), size = _PERMISSIONS.read(body), len(body)
             job = _JOB.number(body) if moved is None else moved
             described[oid] = Member(Header(oid, uid, gid, mode), state == _DONE, job, size)
