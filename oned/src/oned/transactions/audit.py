@@ -102,11 +102,11 @@ class Audit:
     def login(
         self, name: str, address: str, *, via: str, way: str = "password", error: str = ""
     ) -> None:
-        """Record the outcome of a login.
+        """Record the outcome of a login as a note, subject to a rate limit.
 
         Args:
-            name: the user's, as it was given. Only that of an existing user is recorded.
-            address: the client's.
+            name: the user name that the client sent. It is recorded only if the user exists.
+            address: the client's address.
             via: where the user logs in, such as "console".
             way: what was checked, such as "totp" or "oidc".
             error: empty after a success; otherwise a constant in capitals, such as "WRONG_CODE".
@@ -127,7 +127,7 @@ class Audit:
     def refusal(
         self, caller: Caller, method: Method, arguments: Sequence[Any], failure: Failure
     ) -> None:
-        """Record a refused write, or a read that lacked a right. Other failures refuse nothing."""
+        """Record a refused write, or a read that lacked a right. Ignore all other failures."""
         if failure.kind is FailureKind.REFUSED and (
             method.writes or failure.code is Code.AUTHORIZATION
         ):
@@ -144,7 +144,11 @@ class Audit:
             self._keep(caller, method, arguments, error)
 
     def count_omitted(self) -> None:
-        """Say how many notes were left out, once their window has ended."""
+        """Create notes that state how many other notes were left out.
+
+        This covers the notes that exceeded a rate limit, once its time window has ended, and those
+        that did not fit into the queue, once it has room again.
+        """
         for source, count in self._rates.advance(self._sources.now()).items():
             caller = replace(
                 _STRANGER, uid=source.uid, gid=source.gid, uname=source.name, address=source.address
@@ -186,7 +190,11 @@ class Audit:
 
 
 def _default_event(call: Call, method: Method) -> AuditEvent | None:
-    """Of the leader's own decisions, only those about accounts have a record by default."""
+    """Return the audit event of a call whose handler set none; None if it needs no record.
+
+    All of a user's changes are recorded, except ``REPORT``. The leader's own are recorded only if
+    they run an API method, or change accounts other than by copying another zone's rows.
+    """
     if call.author is not SERVER:
         return None if method.name == REPORT else AuditEvent(call.author)
     if not call.replicates and describing.changes_accounts(call.changes):

@@ -1,4 +1,8 @@
-"""Keeps the audit trail within its age and size. The leader does this in short steps."""
+"""Deletes audit records that exceed the configured age or total size.
+
+The leader does this in small batches. Sizes are counted by *share*: a group, a user, and whether
+the records are notes, which describe calls that changed nothing.
+"""
 
 from __future__ import annotations
 
@@ -19,13 +23,13 @@ from oned.transactions.changes import Changes
 STEP_RECORDS = 2000
 PAUSE_SECONDS = 0.005
 AGE_SECONDS = 3600
-"""How often old records are looked for."""
+"""The interval between searches for expired records."""
 
 FILL = 0.9
 """A full trail is trimmed to this part of its size, so that it is not searched all the time."""
 
 ROW_BYTES = 32
-"""What a record takes besides its two texts."""
+"""The estimated size of a record without its two text columns."""
 
 _ROWS = (
     "SELECT id, time, group_id, caller_id, is_note,"
@@ -36,7 +40,7 @@ _DELETE = rows.loose(RECORDS.name, "DELETE FROM audit_records WHERE id BETWEEN ?
 
 
 class Trimmer:
-    """Knows how much each share has. Replace it after an error, or a change of the leader."""
+    """Counts the bytes of each share. Create a new instance after an error or a leader change."""
 
     def __init__(self, changes: Changes) -> None:
         self._changes = changes
@@ -46,40 +50,44 @@ class Trimmer:
         self._aged_at: float | None = None
 
     async def trim(self, logged: int) -> None:
-        """Delete what is too much or too old, among the records before the ID ``logged``.
+        """Delete expired and excess records, among those with an ID below ``logged``.
 
-        The last record always stays, since the next one's ID follows from it.
+        The last record always stays, because the next record's ID is derived from it.
         """
         services = self._services
-        async for step in self._steps(self._counted, logged):
-            for _, _, *share, size in step:
+        async for batch in self._steps(self._counted, logged):
+            for _, _, *share, size in batch:
                 self._used[tuple(share)] += size
         self._counted = logged
         settings = services.config.audit
         now = services.sources.now()
-        room = settings.size_mb << 20
+        size_limit = settings.size_mb << 20
         oldest = 0
         excess = Counter[Share]()
-        if self._used.total() > room:
-            excess = shares.excess(self._used, int(room * FILL))
+        if self._used.total() > size_limit:
+            excess = shares.excess(self._used, int(size_limit * FILL))
         is_due = self._aged_at is None or now >= self._aged_at + AGE_SECONDS
         if is_due and settings.days and services.sources.is_sure():
             leaps = self._changes.read(Leaps)
             self._aged_at = now
             oldest = leaps.recorded(services.now() - settings.days * 86400)
         if excess or oldest:
-            async for step in self._steps(0, logged - 1):
-                if ranges := self._choose(step, excess, oldest):
+            async for batch in self._steps(0, logged - 1):
+                if ranges := self._choose(batch, excess, oldest):
                     await self._changes.decide(trim_audit, ranges)
                 if not (excess or oldest):
                     break
             self._used = +self._used
 
-    def _choose(self, step: list[Any], excess: Counter[Share], oldest: int) -> list[list[int]]:
-        """Return the ranges of IDs to delete, and take their sizes off the accounts."""
+    def _choose(self, batch: list[Any], excess: Counter[Share], oldest: int) -> list[list[int]]:
+        """Return the inclusive ID ranges of the records in a batch that are to be deleted.
+
+        These are the records from before the time ``oldest``, and those whose share has bytes in
+        ``excess``. Their sizes are subtracted from ``excess`` and from the counted usage.
+        """
         ranges: list[list[int]] = []
         is_adjacent = False
-        for number, time, gid, uid, is_note, size in step:
+        for number, time, gid, uid, is_note, size in batch:
             share = gid, uid, is_note
             if time >= oldest and share not in excess:
                 is_adjacent = False
@@ -94,12 +102,17 @@ class Trimmer:
         return ranges
 
     async def _steps(self, after: int, last: int) -> AsyncIterator[list[Any]]:
+        """Yield the records with ``after < id <= last`` in batches, and sleep after each batch.
+
+        A record is given as (ID, time, group ID, caller ID, is_note, size in bytes).
+        """
         database = self._services.database
-        while step := database.reader.rows(_ROWS, (ROW_BYTES, after, last, STEP_RECORDS)):
-            yield step
-            after = int(step[-1][0] or 0)
+        while batch := database.reader.rows(_ROWS, (ROW_BYTES, after, last, STEP_RECORDS)):
+            yield batch
+            after = int(batch[-1][0] or 0)
             await asyncio.sleep(PAUSE_SECONDS)
 
 
 def trim_audit(call: Call, ranges: list[list[int]]) -> None:
-    Draft(call).commit(*[_DELETE(*each) for each in ranges])
+    """Set the call's change to delete the audit records in these inclusive ID ranges."""
+    Draft(call).commit(*[_DELETE(*id_range) for id_range in ranges])

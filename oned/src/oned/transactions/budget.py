@@ -1,4 +1,7 @@
-"""A memory budget that is divided as ``shares`` says. Requests that do not fit wait."""
+"""A memory budget with limits for each user and group (see ``shares``).
+
+Requests that do not fit wait until others release their bytes.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +35,7 @@ class Budget:
         self._waiting: deque[_Waiting] = deque()
 
     def try_take(self, caller: Hashable, size: int) -> bool:
-        """Take ``size`` bytes if they are free; give them back with ``give``."""
+        """Reserve ``size`` bytes and return True if they are free. Release them with ``give``."""
         size = min(size, self._each)
         if self._shares.refusal(caller, size):
             return False
@@ -62,12 +65,13 @@ class Budget:
         self._grant()
 
     def _grant(self) -> None:
-        still: deque[_Waiting] = deque()
+        """Reserve bytes for each waiting request that now fits, and wake its caller."""
+        still_waiting: deque[_Waiting] = deque()
         for waiting in self._waiting:
             if waiting.granted.cancelled():
                 continue
             if self.try_take(waiting.caller, waiting.size):
                 waiting.granted.set_result(None)
             else:
-                still.append(waiting)
-        self._waiting = still
+                still_waiting.append(waiting)
+        self._waiting = still_waiting

@@ -1,8 +1,9 @@
 """The write path: read, decide, replicate, answer.
 
-A decision is valid only if no row that it read has a pending change. Otherwise the call waits for
-that change and is decided again. Nothing is awaited between the last read and queueing the change,
-so the reads are still current when it is applied.
+A *decision* is one run of a method's handler. Its *change* is the SQL statements that it wants
+replicated. A decision is valid only if no row that it read has a pending change. Otherwise the call
+waits for that change and is decided again. Nothing is awaited between the last read and queueing
+the change, so the reads are still current when it is applied.
 """
 
 from __future__ import annotations
@@ -56,13 +57,16 @@ P = ParamSpec("P")
 T = TypeVar("T")
 
 ROUNDS_MAX = 100
-"""How often a call is decided before it is refused as busy."""
+"""The most attempts to decide one call. After that it is refused as busy."""
 
 ASKING_SECONDS = 25.0
 """How long a call waits for a restored zone to find out whether it is active."""
 
 HELD_SECONDS = 8.0
-"""The same for ``Changes.is_held``. A follower that forwards the call gives up after 10 seconds."""
+"""How long a call waits while ``Changes.is_held``.
+
+A follower that forwards the call gives up after 10 seconds.
+"""
 
 _POLL_SECONDS = 0.05
 
@@ -76,7 +80,7 @@ _Change = tuple[asyncio.Future[None], asyncio.Future[None]]
 """The outcome of a change, and the future on which its call waits for that."""
 
 _HARMLESS = (activation.SURVEY, standby.ARCHIVE_QUERY)
-"""The queries of a zone that is not active."""
+"""The only host queries that a zone may send while it is not active."""
 
 
 class Decision(Struct, frozen=True):
@@ -112,6 +116,7 @@ class _Queued(Struct, frozen=True):
 
 
 async def _ask_without_driver(target: Target, _query: Query, _uid: int) -> Result:
+    """Fail every host query. This is the default of ``Changes.ask``."""
     return Result(outcome="failed", message=f"this server has no driver {target.driver}")
 
 
@@ -141,16 +146,20 @@ class Changes:
         self._ids: dict[str, int] = {}
 
     def read(self, look: Callable[Concatenate[Call, P], T], *args: P.args, **kwargs: P.kwargs) -> T:
-        """Run a read-only function on the current tables."""
+        """Call ``look`` with a read-only ``Call`` on the current tables, and return its result."""
         call = self.services.call(look.__name__, SERVER, Current(self.services))
         return look(call, *args, **kwargs)
 
     async def decide(
         self, decision: Callable[Concatenate[Call, P], None], *args: P.args, **kwargs: P.kwargs
     ) -> None:
-        """Run one of the server's own decisions like an API call: see ``carry_out``."""
+        """Run one of the server's own decisions, and wait until its change is applied.
+
+        It is retried, and can fail, like an API call: see ``carry_out``.
+        """
 
         def handler(call: Call) -> str:
+            """Run the decision with its arguments, and return an empty answer."""
             decision(call, *args, **kwargs)
             return ""
 
@@ -217,7 +226,14 @@ class Changes:
         return with_warnings(response, queued.warnings) if queued.warnings else response
 
     async def _wait_while_asking(self, method: Method) -> None:
-        """Wait until a restored zone knows its phase, so that calls run, and run their hooks."""
+        """Wait, up to a timeout, while the zone checks whether it may accept changes.
+
+        The call and its hooks can then run normally, if the zone turns out to be active.
+        ``one.zone.*`` methods never wait.
+
+        Raises:
+            Failure: ``is_held`` was set, and the check has not ended in time.
+        """
         if method.name.startswith("one.zone."):  # servers may be added meanwhile
             return
         was_held = self.is_held
@@ -229,12 +245,17 @@ class Changes:
             raise transient("Nothing was changed: the zone is checking for lost changes, try again")
 
     def _is_asking(self) -> bool:
+        """Return True while the zone checks for lost changes, or whether it copies a live zone."""
         return self.is_held or self.services.zone.value.phase is activation.Phase.ASKING
 
     async def _report_forwarded(
         self, method: Method, arguments: list[Any], caller: Caller, error: Failure
     ) -> None:
-        """Report a shared write that has failed. One of unknown outcome may have its record."""
+        """Tell hooks and subscribers that a write forwarded to the master zone has failed.
+
+        This applies only if the federation's log carries the events of calls. An unknown outcome is
+        not reported, because the call may have succeeded, and its event may be in that log.
+        """
         if error.kind is FailureKind.UNKNOWN or not self.outbox.wants(method.name):
             return
         if shared_calls.are_carried(self.services.membership):
@@ -245,7 +266,10 @@ class Changes:
             await self.report(request.failed(self.outbox.view(), error), caller)
 
     async def report(self, event: CallEvent, caller: Caller) -> None:
-        """Publish a call that changed nothing. The leader queues its hooks in a separate entry."""
+        """Publish the event of a call that changed nothing, and try to queue its hooks' jobs.
+
+        The jobs get a log entry of their own, which only the leader can write.
+        """
         self.outbox.publish(event)
         if caller.zone_id >= 0 and shared_calls.are_carried(self.services.membership):
             return  # The zone that has forwarded the call runs its own hooks.
@@ -262,7 +286,17 @@ class Changes:
         authenticate: Callable[[], Caller],
         request: Request | None,
     ) -> _Queued:
-        """Decide until nothing conflicts, and queue the change."""
+        """Repeat the decision until it has nothing to wait for, then propose its change.
+
+        Templates in ``arguments`` are replaced by their parsed form. The session is authenticated
+        again after each wait.
+
+        Returns:
+            The call's answer, and the futures on which to wait for the change, if there is one.
+
+        Raises:
+            Failure, TemplateError, ProposalError: the call was refused, and nothing was proposed.
+        """
         self._refuse_if_stalled(method, caller)
         replies: dict[str, Result] = {}
         hold = Hold(self._pending, self._write_budget, self._throttle, caller)
@@ -318,7 +352,10 @@ class Changes:
         )
 
     def _refuse_if_stalled(self, method: Method, caller: Caller) -> None:
-        """Raise ``Failure`` instead of letting clients' calls pile up behind disks that hang."""
+        """Raise a transient ``Failure`` for a client's call while the servers' disks hang.
+
+        Otherwise the calls would pile up. A leadership transfer is still allowed.
+        """
         is_client = caller is not SERVER and method.name != "one.zone.transferleader"
         if is_client and self.services.database.status().is_stalled:
             raise transient(
@@ -328,7 +365,11 @@ class Changes:
     def _hot_row(
         self, method: Method, arguments: list[Any], caller: Caller, hold: Hold
     ) -> Key | None:
-        """Return the row for which similar calls queue: deciding now would be wasted."""
+        """Return the row for which similar calls are queued, or None to decide immediately.
+
+        Joining that queue first saves a decision that would probably conflict. The result is None
+        for the server's own calls, and for a call that has already waited for a row.
+        """
         if not self._pending.has_queues or hold.ticket != NO_TICKET or caller is SERVER:
             return None
         return self._pending.likely_conflict(_conflict_group(method, arguments, caller))
@@ -344,7 +385,14 @@ class Changes:
         request: Request | None,
         long_work: LongWork,
     ) -> Decision | Key | NeedsHostQuery | Bulky | Unfinished:
-        """Run the handler once. Return its decision, or the reason to wait and retry."""
+        """Run the handler once. Return its decision, or the reason to wait and retry.
+
+        The change is extended by its federation log record, hook jobs and audit record. A handler's
+        refusal is returned in ``Decision.error``. A ``Key`` names the row to wait for.
+
+        Raises:
+            NotLeader: this server no longer leads.
+        """
         services = self.services
         database = self.services.database
         if not database.leads():
@@ -395,7 +443,12 @@ class Changes:
         return Decision(call, term, answer, size, event=event, unstored=unstored)
 
     def _propose(self, decision: Decision) -> _Change | None:
-        """Queue the change of a decision, if it has one.
+        """Propose a decision's change to Raft, and mark the rows that it writes as pending.
+
+        The allocated IDs are remembered, and the change counts toward the throttle.
+
+        Returns:
+            The change's outcome and a future to wait on, or None if the decision changes nothing.
 
         Raises:
             Failure, TemplateError, ProposalError: the decision failed, or cannot be proposed now.
@@ -411,7 +464,7 @@ class Changes:
         self._ids |= call.ids
         self._throttle.record(call.caller, decision.size)
         # Not a set: waiters wake in this order, which must be deterministic.
-        touched = {key: None for each in call.changes for key in rows.written(each)}
+        touched = {key: None for statement in call.changes for key in rows.written(statement)}
         ended = self._pending.touch(touched, change)
         if call.membership is not membership.ALONE or call.replicates:
             if any(key in touched for key in _OF_FEDERATION):
@@ -420,8 +473,11 @@ class Changes:
 
 
 def _checked_size(call: Call, facts: TrackedReader) -> int:
-    """Return the characters of a change. What a slave copies has passed the master's limits."""
-    size = sum([characters(each.parameters) for each in call.changes])
+    """Return the size of the call's change in characters. Raise ``Failure`` if it is too large.
+
+    Rows that a slave zone copies are exempt, because they have passed the master's limits.
+    """
+    size = sum([characters(statement.parameters) for statement in call.changes])
     if size > CHANGE_MAX and not call.replicates and size > (limit := change_limit(facts.sizes())):
         raise internal_error(
             f"Nothing was changed: a change has {limit >> 20} MiB at most. Replace the"
@@ -431,15 +487,18 @@ def _checked_size(call: Call, facts: TrackedReader) -> int:
 
 
 def _add_record(call: Call, event: CallEvent | None) -> int:
-    """Extend a change by its record in the federation's log, and return the record's size."""
+    """Append the federation log's record, if one is needed, to ``call.changes``.
+
+    Return the number of characters added.
+    """
     # No hook can take a longer event as its argument, and a cut one is still too long.
     added = shared.record(call, event.info[:ARGUMENTS_MAX] if event else "")
     call.changes += tuple(added)
-    return sum(characters(each.parameters) for each in added)
+    return sum(characters(statement.parameters) for statement in added)
 
 
 def check_zone(services: TransactionServices, method: Method, zone: ZoneState) -> None:
-    """Refuse a method that a disabled or read-only zone does not run."""
+    """Raise ``Failure`` if the zone is disabled or read-only, and that forbids ``method``."""
     if zone.is_disabled and not method.when_disabled:
         raise zone_disabled()
     if zone.is_read_only and method.name not in standby.ALLOWED:
@@ -447,12 +506,15 @@ def check_zone(services: TransactionServices, method: Method, zone: ZoneState) -
 
 
 def check_orders(call: Call, phase: activation.Phase) -> None:
-    """Refuse a change that contains orders for a host, unless the zone is active."""
+    """Raise ``Failure`` if a user's change writes orders for hosts while the zone is not active."""
     is_early = phase is not activation.Phase.ACTIVE and call.caller is not SERVER
-    if is_early and any(Key(orders.TABLE) in rows.written(each) for each in call.changes):
+    if is_early and any(Key(orders.TABLE) in rows.written(statement) for statement in call.changes):
         raise activation.refusal(call.reader)
 
 
 def _conflict_group(method: Method, arguments: list[Any], caller: Caller) -> Hashable:
-    """Group the calls that probably need the same rows: same method, user and object ids."""
+    """Return a key shared by calls that probably need the same rows.
+
+    It consists of the method, the user and the integer arguments, which include object IDs.
+    """
     return method.name, caller.uid, *[each for each in arguments if isinstance(each, int)]

@@ -23,19 +23,21 @@ class ReplicatedDatabase(Protocol):
 
     @property
     def is_removed(self) -> bool:
-        """Whether this server knows that it was removed from its zone: its tables are frozen."""
+        """Whether this server has learned of its removal from the zone, which freezes its
+        tables.
+        """
         ...
 
     def status(self) -> RaftStatus: ...
 
     def serves(self) -> bool:
-        """Like ``status().serving``, but cheaper."""
+        """Return True if this server is ready for calls. Cheaper than ``status().serving``."""
         ...
 
     def leads(self, *, is_confirmed: bool = False) -> bool:
-        """Whether this server leads and serves. Cheaper than ``status``.
+        """Return True if this server is the leader and ready for calls. Cheaper than ``status``.
 
-        With ``is_confirmed``, also whether ``read_barrier`` would return at once.
+        With ``is_confirmed``, also require that ``read_barrier`` would return without waiting.
         """
         ...
 
@@ -43,7 +45,7 @@ class ReplicatedDatabase(Protocol):
     def term(self) -> Term: ...
 
     def configuration(self) -> Configuration:
-        """The latest configuration in the log, committed or not."""
+        """Return the latest Raft member set in the log, committed or not."""
         ...
 
     def table_version(self, table: str, *others: str) -> int:
@@ -67,9 +69,9 @@ class ReplicatedDatabase(Protocol):
         ...
 
     async def wait_until_mirrored(self) -> None:
-        """Return once a healthy copy in MySQL has what is applied here. This never fails.
+        """Wait until the MySQL mirror, if there is a healthy one, has all changes applied here.
 
-        ``propose`` and ``read_barrier`` include this wait.
+        This never fails. ``propose`` and ``read_barrier`` include this wait.
         """
         ...
 
@@ -101,7 +103,7 @@ class ReplicatedDatabase(Protocol):
         ...
 
     def successor(self) -> ServerId | None:
-        """Return the best transfer target; None if there is none or this server does not lead."""
+        """Return the best server to take over leadership; None if none can, or on a non-leader."""
         ...
 
     def follower(self, server_id: ServerId) -> Follower | None:
@@ -113,7 +115,10 @@ class ReplicatedDatabase(Protocol):
         ...
 
     def level_change(self) -> asyncio.Future[None] | None:
-        """Return the level change in progress, if any. Writes must wait for it."""
+        """Return a future for the change of the zone's level that is in progress, or None.
+
+        Writes must wait for it.
+        """
         ...
 
     def overview(self) -> Overview:

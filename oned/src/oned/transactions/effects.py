@@ -30,11 +30,16 @@ class PassToNewLeader(Exception):
 
 
 async def _join_without_port(_effect: JoinFederation) -> int:
+    """Refuse to join a federation. This is the default of ``Effects.join``."""
     raise action_error("This server has no port for federation")
 
 
 class Effects:
-    """``join`` is set by the federation's port."""
+    """Runs side effects on this server.
+
+    Attributes:
+        join: joins a federation, and returns the zone's new ID. The federation's port sets it.
+    """
 
     def __init__(self, database: ReplicatedDatabase, now: Callable[[], float]) -> None:
         self.join: Callable[[JoinFederation], Awaitable[int]] = _join_without_port
@@ -78,7 +83,12 @@ class Effects:
         return None
 
     async def _new_leader(self, target: ServerId, *, any_will_do: bool) -> int:
-        """Wait for the new leader after a transfer, and return its id."""
+        """Wait for the new leader after a transfer, and return its ID.
+
+        Raises:
+            Failure: no leader is known in time, or it is not ``target`` and ``any_will_do`` is
+                False.
+        """
         deadline = self._now() + LEADER_KNOWN_SECONDS + self._database.status().disk_delay
         while (leader := self._database.status().leader_id) == NO_SERVER:
             if self._now() >= deadline:

@@ -8,6 +8,9 @@ than a few milliseconds must call ``pause``.
 Priority alone is not enough for a write, which needs a dozen iterations for peers and disk, and
 would wait for a heavy turn in each. So while a light ("modest") user is active, heavy ("greedy")
 callers get only a share of the loop. FQ-CoDel favours sparse flows for the same reason.
+Each caller's recent usage is kept in an ``Account``. A *round* is one iteration of the loop, and a
+*rest* is a period in which greedy callers get no turn.
+
 None of this slows down a user who is the only caller.
 """
 
@@ -73,12 +76,15 @@ class Account:
     greedy_until: float = -math.inf
 
     def is_greedy(self, now: float) -> bool:
+        """Return True if the caller's average turn is long, or it was recently marked greedy."""
         return self.turn > ROUND_SECONDS or now < self.greedy_until
 
     def used_at(self, now: float) -> float:
+        """Return the caller's usage in seconds, decayed up to the time ``now``."""
         return self.used * math.exp2((self.at - now) / HALF_LIFE_SECONDS)
 
     def add(self, seconds: float, now: float, weight: int = 1) -> None:
+        """Add a turn's duration, times ``weight``, to the usage, and update the average turn."""
         if now - self.at > BATCH_SECONDS:  # Usage decays in steps, which changes it by under 1 %.
             self.used = self.used_at(now)
             self.at = now
@@ -136,7 +142,11 @@ class Turns:
     """
 
     def __init__(self, clock: Callable[[], float], clients: Turns | None = None) -> None:
-        """Background work names the turns of the ``clients``, whose modest users it must favour."""
+        """Create a scheduler.
+
+        A scheduler for background work gets the clients' scheduler as ``clients``, so that it
+        favours the modest users there.
+        """
         self._clients = clients or self
         self.exclusive = asyncio.Lock()
         self._long_call_slots = KeyedSemaphores(LONG_CALLS_EACH)
@@ -153,19 +163,23 @@ class Turns:
         self._round_ends = False
 
     def account(self, caller: Hashable) -> Account:
-        """Return a caller's account: by address before authentication, by user afterwards."""
-        found = self._accounts.get(caller)
-        if found is None:
+        """Return a caller's account, and create it if necessary.
+
+        ``caller`` is an address before authentication, and a user afterwards.
+        """
+        account = self._accounts.get(caller)
+        if account is None:
             if len(self._accounts) >= CALLERS_MAX:
                 self._evict_idle_accounts()
-            found = self._accounts[caller] = Account(at=self._clock())
-        return found
+            account = self._accounts[caller] = Account(at=self._clock())
+        return account
 
     def places(self, uid: int) -> asyncio.Semaphore:
-        """Return the semaphore that enforces ``LONG_CALLS_EACH`` for a user."""
+        """Return the semaphore that limits a user to ``LONG_CALLS_EACH`` concurrent long calls."""
         return self._long_call_slots[uid]
 
     def _evict_idle_accounts(self) -> None:
+        """Drop the half of the accounts with the least recent usage."""
         now = self._clock()
         by_use = sorted(self._accounts.items(), key=lambda item: item[1].used_at(now))
         self._accounts = dict(by_use[len(by_use) // 2 :])
@@ -203,20 +217,26 @@ class Turns:
                 error = raised
 
     async def until_due(self, caller: Hashable) -> None:
-        """Wait for a turn, before work that the loop does outside of any call."""
+        """Wait until ``caller`` may have a turn, for work outside ``run``. Nothing is charged."""
         account = self.account(caller)
         now = self._clock()
         if self._must_wait(account, now):
             await self._wait(account, now)
 
     def _must_wait(self, account: Account, now: float) -> bool:
+        """Return True if the caller must queue for its next turn, instead of running now."""
         limit = ROUND_SECONDS if now < self._shared_until else BATCH_SECONDS
         if self._modest.waiting or self._spent >= limit:
             return True
         return (bool(self._greedy.waiting) or now < self._rest_until) and account.is_greedy(now)
 
     def _charge(self, work: Work, account: Account, started: float) -> float:
-        """Charge a turn to the ``account`` that got it, and to the user who logged in during it."""
+        """Record the turn that began at ``started``, and return its duration in seconds.
+
+        The turn is charged to ``account``, and also to ``work.account`` if a login has changed that
+        during the turn. This updates who is greedy and how long they rest, and schedules the next
+        round.
+        """
         now = self._clock()
         seconds = now - started
         work.seconds += seconds
@@ -241,13 +261,17 @@ class Turns:
         return seconds
 
     def _end_round(self) -> None:
+        """Schedule ``_next_round`` for the loop's next iteration, unless that is already done."""
         if not self._round_ends:
             self._round_ends = True
             asyncio.get_running_loop().call_soon(self._next_round)
 
     @types.coroutine
     def _wait(self, account: Account, now: float) -> Generator[Any, Any, _Queue]:
-        """Wait for the next turn of this caller; returns the queue whose time it uses."""
+        """Queue for the caller's next turn. Return the queue whose time the turn uses.
+
+        A caller with ``BACKLOG`` waiting turns is marked greedy.
+        """
         self._number = number = self._number + 1
         if account.waiting + 1 >= BACKLOG:
             account.greedy_until = now + GREEDY_SECONDS
@@ -283,6 +307,7 @@ class Turns:
         self._end_round()
 
     def _end_rest(self) -> None:
+        """End the greedy callers' rest, and wake as many of their calls as fit into one round."""
         self._rest = None
         self._rest_until = -math.inf
         self._greedy.wake(ROUND_SECONDS)  # now, before another turn starts the next rest

@@ -27,12 +27,13 @@ class Feed:
         self._listeners: dict[Listener, frozenset[str]] = {}
 
     def subscribe(self, listener: Listener, tables: Iterable[str]) -> None:
-        """Set the tables of a listener. Without any, it is removed."""
+        """Set the tables whose changes ``listener`` receives. An empty set unsubscribes it."""
         wanted = self._listeners | {listener: frozenset(tables)}
-        self._listeners = {each: names for each, names in wanted.items() if names}
+        self._listeners = {subscriber: names for subscriber, names in wanted.items() if names}
         self._follow(frozenset().union(*self._listeners.values()))
 
     def applied(self, changes: Sequence[RowChange]) -> None:
+        """Pass applied row changes to each listener that subscribes to their tables."""
         for listener, tables in self._listeners.items():
             if wanted := [each for each in changes if each.table in tables]:
                 listener(wanted)

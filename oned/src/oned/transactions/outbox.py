@@ -25,9 +25,11 @@ _log = structlog.get_logger()
 
 
 class CallListener(Protocol):
-    def wants(self, method: str) -> bool: ...
+    def wants(self, method: str) -> bool:
+        """Return True if a subscriber needs the events of this API method."""
 
-    def called(self, event: CallEvent) -> None: ...
+    def called(self, event: CallEvent) -> None:
+        """Receive the event of a finished API call."""
 
 
 class Outbox:
@@ -61,7 +63,11 @@ class Outbox:
         return self._services.call("event", bodies.SUBSCRIBER, Current(self._services))
 
     def add(self, call: Call, event: CallEvent | None) -> int:
-        """Extend a call's change by the jobs that it triggers. Return their size."""
+        """Append the hook jobs that the change or ``event`` triggers to ``call.changes``.
+
+        Return the number of characters added. A job is dropped, and an error logged, if its hook's
+        queue is full.
+        """
         draft = Draft(call)
         copied = shared_calls.copied(call.changes) if call.replicates else ()
         for hook, job in queue.triggered(
@@ -73,8 +79,9 @@ class Outbox:
                 _log.error("an event is dropped because the hook's queue is full", hook=hook)
         added = draft.statements()
         call.changes += added
-        return sum(characters(each.parameters) for each in added)
+        return sum(characters(statement.parameters) for statement in added)
 
     def publish(self, event: CallEvent) -> None:
+        """Pass a call's event to the listener, if there is one."""
         if self.listener is not None:
             self.listener.called(event)

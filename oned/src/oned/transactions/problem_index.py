@@ -1,6 +1,8 @@
-"""Keeps the problems of objects current, on leaders and followers alike.
+"""Maintains an in-memory index of the objects that have a problem, on every server.
 
-It reads each pool once, and afterwards only the objects whose rows have changed. Nothing is stored.
+A ``Source`` examines the objects of one pool, and returns *facts*, from which the problems are
+derived. The index reads each pool once, and afterwards only the *stale* objects, whose rows have
+changed. Nothing is stored.
 """
 
 from __future__ import annotations
@@ -55,7 +57,10 @@ class ProblemIndex:
         feed.subscribe(self._note, self._readers)
 
     async def refresh(self) -> None:
-        """Read what has changed. If it is cancelled or fails, the next call resumes."""
+        """Examine the stale objects, with pauses, and update ``affected`` and ``version``.
+
+        After a cancellation or a failure, the next call resumes the work.
+        """
         now = self._changes.services.sources.now
         async with self._lock:
             pause_at = now() + SLICE_SECONDS
@@ -65,12 +70,17 @@ class ProblemIndex:
                     pause_at = now() + SLICE_SECONDS
 
     def _note(self, changes: Sequence[RowChange]) -> None:
+        """Mark the objects to which these changed rows belong as stale."""
         for change in changes:
             if row := change.after or change.before:
                 for source, column in self._readers[change.table]:
                     self._stale[source].add(int(row[column] or 0))
 
     def _steps(self) -> Iterator[None]:
+        """Update the index, and yield wherever the caller may pause.
+
+        All pools are read at the first run and after a snapshot; otherwise only the stale objects.
+        """
         # A snapshot reports no rows, but raises the versions of all tables.
         if (content := self._database.table_version(_RARELY_CHANGED)) != self._content:
             self._facts = {}
@@ -89,7 +99,7 @@ class ProblemIndex:
             self._has_news = False
 
     def _list(self, source: Source) -> Iterator[None]:
-        """Examine all objects of a pool that have not ended."""
+        """Index the facts of all live objects of a pool. Yield wherever the caller may pause."""
         last = -1
         if self._changes.services.level < source.kind.level:
             return
@@ -99,6 +109,7 @@ class ProblemIndex:
             yield from self._examine(source, ids)
 
     def _examine(self, source: Source, ids: list[int]) -> Iterator[None]:
+        """Update the indexed facts of these objects. Yield wherever the caller may pause."""
         suspects = self._changes.read(source.narrow, ids)
         for oid in set(ids) - suspects:
             self._keep(source, oid, [])
@@ -108,7 +119,10 @@ class ProblemIndex:
             yield
 
     def _read(self, call: Call, source: Source, oid: int) -> list[Fact]:
-        """Read one object, without pushing those of calls out of the store's cache."""
+        """Return the facts of one object; none if it is missing, or damaged, which is logged.
+
+        The read does not evict the objects that calls use from the store's cache.
+        """
         table = source.kind.table
         bodies = self._database.reader.rows(*rows.select(table, "body", by="oid")(oid))
         try:
@@ -125,6 +139,9 @@ class ProblemIndex:
             return []
 
     def _keep(self, source: Source, oid: int, facts: list[Fact]) -> None:
+        """Replace an object's indexed facts, clear its stale mark, and note whether they
+        changed.
+        """
         self._stale[source].discard(oid)
         self._has_news |= self._facts.pop((source, oid), []) != facts
         if facts:

@@ -26,16 +26,18 @@ _ALL_RULES = (Key(RULES),)
 
 
 class Current:
-    """The tables at the moment of each read, for a call that changes nothing."""
+    """Implements ``Facts`` without conflict detection: each read sees the current tables."""
 
     def __init__(self, services: TransactionServices) -> None:
         self.observed = services.observed
         self._services = services
 
     def rows(self, sql: str, parameters: tuple[Value, ...] = ()) -> list[Row]:
+        """Run a query on the current tables, and return all rows."""
         return self._services.database.reader.rows(sql, parameters)
 
     def scan(self, sql: str, parameters: tuple[Value, ...] = ()) -> Generator[Row, None, None]:
+        """Run a query on the current tables, and yield its rows."""
         return self._services.database.reader.scan(sql, parameters)
 
     @property
@@ -44,12 +46,15 @@ class Current:
 
     @property
     def cipher(self) -> AttributeCipher | None:
+        """The cipher of encrypted attributes; None while this server has no key."""
         return self._services.vault.cipher()
 
     def ask(self, _target: Target, _query: Query) -> Result:
+        """Return a failed result: reads and dry runs do not contact hosts."""
         return {"outcome": "failed", "message": "a dry run does not contact hosts"}
 
     def last_id(self, _table: str) -> int | None:
+        """Return None, so that the caller takes the last allocated ID from the stored counter."""
         return None
 
 
@@ -113,11 +118,19 @@ class TrackedReader:
         self._answers: dict[tuple[str, Row], list[Row]] = {}
 
     def depend_on(self, keys: Iterable[Key]) -> None:
-        """Raise ``Contended`` if any of these rows has a pending change."""
+        """Raise ``Contended`` if one of these rows has a pending change or an earlier call's
+        lock.
+        """
         if (key := self._pending.first(keys, ticket=self._hold.ticket)) is not None:
             raise Contended(key)
 
     def rows(self, sql: str, parameters: tuple[Value, ...] = ()) -> list[Row]:
+        """Run a query and return its rows, which are cached for the rest of the decision.
+
+        Raises:
+            Contended: the result depends on a row with a pending change.
+            Bulky: the first row is very large, and the call must pass the throttle first.
+        """
         answer = self._answers.get(question := (sql, parameters))
         if answer is None:
             answer = self._services.database.reader.rows(sql, parameters)
@@ -128,10 +141,13 @@ class TrackedReader:
         return answer
 
     def scan(self, sql: str, parameters: tuple[Value, ...] = ()) -> Generator[Row, None, None]:
+        """Yield the result of ``rows``, with the same conflict detection."""
         yield from self.rows(sql, parameters)
 
     def peek(self, sql: str, key: Value) -> list[Row] | None:
-        """Return what the decision has read with this statement, if it has."""
+        """Return the cached rows of a query with the one parameter ``key``; None if it never
+        ran.
+        """
         return self._answers.get((sql, (key,)))
 
     def sizes(self) -> list[int]:
@@ -141,6 +157,7 @@ class TrackedReader:
 
     @property
     def rules(self) -> Rules:
+        """The ACL rules. Raises ``Contended`` if a change of them is pending."""
         if self._rules is None:
             self.depend_on(_ALL_RULES)
             self._rules = self._services.rules_of(self._zone_id)
@@ -148,13 +165,16 @@ class TrackedReader:
 
     @cached_property
     def cipher(self) -> AttributeCipher | None:
+        """The cipher of encrypted attributes; None while this server has no key."""
         return self._services.vault.cipher()
 
     def ask(self, target: Target, query: Query) -> Result:
+        """Return a host's reply to a query, or raise ``NeedsHostQuery`` to have it fetched."""
         needed = NeedsHostQuery(target, query)
         if needed.key not in self._replies:
             raise needed
         return self._replies[needed.key]
 
     def last_id(self, table: str) -> int | None:
+        """Return the last ID that this leader allocated for a table, or None."""
         return self._ids.get(table)

@@ -1,4 +1,8 @@
-"""Row locks and size reservations, held until a call's change is queued."""
+"""The row lock and the memory reservation that a call holds while it writes.
+
+A large change must reserve its size, in characters, from the ``WriteBudget``. The row lock is held
+until the change is queued, and the reservation until the change has an outcome.
+"""
 
 from __future__ import annotations
 
@@ -54,7 +58,7 @@ class WriteBudget:
         self._in_flight = Budget(IN_FLIGHT, IN_FLIGHT)
 
     def try_take(self, payer: Payer, size: int) -> bool:
-        """Try to reserve ``size`` without waiting."""
+        """Reserve ``size`` and return True, if that is possible without waiting."""
         if not self._all.try_take(payer, size):
             return False
         if not (is_free := self._in_flight.try_take(payer.uid, size)):
@@ -105,6 +109,7 @@ class Hold:
 
     @property
     def _payer(self) -> Payer:
+        """The user and group to which the reservation is charged."""
         return Payer.of(self._caller)
 
     async def admit(self, size: int) -> None:
@@ -118,7 +123,7 @@ class Hold:
         self.is_throttled = False
 
     async def wait_for(self, row: Key) -> None:
-        """Wait for the pending change of ``row``, then lock the row.
+        """Release any row lock, wait until ``row`` has no pending change, and lock it.
 
         Raises:
             Busy: too many calls wait.
@@ -129,7 +134,11 @@ class Hold:
         self.row = row
 
     def try_room(self, size: int) -> bool:
-        """Try to reserve ``size`` without waiting. On failure, wait and repeat the decision."""
+        """Return True if ``size`` fits the reservation, which is enlarged if the budget allows.
+
+        After False nothing is reserved. The caller must await ``make_room``, and repeat the
+        decision.
+        """
         if size > self.size:
             self._release_reservation()
             if self._budget.try_take(self._payer, size):

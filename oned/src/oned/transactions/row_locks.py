@@ -53,6 +53,7 @@ class Pending:
         self._waiting = 0
 
     def new_ticket(self) -> int:
+        """Return the next queue number. Calls with lower numbers get a lock first."""
         return next(self._tickets)
 
     def first(self, keys: Iterable[Key], *, ticket: float) -> Key | None:
@@ -70,6 +71,7 @@ class Pending:
 
     @property
     def has_queues(self) -> bool:
+        """Whether any call holds or awaits a row lock."""
         return bool(self._queues)
 
     def note_conflict(self, kind: Hashable, key: Key) -> None:
@@ -84,10 +86,11 @@ class Pending:
         return key if key in self._queues else None
 
     def touch(self, keys: Collection[Key], change: asyncio.Future[None]) -> asyncio.Future[None]:
-        """Remember what a change touches until it has an outcome.
+        """Mark ``keys`` as pending until ``change`` is done.
 
         Returns:
-            A future that is done then. Cancelling it does not cancel the change.
+            A future that is done once the marks are removed. Cancelling it does not cancel the
+            change.
         """
         changes = self._changes
         for key in keys:
@@ -99,6 +102,9 @@ class Pending:
     def _release(
         self, keys: Collection[Key], ended: asyncio.Future[None], change: asyncio.Future[None]
     ) -> None:
+        """Remove a finished change's pending marks, wake the next waiters, and resolve
+        ``ended``.
+        """
         if not change.cancelled():
             change.exception()  # its caller may be gone, and asyncio would log it as an error
         for key in keys:
@@ -152,4 +158,5 @@ class Pending:
         del self._queues[key]
 
     def __len__(self) -> int:
+        """Count the keys that have a pending change, a lock or a waiter."""
         return len(self._changes.keys() | self._queues.keys())

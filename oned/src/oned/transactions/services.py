@@ -39,6 +39,7 @@ class Followed(Generic[T]):
     def __init__(
         self, database: ReplicatedDatabase, table: str, read: Callable[[Reader], T], *others: str
     ) -> None:
+        """Cache the result of ``read``, which depends on ``table`` and the tables ``others``."""
         self._database = database
         self._tables = (table, *others)
         self._read = read
@@ -46,6 +47,7 @@ class Followed(Generic[T]):
 
     @property
     def value(self) -> T:
+        """The cached value, which is first read again if one of its tables has changed."""
         version = self._database.table_version(*self._tables)
         if self._found is None or self._found[0] != version:
             self._found = version, self._read(self._database.reader)
@@ -123,6 +125,7 @@ class TransactionServices:
 
     @property
     def membership(self) -> Membership:
+        """The zone's ID, and its role in a federation."""
         return self.zone.value.membership
 
     @property
@@ -136,7 +139,7 @@ class TransactionServices:
         return self.rules_of(self.zone_id)
 
     def rules_of(self, zone_id: int) -> Rules:
-        """Like ``rules``, for a caller that knows this zone's ID."""
+        """Return the cached ACL rules. Unlike ``rules``, this saves the lookup of the zone's ID."""
         if zone_id != self._rules_of:
             self._rules = Followed(self.database, rules.TABLE, self._read_rules)
             self._rules_of = zone_id
@@ -151,14 +154,17 @@ class TransactionServices:
 
     @property
     def level(self) -> int:
+        """The zone's level, which determines the features and stored formats that it may use."""
         return self.zone.value.level
 
     @property
     def phase(self) -> activation.Phase:
+        """ACTIVE, unless the zone was imported or copied, and may not contact its hosts yet."""
         return self.zone.value.phase
 
     @property
     def is_read_only(self) -> bool:
+        """Whether the zone is a standby, or has handed over to one."""
         return self.zone.value.is_read_only
 
     def check_level(self, method: Method) -> None:
@@ -182,7 +188,11 @@ class TransactionServices:
         zone: ZoneState | None = None,
         fresh: Callable[[], str] | None = None,
     ) -> Call:
-        """Create a call with the current time, and by default with new random digits."""
+        """Create the ``Call`` context for a handler, at the current time.
+
+        ``zone`` defaults to the current state. ``fresh`` supplies the call's random digits; by
+        default new ones are generated.
+        """
         zone = zone or self.zone.value
         sources = self.sources
         return Call(

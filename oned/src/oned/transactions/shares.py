@@ -32,6 +32,7 @@ class Payer(NamedTuple):
 
     @classmethod
     def of(cls, caller: Caller) -> Payer:
+        """Return the user and group to charge for a caller. An administrator gets no group."""
         return cls(caller.uid, None if caller.is_admin else caller.gid)
 
 
@@ -52,7 +53,7 @@ class Shares:
         self._groups: Counter[int] = Counter()
 
     def refusal(self, payer: Hashable, size: int = 1) -> str:
-        """Say which limit leaves no room for ``size``; empty if it fits."""
+        """Return a message about the limit that ``size`` more would exceed, or "" if it fits."""
         user, gid = payer if isinstance(payer, Payer) else (payer, None)
         if self._users[user] + size > self.each:
             return f"this server allows {self.each} for each user"
@@ -66,7 +67,7 @@ class Shares:
         return ""
 
     def add(self, payer: Hashable, size: int = 1) -> None:
-        """Count ``size``, whatever the limits are. A negative one gives back."""
+        """Add ``size`` to the payer's usage without checking limits. A negative size releases."""
         user, gid = payer if isinstance(payer, Payer) else (payer, None)
         self._used += size
         self._users[user] += size
@@ -80,7 +81,7 @@ class Shares:
 
     @contextmanager
     def holding(self, payer: Hashable) -> Iterator[None]:
-        """Count one until the block ends."""
+        """Charge one unit to ``payer`` until the block ends, without checking limits."""
         self.add(payer)
         try:
             yield

@@ -1,4 +1,9 @@
-"""Runs the long work of calls with pauses: see ``oned.model.calls.slices``."""
+"""Runs the long computations of calls in short slices, so that the event loop stays responsive.
+
+A handler cannot await. If its work needs more than one slice, it ends with ``Unfinished``. The
+server then finishes the work with pauses, and runs the handler again, which finds the cached
+result. See ``oned.model.calls.slices``.
+"""
 
 from __future__ import annotations
 
@@ -35,40 +40,51 @@ class LongWork:
         self._results: dict[Hashable, Any] = {}
 
     def attempt(self, method: str, caller: Caller, facts: Facts, zone: ZoneState) -> Call:
-        """Create the call for the next attempt."""
+        """Create the ``Call`` for the handler's next run, with access to the cached results."""
         call = self._services.call(method, caller, facts, zone, self._fresh)
         call.long_work = self
         return call
 
     def _fresh(self) -> str:
-        """Attempts share their random digits, so that the keys of their work match."""
+        """Return the call's random hexadecimal digits, which are generated at the first use.
+
+        All attempts share them, so that the keys of their work match.
+        """
         self._digits = self._digits or self._services.sources.token(32)
         return self._digits
 
     def result(
         self, call: Call, key: Hashable, work: Callable[[Call], Steps[T]], *, is_exclusive: bool
     ) -> T:
-        """See ``Call.sliced``."""
+        """Return the result cached under ``key``, or else run ``work`` for up to one slice.
+
+        This implements ``Call.sliced``.
+
+        Raises:
+            Unfinished: the work needs more time, or the exclusive lock. Pass this to ``resume``.
+            Failure: the work has failed.
+        """
         # Another leader may have decided such calls in between.
         key = (key, self._services.database.term) if is_exclusive else key
         is_unlocked = is_exclusive and not self._has_lock
         if is_unlocked and self._turns.exclusive.locked():
             raise _NeedsLock(iter(()))
         if key not in self._results:
-            own = call.again()
-            own.reader = Current(self._services)
-            own.long_work = None
-            rest = self._run(key, work(own))
+            work_call = call.again()
+            work_call.reader = Current(self._services)
+            work_call.long_work = None
+            rest = self._run(key, work(work_call))
             for _ in rest:
                 raise _NeedsLock(iter(())) if is_unlocked else Unfinished(rest)
-            found = self._results.pop(key)  # Short work is not cached: each attempt repeats it.
+            outcome = self._results.pop(key)  # Short work is not cached: each attempt repeats it.
         else:  # A list that is being sent needs each result once.
-            found = self._results.pop(key) if self._has_ended else self._results[key]
-        if isinstance(found, Failure):
-            raise found
-        return cast("T", found)
+            outcome = self._results.pop(key) if self._has_ended else self._results[key]
+        if isinstance(outcome, Failure):
+            raise outcome
+        return cast("T", outcome)
 
     def _run(self, key: Hashable, steps: Steps[Any]) -> Iterator[None]:
+        """Run ``steps``, yield after each slice, and cache the result or failure under ``key``."""
         try:
             yield from (paced := Paced(steps))
             self._results[key] = paced.result
@@ -76,7 +92,11 @@ class LongWork:
             self._results[key] = failure
 
     async def resume(self, unfinished: Unfinished) -> None:
-        """Do the rest of the work, after which the decision can be repeated."""
+        """Finish interrupted work with pauses, so that the handler can run again.
+
+        This first takes one of the user's slots for long calls. For exclusive work that lacked its
+        lock, it only acquires the lock. Both are held until the context ends.
+        """
         if self._slot is None:
             await (slot := self._turns.places(self._uid)).acquire()
             self._slot = slot
@@ -91,6 +111,7 @@ class LongWork:
         return self
 
     def __exit__(self, *_: object) -> None:
+        """Drop the cached results, and release the exclusive lock and the user's slot."""
         self._results.clear()
         self._has_ended = True
         if self._has_lock:
@@ -105,7 +126,10 @@ async def read(
     caller: Caller,
     attempt: Callable[[Call], Awaitable[T]],
 ) -> T:
-    """Run a read on the current tables, and repeat it once its long work is done."""
+    """Return the result of ``attempt`` for a read-only call on the current tables.
+
+    Whenever it raises ``Unfinished``, its work is finished with pauses, and it is called again.
+    """
     with LongWork(services, caller.uid) as long_work:
         while True:
             call = long_work.attempt(method, caller, Current(services), services.zone.value)
@@ -116,7 +140,7 @@ async def read(
 
 
 async def finish(steps: Steps[T]) -> T:
-    """Do long work with pauses, outside of any decision."""
+    """Run ``steps`` to the end, pausing after each slice, and return their result."""
     for _ in (paced := Paced(steps)):
         await pause()
     return paced.result

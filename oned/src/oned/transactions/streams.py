@@ -46,5 +46,6 @@ class NoStreams:
     def open(
         self, target: Target, program: str, request: Mapping[str, object]
     ) -> AbstractAsyncContextManager[Stream]:
+        """Raise ``StreamError``, because this server has no driver."""
         del program, request
         raise StreamError(f"this server has no driver {target.driver}")

@@ -20,7 +20,7 @@ ATTRIBUTES_IN_TURN = 256
 
 
 def parse_short(method: Method, arguments: list[Any]) -> list[int]:
-    """Replace short template arguments with their parsed form. Return where the long ones are."""
+    """Parse the short templates in ``arguments`` in place. Return the indexes of the long ones."""
     long = []
     for position, parameter in enumerate(method.parameters):
         if parameter.is_template:
@@ -37,7 +37,7 @@ def notes(arguments: list[Any]) -> list[str]:
 
 
 async def parse_long(text: str) -> TemplateArgument:
-    """Parse a template in several turns."""
+    """Parse a template, yielding to the event loop. A syntax error is stored in the result."""
     template = Template()
     await pause()
     try:

@@ -1,8 +1,9 @@
-"""Limits the rate of bulk writes while other users write.
+"""Limits the rate of bulk writes, the changes larger than ``BULK``, while other users write.
 
-The log is one queue, and an entry cannot be split: whoever writes after an object of a megabyte
-waits until every server has received and stored it. Fair turns do not help with that, so bulk
-writes are spaced out instead. Administrators are exempt, and so is a user who delays nobody.
+The log is one queue, and an entry cannot be split: a write that follows an object of a megabyte
+waits until every server has received and stored that object. Fair scheduling does not help with
+that, so bulk writes are spaced out instead. Administrators are exempt, and so is a user who delays
+nobody.
 """
 
 from __future__ import annotations
@@ -48,7 +49,11 @@ class Schedule:
         self._last = self._other = (-1, -math.inf)
 
     def record(self, caller: Caller, size: int, now: float) -> None:
-        """Count a change. It may be counted twice: by its estimated size, then by its real one."""
+        """Mark the user of a small change as active, or postpone bulk writes after a large one.
+
+        An administrator's large change postpones nothing. It is safe to record a change twice: by
+        its estimated size, then by its real one.
+        """
         if size <= BULK:
             if self._last[0] != caller.uid:
                 self._other = self._last
@@ -57,7 +62,7 @@ class Schedule:
             self._free_at = max(self._free_at, now + (size - BULK) / self._rate)
 
     def delay(self, caller: Caller, now: float) -> float:
-        """Seconds until a bulk write may start, if nothing else happens."""
+        """Return the seconds until the caller's bulk write may start, if nothing else happens."""
         _, written_at = self._other if self._last[0] == caller.uid else self._last
         return max(min(self._free_at, written_at + ACTIVE_SECONDS) - now, 0.0)
 
@@ -75,17 +80,18 @@ class Throttle:
         self._by_user: WeakValueDictionary[int, asyncio.Lock] = WeakValueDictionary()
 
     def record(self, caller: Caller, size: int) -> None:
+        """Enter a change of ``size`` characters into the schedule: see ``Schedule.record``."""
         self._schedule.record(caller, size, self._clock())
 
     async def admit(self, caller: Caller, size: int) -> None:
-        """Return once a bulk write of about this size may be decided.
+        """Wait until a bulk write of about ``size`` may start, and enter it into the schedule.
 
         Raises:
-            Failure: it has waited too long.
+            Failure: the wait has exceeded ``WAIT_SECONDS``.
         """
-        own = self._by_user.setdefault(caller.uid, asyncio.Lock())
+        user_lock = self._by_user.setdefault(caller.uid, asyncio.Lock())
         try:
-            async with asyncio.timeout(WAIT_SECONDS), own, self._queue:
+            async with asyncio.timeout(WAIT_SECONDS), user_lock, self._queue:
                 while delay := self._schedule.delay(caller, self._clock()):  # noqa: ASYNC110
                     await asyncio.sleep(delay)
                 self.record(caller, size)

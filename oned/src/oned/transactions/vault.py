@@ -35,7 +35,10 @@ class Vault:
         self._has_warned = False
 
     def read(self) -> AttributeCipher | None:
-        """Return the cipher of the files as they are now, and log nothing. This blocks."""
+        """Return a cipher for the first usable key file, or None.
+
+        This blocks, bypasses the cached key, and logs nothing.
+        """
         for place in self._places:
             with suppress(OSError, ValueError):
                 return AttributeCipher(_read_key(place))
@@ -46,7 +49,10 @@ class Vault:
         self._cipher = cipher
 
     def cipher(self) -> AttributeCipher | None:
-        """Return the cipher. The key is loaded on demand, since it may appear after startup."""
+        """Return the cached cipher, or None if no key file is usable.
+
+        The key is loaded on demand, since it may appear after startup. Unusable files are logged.
+        """
         if self._cipher is None:
             for place in self._places:
                 try:
