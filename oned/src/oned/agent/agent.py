@@ -1,4 +1,8 @@
-"""The agent of one connection. Several run on a host at once, and share only its files."""
+"""Handles the orders, queries and reports of one connection from a leader.
+
+An *order* must be executed only once, so the host's *journal* records it and its result. A *query*
+is safe to repeat. Several agents may run on a host concurrently, and share only its files.
+"""
 
 from __future__ import annotations
 
@@ -29,16 +33,16 @@ from oned.agent.system import Lock, System
 _ACTIONS = declared()
 _RETRY_SECONDS = 1.0
 _GRACE_SECONDS = 60
-"""How much longer than its order's timeout an agent waits for another one."""
+"""How long past an order's timeout an agent waits for another agent to release the lock."""
 
 T = TypeVar("T")
 
 
 class Agent:
-    """Serves one leader, with the methods of a driver's ``Connection``.
+    """Serves one leader. It has the same methods as a driver's ``Connection``.
 
-    Each method raises ``Stale`` once the host obeys another leader, and another ``AgentError``
-    when it has no answer: the leader then asks again.
+    Each method raises ``Stale`` once the host has accepted a newer leader. Any other ``AgentError``
+    means that there is no result yet, and the leader then retries.
     """
 
     def __init__(self, system: System, token: Token) -> None:
@@ -47,15 +51,24 @@ class Agent:
         self._mounts = Mounts(system)
 
     async def accept(self) -> None:
-        """Store the leader's token. Call this first."""
+        """Create the journal's directories, and store the leader's token. Call this first.
+
+        From then on, the host refuses older leaders. Raises ``Stale`` if it refuses this one.
+        """
         for name in ("orders", "locks"):
             await self._system.make_directory(f"{journal.directory(self._system)}/{name}")
         await self._leader.accept()
 
     async def run(self, order: Order, progress: Callable[[str], None]) -> Result:
-        """Carry out an order, wait for the agent that does, or repeat its result.
+        """Execute an order unless the journal already has its result, and return the result.
 
-        Cancelling this is like a crash: let it finish when the connection is lost.
+        If another agent is working on the same VM or image, wait for it. ``progress`` is called
+        with each line of progress. Cancelling this is like a crash, so let it finish when the
+        connection is lost.
+
+        Raises:
+            Unavailable: the other agent has not finished within the order's timeout and a grace
+                period.
         """
         record = Journal(self._system, self._leader, order)
         await self._leader.keep_mark(order.get("mark", ""))
@@ -80,6 +93,11 @@ class Agent:
     async def _attempt(
         self, record: Journal, order: Order, lock: Lock, progress: Callable[[str], None]
     ) -> Result:
+        """Run an order under ``lock``, store its result in the journal, and return it.
+
+        An order that already has a result is not run again. A result about a VM says whether the VM
+        is running, unless a later order has cancelled this one.
+        """
         entry = await record.begin()
         if entry["result"] is not None:
             return entry["result"]
@@ -99,6 +117,10 @@ class Agent:
         return result
 
     async def ask(self, query: Query) -> Result:
+        """Pass a query to the handler for its kind, and return the result.
+
+        ``Failed`` and ``Unavailable`` become a result with the outcome ``failed``.
+        """
         await self._leader.check()
         try:
             if query["query"] == "command":
@@ -109,8 +131,8 @@ class Agent:
                 return await group_locks.answer(self._system, self._leader.token["history"], query)
             if query["query"] == "footprints":
                 xml = self._system.facet(DEVICES).domain_xml
-                found = {it: footprints.parse(await xml(it)) for it in query["uuids"]}
-                return {"outcome": "done", "details": found}
+                by_uuid = {uuid: footprints.parse(await xml(uuid)) for uuid in query["uuids"]}
+                return {"outcome": "done", "details": by_uuid}
             if query["query"] == "backup":
                 return await transfer.describe(self._system, query)
             if query["query"] == "backups":
@@ -133,11 +155,16 @@ class Agent:
     def reports(
         self, *, hypervisor: str, datastores: str, interval_seconds: float
     ) -> AsyncGenerator[Report, None]:
-        """A report at once, at each interval, and when the domains change."""
+        """Yield a report on the host now, at each interval, and when its domains change."""
         return Reporter(self._mounts, self._leader, datastores).stream(hypervisor, interval_seconds)
 
 
 async def _outcome(attempt: Attempt) -> Result:
+    """Run the order's action, with retries, and return its result.
+
+    ``Failed`` becomes the outcome ``failed``. ``Uncertain``, and ``Unavailable`` after the order's
+    timeout, become ``unknown``. Raises ``AgentError`` if this release lacks the action.
+    """
     work = attempt.order["work"]
     action = _ACTIONS.get(work["action"])
     if action is None:
@@ -145,6 +172,10 @@ async def _outcome(attempt: Attempt) -> Result:
         raise AgentError(f"This release cannot {work['action']}. Finish the zone's upgrade")
 
     async def act() -> Result:
+        """Check the action's mounts, run it once, and return its result with any warnings.
+
+        If the order carries a recovery record of the VM, that is written too.
+        """
         # An order that waits here holds no thread, says why it waits, and can be cancelled.
         for directory in action.mounts(work):
             await attempt.mounts.space(directory)
@@ -163,7 +194,7 @@ async def _outcome(attempt: Attempt) -> Result:
 
 
 async def _retry(attempt: Attempt, step: Callable[[], Awaitable[T]]) -> T:
-    """Repeat a step while libvirt or storage does not answer, until the order's timeout."""
+    """Return the result of ``step``, retrying on ``Unavailable`` until the order's timeout."""
     while True:
         try:
             return await step()

@@ -1,4 +1,7 @@
-"""Pauses that grow between attempts. It is in the agent, which can import nothing outside it."""
+"""Exponential backoff for retries.
+
+It is in this package because the agent can import nothing outside it.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +25,7 @@ class Backoff:
         return min(max(pause * self.factor, self.first), self.most)
 
     def nth(self, count: int) -> float:
-        """Return the pause after ``count`` others."""
+        """Return the pause at index ``count`` of the sequence, where 0 is the first."""
         try:
             return min(self.first * float(self.factor) ** count, self.most)
         except OverflowError:

@@ -1,6 +1,8 @@
-"""Answers the query ``check``: gathers facts side by side, and has ``findings`` judge them.
+"""Answers the query ``check``, which looks for problems in the host's configuration.
 
-Each part has a deadline, so a hanging mount or an unreachable peer delays only its own finding.
+This module gathers facts concurrently, and ``findings`` evaluates them. A *finding* is a message
+that describes one problem. Each part of the check has a timeout, so a hanging mount or an
+unreachable peer delays only its own finding.
 """
 
 from __future__ import annotations
@@ -21,21 +23,25 @@ from oned.agent.protocol import Measure, Result
 from oned.agent.protocol.checks import Check, Checked, DatastoreNeed, FenceDevice, Visit
 
 PART_SECONDS = 35
-"""Shorter than the leader waits for a query, so that the other findings arrive.
+"""The timeout of each part of a check.
 
-Both grow with TIMEOUTS.
+It is shorter than the leader's timeout for a query, so that the other findings arrive. Both grow
+with TIMEOUTS.
 """
 FINDINGS_MAX = 100
 _NO_FENCING = "It cannot fence other hosts: "
 _STORAGE_PROGRAMS = ("qemu-img", "tar")
-"""The report of a hypervisor names these itself."""
+"""The programs that a storage host needs. On a hypervisor, each report checks them."""
 
 
 async def check(mounts: Mounts, query: Check) -> Result:
+    """Run the checks that the query asks for, and return a ``Checked`` as the ``details``."""
     return {"outcome": "done", "details": dict(await _Checking(mounts, query).run())}
 
 
 class _Checking:
+    """One run of a check. Its parts add their facts to a common result."""
+
     def __init__(self, mounts: Mounts, query: Check) -> None:
         self._mounts = mounts
         self._query = query
@@ -48,20 +54,24 @@ class _Checking:
         )
 
     async def run(self) -> Checked:
+        """Run all requested parts concurrently, and return their findings and facts.
+
+        If the query asks for it, also open or close migration ports for other hosts to test.
+        """
         query = self._query
-        found = self._found
+        checked = self._found
         health = self._health
         account = await health.account()
-        found["has_new_groups"] = bool(account.next_groups - account.groups)
+        checked["has_new_groups"] = bool(account.next_groups - account.groups)
         datastores = query.get("datastores", ())
         logins = query.get("logins", {})
         agents = query.get("fence_agents", ())
         networks = query.get("networks", ())
         parts = [
             _findings(self._setup(), name="its setup"),
-            *(_findings(self._datastore(it), f"Datastore {it['id']}: ") for it in datastores),
-            *(_findings(health.require_login(it), f"{why}: ") for it, why in logins.items()),
-            *(_findings(health.require_fence_agent(it), _NO_FENCING) for it in agents),
+            *(_findings(self._datastore(need), f"Datastore {need['id']}: ") for need in datastores),
+            *(_findings(health.require_login(host), f"{why}: ") for host, why in logins.items()),
+            *(_findings(health.require_fence_agent(agent), _NO_FENCING) for agent in agents),
             _findings(network.diagnose(self._system, networks), name="its networks"),
         ]
         if query.get("role", "storage") != "storage":
@@ -71,17 +81,22 @@ class _Checking:
         if "fence" in query:
             parts.append(_findings(self._power(query["fence"]), name="the device"))
         *lists, _ = await asyncio.gather(*parts, self._stamp_all(query.get("stamps", ())))
-        found["findings"] = [line for each in lists for line in each or ()][:FINDINGS_MAX]
+        checked["findings"] = [line for findings in lists for line in findings or ()][:FINDINGS_MAX]
         if "listen" in query:
             first = self._migration_ports
             last = self._migration_ports[::-1]
-            found["ports"] = health.listen([first, last] if query["listen"] == "all" else [last])
+            checked["ports"] = health.listen([first, last] if query["listen"] == "all" else [last])
         elif query.get("close"):
             health.listen([])
-        found["ended"] = self._system.now()
-        return found
+        checked["ended"] = self._system.now()
+        return checked
 
     async def _setup(self) -> list[str]:
+        """Return the findings about the host's programs and libvirt configuration.
+
+        On a hypervisor, also read its migration ports, and add its identity, its firmware and the
+        skipped checks to the result.
+        """
         role = self._query.get("role")
         findings = list[str]()
         if role:
@@ -103,6 +118,7 @@ class _Checking:
         return findings
 
     async def _tpm(self, location: str) -> list[str]:
+        """Try swtpm in the datastores' directory ``location``, and return a finding if it fails."""
         trial = self._system.facet(TPMS).fault
         with suppress(Stalled):  # The report names a mount that hangs.
             if fault := await self._mounts.read(trial, location, PART_SECONDS / 2):
@@ -110,6 +126,7 @@ class _Checking:
         return []
 
     async def _datastore(self, need: DatastoreNeed) -> list[str]:
+        """Return the findings about a datastore's programs, directory and storage backend."""
         findings = []
         for program in need["programs"]:
             findings += await _findings(self._health.require_program(program))
@@ -125,35 +142,48 @@ class _Checking:
         return findings
 
     async def _stamp_all(self, places: Iterable[object]) -> None:
+        """Add a stamp for each datastore to the result, and skip those that fail.
+
+        A stamp identifies the storage behind a datastore, so the leader can tell whether hosts
+        share it.
+        """
+
         async def stamp(place: Measure) -> None:
-            if found := await storage.backend(place).stamp(self._mounts, place):
-                self._found["stamps"][place["directory"]] = found
+            """Add the identity of one datastore's storage to the result, if it has one."""
+            if identity := await storage.backend(place).stamp(self._mounts, place):
+                self._found["stamps"][place["directory"]] = identity
 
         # Errors are dropped: the check of the datastore names them.
         await asyncio.gather(*(_findings(stamp(cast("Measure", it))) for it in places))
 
     async def _visit(self, visit: Visit) -> None:
+        """Connect to another host's ports, and list the unreachable ones in the result."""
         host = visit["host"]
         ports = visit["ports"]
         reached = await asyncio.gather(*(self._health.can_connect(host, it) for it in ports))
         self._found["ports"] = [port for port, is_open in zip(ports, reached) if not is_open]
 
     async def _power(self, device: FenceDevice) -> None:
+        """Ask a fence device whether the power is on, and store the answer in the result."""
         self._found["is_on"] = await self._health.is_powered_on(device)
 
 
 async def _findings(
     part: Awaitable[Iterable[str] | None], prefix: str = "", *, name: str = "it"
 ) -> list[str]:
-    """Run one part. An error is a finding too."""
+    """Await one part of a check, and return its findings with ``prefix`` before each.
+
+    ``Failed``, ``Unavailable`` or a timeout becomes a finding too. ``name`` names the part in the
+    message about a timeout.
+    """
     task = asyncio.ensure_future(part)
     seconds = round(PART_SECONDS * patience.longest())
     try:
         await asyncio.wait([task], timeout=seconds)
         if not task.done():
             return [f"{prefix}The check of {name} did not finish within {seconds} seconds"]
-        return [prefix + it for it in task.result() or ()]
-    except Stalled as error:  # In the report's words, so that it is listed once.
+        return [prefix + finding for finding in task.result() or ()]
+    except Stalled as error:  # No prefix: the text must equal the report's, to be listed once.
         return [str(error)]
     except (Failed, Unavailable) as error:
         return [f"{prefix}{error}"]

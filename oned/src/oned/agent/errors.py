@@ -1,12 +1,12 @@
-"""Why the agent stops. The texts reach users, so they contain no secrets."""
+"""The agent's exceptions. Their messages are shown to users, so they contain no secrets."""
 
 
 class AgentError(Exception):
-    """One that leaves the agent means that there is no result: the leader has to ask again."""
+    """The base class. If the agent does not handle one, the leader gets no result and retries."""
 
 
 class Stale(AgentError):
-    """The host obeys a later leader, or another zone."""
+    """The host refuses this leader, for example for a newer one or for another zone."""
 
 
 class Failed(AgentError):
@@ -18,7 +18,7 @@ class Unavailable(AgentError):
 
 
 class Stalled(Unavailable):
-    """A directory did not answer in time."""
+    """Reading a directory has timed out, probably because its mount hangs."""
 
 
 class Uncertain(AgentError):
@@ -26,4 +26,4 @@ class Uncertain(AgentError):
 
 
 class Superseded(AgentError):
-    """The host has received a later order of the same subject."""
+    """The host has received a later order for the same VM or image, which cancels this one."""

@@ -1,4 +1,4 @@
-"""Locks, and files that are complete or absent."""
+"""File locks, and atomic and durable replacement of files."""
 
 from __future__ import annotations
 
@@ -17,7 +17,10 @@ _POLL = Backoff(first=0.002, most=0.1)
 
 @asynccontextmanager
 async def locked(system: System, path: str) -> AsyncIterator[Lock]:
-    """Hold a lock that everybody holds only briefly."""
+    """Wait for the file lock at ``path``, and hold it during the block.
+
+    Use it for locks that are held only briefly. Raises ``Unavailable`` after waiting for a minute.
+    """
     waited = 0.0
     delay = _POLL.first
     while (lock := await system.try_lock(path)) is None:

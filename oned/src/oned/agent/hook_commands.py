@@ -17,18 +17,22 @@ from contextlib import suppress
 from oned.agent.protocol.hooks import NOT_RUN, Invocation, Outcome, not_run
 
 OUTPUT_BYTES = 16 * 1024
-"""The end of each output stream that is kept."""
+"""How many bytes are kept from the end of each output stream."""
 
 _POLL_SECONDS = 0.05
 _PIPE_BYTES = 64 * 1024
 
 
 def run(invocation: Invocation, directory: str, is_cancelled: Callable[[], bool]) -> Outcome:
-    """Run the command to its end. A relative program is in ``directory``."""
+    """Run a hook's command in a shell, wait for it, and return its output and exit code.
+
+    A relative program is looked up in ``directory``. The command is killed at its timeout, or when
+    ``is_cancelled`` returns True.
+    """
     prefix = "" if invocation.program.startswith("/") else shlex.quote(f"{directory}/")
     line = f"{prefix}{invocation.program} {invocation.words}".rstrip()
     environment = {**os.environ, **invocation.environment}
-    environment.pop("NOTIFY_SOCKET", None)  # systemd must hear from the server alone
+    environment.pop("NOTIFY_SOCKET", None)  # Only the server itself may notify systemd.
     try:
         with tempfile.TemporaryFile() as stdin:
             stdin.write(invocation.stdin.encode())
@@ -59,7 +63,11 @@ def run(invocation: Invocation, directory: str, is_cancelled: Callable[[], bool]
 
 
 def _collect(process: subprocess.Popen[bytes], must_stop: Callable[[], bool]) -> list[bytes]:
-    """Read both outputs until the process ends. A child in the background may keep them open."""
+    """Return the tails of stdout and stderr, read until the process ends or ``must_stop()``.
+
+    This does not wait for the end of the pipes, because a child in the background may keep them
+    open.
+    """
     outputs = [b"", b""]
     with selectors.DefaultSelector() as pipes:
         for number, pipe in enumerate((process.stdout, process.stderr)):

@@ -1,7 +1,8 @@
-"""Installs a version of the agent, completely or not at all.
+"""Installs a version of the agent atomically.
 
 The leader runs this file's text with ``python3 -c``. The argument is the version's directory, and
-standard input has its files as JSON. Old Pythons must be able to parse it, to say that they are.
+standard input has its files as JSON. Old Pythons must be able to parse this file, so that it can
+report that they are too old.
 """
 
 import json
@@ -15,6 +16,10 @@ PYTHON_MIN = (3, 9)
 
 
 def install(target: Path, files: "dict[str, str]") -> None:
+    """Create the directory ``target`` atomically from texts by relative path.
+
+    A version that is already installed there is kept.
+    """
     target.parent.mkdir(parents=True, exist_ok=True)
     staging = Path(tempfile.mkdtemp(prefix=".new-", dir=target.parent))
     try:
@@ -34,6 +39,7 @@ def install(target: Path, files: "dict[str, str]") -> None:
 
 
 def main() -> None:
+    """Check the version of Python, and install the files. Exit with advice on a failure."""
     if sys.version_info < PYTHON_MIN:
         wanted = ".".join(map(str, PYTHON_MIN))
         sys.exit(

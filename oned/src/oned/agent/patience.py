@@ -1,6 +1,6 @@
-"""How many times longer than by default this process waits for its host.
+"""The factors by which this process multiplies its default timeouts for libvirt and mounts.
 
-Its leader sets them once, from TIMEOUTS in oned.conf.
+The leader sets them once, from TIMEOUTS in oned.conf.
 """
 
 from __future__ import annotations
@@ -11,5 +11,5 @@ FACTORS = Patience(libvirt=1.0, mounts=1.0)
 
 
 def longest() -> float:
-    """The factor for work that needs both libvirt and mounts."""
+    """Return the larger factor, for work that needs both libvirt and mounts."""
     return max(FACTORS["libvirt"], FACTORS["mounts"])

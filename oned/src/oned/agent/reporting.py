@@ -1,4 +1,4 @@
-"""The stream of a host's reports."""
+"""Produces the reports that tell the leader about a host's capacity, domains and problems."""
 
 from __future__ import annotations
 
@@ -21,12 +21,13 @@ from oned.agent.storage import directories
 
 _WATCH_SECONDS = 0.5
 _RECHECK_SECONDS = 10
-"""Between the reports of a host with problems, so that a repair shows soon."""
+"""The longest interval between the reports of a host with problems, so that a repair shows soon."""
 _UNLISTED_MAX = 16
-"""Warnings about datastores in one report. The leader rejects a report with too many."""
+"""The most warnings about unreadable datastores in a report. The leader rejects too many."""
 
 
 async def measure(mounts: Mounts, query: Measure) -> Result:
+    """Measure a datastore's space with its storage backend, and return the result."""
     return await storage.backend(query).measure(mounts, query)
 
 
@@ -43,6 +44,11 @@ class Reporter:
     async def stream(
         self, hypervisor: str, interval_seconds: float
     ) -> AsyncGenerator[Report, None]:
+        """Yield a report now, at each interval, and whenever the domains change.
+
+        Between reports, resume guests that a full disk has paused, and reload the firewall rules
+        after a restart of Open vSwitch. Raises ``Stale`` once the host has accepted a newer leader.
+        """
         watch = DomainWatch(self._system)
         is_first = True
         while True:
@@ -66,6 +72,7 @@ class Reporter:
                     due = min(due, clock() + _RECHECK_SECONDS)
 
     async def _describe(self, hypervisor: str, *, is_first: bool) -> Report:
+        """Return a report on the host, its storage and swtpm, without domains and directories."""
         report = await self._system.describe(hypervisor, is_first=is_first)
         try:
             report["space"], problems, warnings = await self._mounts.read(
@@ -86,9 +93,14 @@ class Reporter:
         return report
 
     async def _try_tpm(self, datastores: str) -> None:
+        """Test whether swtpm works, and keep YES or NO for the host's attribute SWTPM."""
         self._swtpm = "NO" if await self._system.facet(TPMS).fault(datastores) else "YES"
 
     async def _complete(self, host: Report) -> Report:
+        """Return a copy of the report ``host`` with the current VM directories and domains.
+
+        If libvirt does not answer, ``domains`` is None and the error is among the problems.
+        """
         report = host.copy()
         report["directories"], shared, errors = await directories.find_all(
             self._mounts, self._datastores
@@ -101,8 +113,10 @@ class Reporter:
             if str(error) not in host["problems"]:
                 report["problems"] = [str(error), *host["problems"]]
             return report
-        report["shared"] = [it for it in shared if f"one-{basename(it)}" in domains]
-        with suppress(Failed, Unavailable):  # Without the key, the leader keeps what it knows.
+        report["shared"] = [path for path in shared if f"one-{basename(path)}" in domains]
+        with suppress(Failed, Unavailable):  # Without the key, the leader keeps the last states.
             states = await self._system.halted_domains() if domains else {}
-            report["halted"] = {it: halts.describe(states[it]) for it in states if it in domains}
+            report["halted"] = {
+                name: halts.describe(states[name]) for name in states if name in domains
+            }
         return report

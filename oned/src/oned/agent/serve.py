@@ -1,7 +1,8 @@
-"""The host's end of ``wire``: the process that a leader starts over SSH.
+"""The process that a leader starts over SSH. It speaks ``wire`` on stdin and stdout.
 
-When its leader is gone, it finishes the orders that it has begun and exits. The next leader starts
-another process, which finds their results in the journal.
+Requests and replies are lines of JSON, matched by a number. When the leader disconnects, the
+process finishes the orders that it has begun and exits. The next leader starts another process,
+which finds their results in the journal.
 """
 
 from __future__ import annotations
@@ -22,7 +23,10 @@ from oned.agent.protocol import Result, wire
 from oned.agent.system import System
 
 SILENCE_SECONDS = 60
-"""A leader pings every few seconds. sshd alone may take hours to notice that it was cut off."""
+"""After this long without a request, the leader counts as gone.
+
+A leader pings every few seconds. sshd alone may take hours to notice a broken connection.
+"""
 CALLS_MAX = 4096
 UNSENT_BYTES_MAX = 16 * wire.REPLY_BYTES_MAX
 
@@ -45,6 +49,10 @@ class Server:
         self._other_calls: dict[int, asyncio.Task[None]] = {}
 
     async def serve(self) -> None:
+        """Handle requests until the leader is gone, then wait for the running orders.
+
+        Other open calls are cancelled.
+        """
         self._replies.write(wire.GREETING)
         try:
             while request := await self._read():
@@ -57,7 +65,7 @@ class Server:
             await asyncio.gather(*self._orders.values())
 
     async def _read(self) -> Any:
-        """The next request; None when the leader is gone or silent."""
+        """Return the next request, or None if the leader has disconnected or timed out."""
         silence = asyncio.get_running_loop().call_later(
             SILENCE_SECONDS, self._requests.set_exception, TimeoutError()
         )
@@ -70,6 +78,11 @@ class Server:
         return json.loads(line) if line.endswith(b"\n") else None
 
     def _receive(self, request: dict[str, Any]) -> None:
+        """Handle a ping or a cancellation directly, and start a task for any other request.
+
+        Orders cannot be cancelled. A request gets an error if ``CALLS_MAX`` calls are open, with
+        orders counted separately.
+        """
         number = request.pop("id")
         name = request.pop("call")
         calls = self._orders if name == "run" else self._other_calls
@@ -85,6 +98,7 @@ class Server:
             calls[number].add_done_callback(lambda _: calls.pop(number))
 
     async def _answer(self, number: int, name: str, arguments: dict[str, Any]) -> None:
+        """Execute the request with this number, and send its result or error to the leader."""
         try:
             self._send({"id": number, "result": await self._call(number, name, arguments)})
         except Stale as error:
@@ -98,7 +112,14 @@ class Server:
             self._send({"id": number, "error": text})
 
     async def _call(self, number: int, name: str, arguments: dict[str, Any]) -> Result:
+        """Call the ``Agent`` method ``name``, and return its result.
+
+        Progress and reports are sent to the leader as they come. ``accept`` first sets the timeout
+        factors and creates the agent.
+        """
+
         def progress(line: str) -> None:
+            """Send a line of an order's progress to the leader."""
             self._send({"id": number, "progress": line[: wire.TEXT_MAX]})
 
         if name == "run":
@@ -120,7 +141,11 @@ class Server:
         return {"outcome": "done"}
 
     def _send(self, reply: wire.Reply) -> None:
-        """Send without blocking, so that an order continues even if the leader does not read."""
+        """Send a reply without blocking, or drop it if the connection is closing.
+
+        So an order continues even if the leader does not read. The connection is aborted when too
+        much is unsent.
+        """
         if self._replies.is_closing():
             return
         self._replies.write(wire.encode(reply))

@@ -1,6 +1,10 @@
-"""What the agent needs from its host: ``linux`` is a real one, and the simulator has another.
+"""The interface through which the agent uses its host's files, disks and libvirt.
 
-These primitives know nothing about orders. Every rule is above them, where the simulator tests it.
+``linux`` implements it for a real host, and the simulator for a simulated one. These primitives
+contain no logic about orders: that is in their callers, where the simulator tests it.
+
+An empty ``host`` means this host. Programs inherit ``lock``, so that it stays held for as long as
+they run.
 """
 
 from __future__ import annotations
@@ -19,11 +23,12 @@ T = TypeVar("T")
 
 
 class Facet(Generic[T]):
-    """Names a further group of primitives, whose protocol ``T`` is in ``oned.agent.facets``.
+    """The key with which ``System.facet`` looks up a further interface ``T`` to the host.
 
-    ``oned.agent.linux`` and the simulator each have a module of this name with a function
-    ``facet`` that returns their implementation. A storage backend keeps the protocol and the real
-    implementation in its own folder, and names that module as ``linux``.
+    The interfaces are in ``oned.agent.facets``. ``oned.agent.linux`` and the simulator each have a
+    module called ``name``, with a function ``facet`` that returns their implementation. A storage
+    backend keeps the interface and the real implementation in its own folder, and passes that
+    module's name as ``linux``.
     """
 
     def __init__(self, name: str, *, linux: str = "") -> None:
@@ -32,13 +37,15 @@ class Facet(Generic[T]):
 
 
 class Lock(Protocol):
-    """Held until it is released, or until its process and the programs that inherited it end."""
+    """A file lock, held until this process releases it or ends, and programs that inherited it
+    end.
+    """
 
     def release(self) -> None: ...
 
 
 class ImageInfo(NamedTuple):
-    """What a user's file is as a disk; ``external`` if it has a backing file or a data file."""
+    """The format and size of a user's image. ``external`` means it has a backing or data file."""
 
     format: str
     size_mb: int
@@ -54,28 +61,30 @@ class Storage(NamedTuple):
 
 
 class System(Protocol):
-    """Each method may raise ``Failed``, and ``Unavailable`` if it needs libvirt or another host.
+    """The basic operations on a host.
 
-    A program that is given a ``lock`` inherits it, because it may outlive a killed agent.
-    A ``host`` is that of a ``Location``.
+    Each method may raise ``Failed``, and ``Unavailable`` if it needs libvirt or another host. A
+    program that is given a ``lock`` inherits it, because it may outlive a killed agent. A ``host``
+    is that of a ``Location``.
     """
 
     @property
     def home(self) -> str:
         """The home directory of oneadmin."""
 
-    def facet(self, facet: Facet[T]) -> T: ...
+    def facet(self, facet: Facet[T]) -> T:
+        """Return this host's implementation of one of the further interfaces, such as bridges."""
 
     def now(self) -> float:
-        """Seconds since the epoch, for the journal. All waiting is done with asyncio."""
+        """Return the Unix time, for the journal. All waiting is done with asyncio."""
 
     async def try_lock(self, path: str) -> Lock | None:
-        """An exclusive lock; None if anybody holds it, this process included."""
+        """Lock a file exclusively. Return None if it is locked already, even by this process."""
 
     # Files. A power failure may undo whatever was not synced.
 
     async def read(self, path: str) -> bytes | None:
-        """The content of a small file; None if it is missing."""
+        """Return the content of a small file, or None if it is missing."""
 
     async def write(self, path: str, content: bytes) -> None:
         """Create or overwrite a file; not atomic."""
@@ -83,7 +92,7 @@ class System(Protocol):
     async def exists(self, path: str, host: str = "") -> bool: ...
 
     async def names(self, directory: str, host: str = "") -> list[str]:
-        """The entries, sorted; none if it is missing or not a directory."""
+        """Return a directory's entries, sorted; none if it is missing or not a directory."""
 
     async def make_directory(self, path: str) -> None:
         """Create a directory and its parents durably, unless they exist."""
@@ -98,13 +107,16 @@ class System(Protocol):
         """Delete a file or a tree, if it exists."""
 
     async def real_path(self, path: str) -> str:
-        """The path with symbolic links and ``..`` resolved; it need not exist."""
+        """Return the path with symbolic links and ``..`` resolved. It need not exist."""
 
     async def real_user_path(self, path: str) -> str:
-        """As ``real_path``, but cancelling it leaves nothing blocked on a hanging mount."""
+        """Resolve the symbolic links and ``..`` in a path that a user gave.
+
+        Unlike with ``real_path``, cancelling this leaves nothing blocked on a hanging mount.
+        """
 
     async def space(self, directory: str) -> Space:
-        """Of the file system where the directory is, or would be created."""
+        """Measure the file system where the directory is, or would be created."""
 
     # Disks. These may be cancelled: they stop first, and may leave a partial file.
 
@@ -122,7 +134,7 @@ class System(Protocol):
     async def examine(
         self, source: str, safe_addresses: Sequence[str], reading: Reading
     ) -> ImageInfo:
-        """What ``fetch`` would return."""
+        """Return the format and size that ``fetch`` would give a file or URL as a disk image."""
 
     async def fetch(
         self,
@@ -132,40 +144,46 @@ class System(Protocol):
         safe_addresses: Sequence[str],
         reading: Reading,
     ) -> ImageInfo:
-        """Copy, unpack and convert a real path or a URL. Fails once it is clearly above the limit.
+        """Copy, unpack and convert a real path or a URL to ``target``; return format and size.
 
-        The names of scratch files begin with ``target``.
+        Raises ``Failed`` once the image is clearly above ``limit_mb``. The names of scratch files
+        begin with ``target``.
         """
 
     # libvirt. A start or a destroy is never cancelled: libvirt might still carry it out later.
 
     async def domains(self) -> dict[str, str]:
-        """The UUIDs of the active domains, by name."""
+        """Return the UUIDs of the active domains, by name."""
 
     async def halted_domains(self, uuid: str = "") -> dict[str, str]:
-        """The states of the active domains whose guests do not run, by name.
+        """Return the states of the paused, sleeping and crashed domains, by name.
 
-        While a mount hangs, only that of the domain with this UUID is sure to be current.
+        While a mount hangs, only the state of the domain with this UUID is sure to be current.
         """
 
     async def resume_domain(self, uuid: str, state: str) -> None:
         """Continue a domain that is halted in this state."""
 
     async def domains_version(self) -> int | None:
-        """A number that is cheap to get and changes with the domains; None if there is none."""
+        """Return a cheap number that changes with the active domains, or None if unavailable."""
 
     async def start_domain(self, xml: str, lock: Lock, *, validate: bool = False) -> None:
         """Start a transient domain. With ``validate``, the XML must match libvirt's schema."""
 
     async def signal_domain(self, uuid: str, signal: Signal, lock: Lock) -> None:
-        """Fails if there is no such domain. ``shutdown`` only presses the power button."""
+        """Shut down, destroy, reboot or reset a domain. Raise ``Failed`` if it does not exist.
+
+        ``shutdown`` only presses the power button.
+        """
 
     # The host.
 
-    async def check_storage(self, datastores: str) -> Storage: ...
+    async def check_storage(self, datastores: str) -> Storage:
+        """Return the space, problems and warnings of the directory that holds the datastores."""
 
     async def describe(self, hypervisor: str, *, is_first: bool) -> Report:
-        """A new report. The agent fills in its ``space``, ``domains`` and ``directories``.
+        """Return a new report on the host.
 
-        The first of a stream repeats the costly checks that have passed before.
+        The agent fills in its ``space``, ``domains`` and ``directories``. With ``is_first``, for
+        the first report of a stream, costly checks are repeated even if they have passed before.
         """

@@ -1,4 +1,9 @@
-"""Actions that take over a VM or an image of OpenNebula. They never stop or pause a guest."""
+"""Actions that adopt a VM or an image: convert what OpenNebula left on a host for use by OneZone.
+
+They never stop or pause a guest. ``work`` holds the arguments of the leader's order, and
+``attempt`` is this agent's run of it. ``uuid`` is that of the running domain, or None if the guest
+is off.
+"""
 
 from __future__ import annotations
 
@@ -37,19 +42,24 @@ _FREE_TEXTS = ("title", "description", "metadata")
 
 
 def may_copy(work: Work) -> bool:
-    """Whether an adoption may take long, so that quick ones should not queue behind it."""
+    """Return True if an adoption may copy data, so that quick ones should not queue behind it."""
     holders = work["disks"].values() if "disks" in work else [work]
     is_fetched = bool(work["front_ends"]) or "checkpoint" in work
     return is_fetched or any(it.get("snapshots") for it in holders)
 
 
 async def adopt_vm(attempt: Attempt, work: AdoptVm) -> Result:
+    """Adopt a VM's volumes, directory, TPM and snapshots, and remove its old firewall rules.
+
+    The result says whether the VM runs, and has ``Findings`` about its domain and disks as
+    ``details``.
+    """
     machine = work["machine"]
     uuid = None
     if not machine.get("is_stored"):
         # By name: old VMs have no UUID in their template.
         uuid = (await attempt.system.domains()).get(machine["domain"])
-    found = Findings(definition=[], thin=[], reserved={})
+    findings = Findings(definition=[], thin=[], reserved={})
     for disk in work["disks"].values():
         if not storage.is_file(disk):
             await storage.volume(attempt, machine, disk).adopt()
@@ -60,15 +70,15 @@ async def adopt_vm(attempt: Attempt, work: AdoptVm) -> Result:
         if (saved := work.get("checkpoint")) and uuid is None:
             await storage.backend(saved).adopt_checkpoint(attempt, saved, machine["directory"])
         definition = await _definition(attempt, machine, uuid)
-        work = _with_formats(work, definition, found, is_running=uuid is not None)
-        found["definition"] = re.findall("<[^<]*", definition)
+        work = _with_formats(work, definition, findings, is_running=uuid is not None)
+        findings["definition"] = re.findall("<[^<]*", definition)
         await _adopt_tpm(attempt, machine, definition, is_running=uuid is not None)
-        await _adopt_files(attempt, work, uuid, found)
+        await _adopt_files(attempt, work, uuid, findings)
         await _adopt_system_snapshots(attempt, work, uuid)
     if uuid:
         await network.after(attempt, machine.get("nics", ()))  # checks that our rules are loaded
     await _remove_old_rules(attempt, machine)
-    return {"outcome": "done", "running": uuid is not None, "details": {**found}}
+    return {"outcome": "done", "running": uuid is not None, "details": {**findings}}
 
 
 async def adopt_image(attempt: Attempt, work: AdoptImage) -> Result:
@@ -77,6 +87,11 @@ async def adopt_image(attempt: Attempt, work: AdoptImage) -> Result:
 
 
 async def _claim_directory(attempt: Attempt, work: AdoptVm) -> None:
+    """Mark the VM's directory as owned by it, and activate it on this host.
+
+    With a ``former_directory``, the files are first fetched from there. Raises ``Failed`` if the
+    directory is missing or another VM's.
+    """
     system = attempt.system
     machine = work["machine"]
     directory = machine["directory"]
@@ -94,7 +109,10 @@ async def _claim_directory(attempt: Attempt, work: AdoptVm) -> None:
 
 
 async def _remove_device_links(attempt: Attempt, work: AdoptVm) -> None:
-    """A stored VM's files are copied through links. Its next host links its volumes again."""
+    """Delete the links to block devices from the directory of a stopped or undeployed VM.
+
+    A copy of the directory would follow them. The VM's next host links its volumes again.
+    """
     for disk in (it for it in work["disks"].values() if not storage.is_file(it)):
         path = f"{work['machine']['directory']}/{disk['name']}"
         if is_device(await attempt.system.real_path(path)):
@@ -102,11 +120,18 @@ async def _remove_device_links(attempt: Attempt, work: AdoptVm) -> None:
             await attempt.system.remove(path)
 
 
-def _with_formats(work: AdoptVm, definition: str, found: Findings, *, is_running: bool) -> AdoptVm:
-    """Give each file the format that its domain has.
+def _with_formats(
+    work: AdoptVm, definition: str, findings: Findings, *, is_running: bool
+) -> AdoptVm:
+    """Return a copy of ``work`` whose disk files have the formats in the domain XML.
 
-    A file is never probed: a guest can write any header into a raw disk. And the definition of a
-    guest that is off may be older than its disks.
+    The corrections are also stored in ``findings``. For a guest that is off, only the disks in
+    ``as_defined`` are corrected, because its XML may be older than its disks. A file is never
+    probed, because a guest can write any header into a raw disk.
+
+    Raises:
+        Failed: a format is neither raw nor qcow2, or the order is from a release without
+            corrections.
     """
     disks = dict(work["disks"])
     formats = {}
@@ -123,18 +148,25 @@ def _with_formats(work: AdoptVm, definition: str, found: Findings, *, is_running
             if "as_defined" not in work:
                 raise Failed(f"{problem}. Finish the zone's upgrade first")
             disks[device], formats[device] = {**disk, "format": used}, used
-    found["formats"] = formats
+    findings["formats"] = formats
     return {**work, "disks": disks}
 
 
-async def _adopt_files(attempt: Attempt, work: AdoptVm, uuid: str | None, found: Findings) -> None:
+async def _adopt_files(
+    attempt: Attempt, work: AdoptVm, uuid: str | None, findings: Findings
+) -> None:
+    """Convert the VM's qcow2 chains and links to images from OpenNebula's layout to ours.
+
+    Thin disks and reserved snapshot numbers are added to ``findings``. Raises ``Failed`` if a disk
+    is missing.
+    """
     system = attempt.system
     machine = work["machine"]
     drives = await system.facet(MIGRATIONS).drives(uuid) if uuid else {}
-    own = {device: disk for device, disk in work["disks"].items() if storage.is_file(disk)}
-    for disk in own.values():
+    file_disks = {device: disk for device, disk in work["disks"].items() if storage.is_file(disk)}
+    for disk in file_disks.values():
         await links.check(system, machine, disk)
-    for device, disk in own.items():
+    for device, disk in file_disks.items():
         path = data_path(machine, disk)
         image = disk["source"]
         if disk["format"] == "qcow2" and not disk.get("is_cdrom"):
@@ -145,20 +177,23 @@ async def _adopt_files(attempt: Attempt, work: AdoptVm, uuid: str | None, found:
             chain = Chain(attempt, path, base, guest, entry=entry, source=source)
             await chain.convert(disk.get("snapshots", ()))
             if await chain.is_thin():
-                found["thin"].append(device)
+                findings["thin"].append(device)
             if (number := await chain.reserved_number()) >= 0:
-                found["reserved"][device] = number
+                findings["reserved"][device] = number
         elif not await system.exists(await system.real_path(path)):
             raise Failed(f"{path} is missing. Check that its datastore is mounted")
         if disk.get("kind") == "link":
             await links.renew(attempt, machine, disk)
-    if uuid and own:
+    if uuid and file_disks:
         await attempt.check()
         await system.facet(MIGRATIONS).renew_access(uuid, attempt.lock)
 
 
 async def _definition(attempt: Attempt, machine: Machine, uuid: str | None) -> str:
-    """Take it from the domain, or its checkpoint, or the file from which it last booted."""
+    """Return the VM's domain XML without console passwords and free text, or "" if none.
+
+    It comes from the running domain, else its checkpoint, else the file from which it last booted.
+    """
     system = attempt.system
     directory = machine["directory"]
     names = await system.names(directory)
@@ -183,6 +218,10 @@ async def _definition(attempt: Attempt, machine: Machine, uuid: str | None) -> s
 
 
 async def _adopt_tpm(attempt: Attempt, machine: Machine, xml: str, *, is_running: bool) -> None:
+    """Copy OpenNebula's backup of the TPM state to our path, unless there is a state already.
+
+    Raises ``Failed`` if the guest is running with a TPM.
+    """
     if is_running and "<tpm " in xml:
         raise Failed(
             "libvirt has the state of this guest's TPM, and deletes it when the guest stops. Run on"
@@ -198,7 +237,10 @@ async def _adopt_tpm(attempt: Attempt, machine: Machine, xml: str, *, is_running
 
 
 async def _adopt_system_snapshots(attempt: Attempt, work: AdoptVm, uuid: str | None) -> None:
-    """Rewrite their descriptions. libvirt must forget them, or it refuses to migrate the guest."""
+    """Rewrite the XML files of the VM's system snapshots, and drop libvirt's metadata of them.
+
+    With that metadata, libvirt would refuse to migrate the guest.
+    """
     system = attempt.system
     machine = work["machine"]
     for name in work["system_snapshots"]:
@@ -225,10 +267,13 @@ async def _remove_old_rules(attempt: Attempt, machine: Machine) -> None:
 
 
 def _image_mounts(work: AdoptImage) -> list[str]:
+    """Return the directory that must be reachable to adopt an image; none unless it is a file."""
     return [dirname(work["image"]["path"])] if disk_types.is_file(work["image"]) else []
 
 
 ACTIONS = {
-    "adopt-vm": Action(adopt_vm, lambda it: storage.mounts(it["machine"], it["disks"].values())),
+    "adopt-vm": Action(
+        adopt_vm, lambda work: storage.mounts(work["machine"], work["disks"].values())
+    ),
     "adopt-image": Action(adopt_image, _image_mounts),
 }

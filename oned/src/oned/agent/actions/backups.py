@@ -11,14 +11,17 @@ from oned.agent.protocol.backups import Capture, RestoreDisks, Store
 
 
 def _of_capture(work: Capture) -> list[str]:
-    return storage.mounts(work["machine"], [each["disk"] for each in work["disks"]])
+    """Return the datastore directories that must be reachable to copy a VM's disks."""
+    return storage.mounts(work["machine"], [source["disk"] for source in work["disks"]])
 
 
 def _of_restore(work: RestoreDisks) -> list[str]:
+    """Return the datastore directories that must be reachable to restore a VM's disks."""
     return storage.mounts(work["machine"], work["disks"])
 
 
 def _of_staging(work: Store) -> list[str]:
+    """Return the parent of the backup's staging directory, which must be reachable."""
     return [dirname(work["staging"])]
 
 

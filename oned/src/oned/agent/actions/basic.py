@@ -1,4 +1,7 @@
-"""Prepare, boot, stop and delete a VM, and create and delete an image."""
+"""The actions that prepare, boot, stop and delete a VM, and create and delete an image.
+
+``work`` holds the arguments of the leader's order, and ``attempt`` is this agent's run of it.
+"""
 
 from __future__ import annotations
 
@@ -13,25 +16,33 @@ from oned.agent.storage import disks
 
 
 async def _import(attempt: Attempt, work: Work) -> Result:
+    """Have the image's storage backend create it from a user's file or URL."""
     return await storage.backend(work.get("volume")).import_image(attempt, work)
 
 
 async def _create(attempt: Attempt, work: Work) -> Result:
+    """Have the image's storage backend create it, empty or as a clone."""
     return await storage.backend(work.get("volume")).create_image(attempt, work)
 
 
 async def _remove(attempt: Attempt, work: Work) -> Result:
+    """Have the image's storage backend delete it."""
     return await storage.backend(work.get("volume")).remove_image(attempt, work)
 
 
 def _own_mounts(work: Work) -> list[str]:
-    """A guest whose datastore hangs cannot stop or restart, and libvirt would wait for it."""
+    """Return the directory of the VM's system datastore, which must be reachable.
+
+    A guest whose datastore hangs cannot stop or restart, and libvirt would wait for it.
+    """
     return storage.mounts(work["machine"])
 
 
 ACTIONS = {
-    "prepare": Action(machines.prepare, lambda it: storage.mounts(it["machine"], it["disks"])),
-    "boot": Action(machines.boot, lambda it: storage.mounts_of_xml(it["machine"], it["xml"])),
+    "prepare": Action(
+        machines.prepare, lambda work: storage.mounts(work["machine"], work["disks"])
+    ),
+    "boot": Action(machines.boot, lambda work: storage.mounts_of_xml(work["machine"], work["xml"])),
     "shutdown": Action(machines.shutdown, _own_mounts),
     "destroy": Action(machines.destroy),
     "reboot": Action(machines.restart, _own_mounts),
@@ -39,9 +50,12 @@ ACTIONS = {
     "inspect": Action(machines.inspect),
     "cleanup": Action(machines.cleanup),
     "save": Action(
-        machines.save, lambda it: storage.mounts(it["machine"]) + disks.mounts(it["disks"].values())
+        machines.save,
+        lambda work: storage.mounts(work["machine"]) + disks.mounts(work["disks"].values()),
     ),
-    "import": Action(_import, lambda it: [dirname(it["path"])]),
-    "create": Action(_create, lambda it: [it["directory"], *disks.mounts([it["disk"]["source"]])]),
-    "remove": Action(_remove, lambda it: [dirname(it["path"])]),
+    "import": Action(_import, lambda work: [dirname(work["path"])]),
+    "create": Action(
+        _create, lambda work: [work["directory"], *disks.mounts([work["disk"]["source"]])]
+    ),
+    "remove": Action(_remove, lambda work: [dirname(work["path"])]),
 }

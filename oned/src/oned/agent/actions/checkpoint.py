@@ -1,4 +1,4 @@
-"""Saves a guest's memory to a checkpoint, and continues from it.
+"""Saves a guest's memory to a file, the *checkpoint*, and resumes the guest from it.
 
 Memory that is older than the disks would corrupt them. So a guest is restored paused, and runs only
 after its checkpoint is durably deleted.
@@ -18,6 +18,14 @@ from oned.agent.storage import disks, vm_files
 
 
 async def run(attempt: Attempt, work: Checkpoint) -> Result:
+    """Save or restore a guest, or clean up after an interruption, as ``work["verb"]`` says.
+
+    The clean-up resumes a domain that exists, and otherwise keeps only a complete checkpoint.
+    ``saved`` in the result's details says whether the VM now has a checkpoint.
+
+    Raises:
+        Failed: the guest stopped before it was saved, or there is no checkpoint to restore.
+    """
     system = attempt.system
     machine = work["machine"]
     store = storage.of(attempt, machine)
@@ -39,6 +47,7 @@ async def run(attempt: Attempt, work: Checkpoint) -> Result:
 
 
 async def _save(attempt: Attempt, machine: Machine, path: str) -> None:
+    """Delete any old checkpoint, and save the guest to a temporary file, which stops it."""
     await attempt.say(f"Saving the memory of {machine['domain']}")
     await disks.delete(attempt, path)
     # A file that libvirt creates belongs to root, and could not be copied to another host.
@@ -49,7 +58,10 @@ async def _save(attempt: Attempt, machine: Machine, path: str) -> None:
 
 
 async def _publish(attempt: Attempt, path: str) -> bool:
-    """Give a complete checkpoint its name, or delete a partial one. Return whether there is one."""
+    """Rename a complete temporary checkpoint to ``path``, or delete an incomplete one.
+
+    Return True if there is a checkpoint at ``path`` afterwards.
+    """
     system = attempt.system
     partial = _partial(path)
     if await system.exists(partial):
@@ -63,6 +75,10 @@ async def _publish(attempt: Attempt, path: str) -> bool:
 
 
 async def _restore(attempt: Attempt, machine: Machine, path: str) -> None:
+    """Prepare the VM's files, network and TPM, and start it paused from its checkpoint.
+
+    Raises ``Failed`` if there is no complete checkpoint.
+    """
     if not await _publish(attempt, path):
         raise Failed(f"{path} is missing, so the guest's memory is lost. Its disks are unchanged")
     await vm_files.provide(attempt, machine)
@@ -74,6 +90,7 @@ async def _restore(attempt: Attempt, machine: Machine, path: str) -> None:
 
 
 async def _continue(attempt: Attempt, machine: Machine, path: str) -> None:
+    """Configure a guest's NICs, delete its checkpoint, resume it, and set its clock."""
     await network.after(attempt, machine.get("nics", ()))
     await network.restore_limits(attempt, machine)
     await disks.delete(attempt, path)
@@ -87,7 +104,10 @@ async def _continue(attempt: Attempt, machine: Machine, path: str) -> None:
 
 
 def _partial(path: str) -> str:
-    """Named like an unfinished copy, so that ``disks.delete`` removes it too."""
+    """Return the temporary path of a checkpoint.
+
+    It is named like an unfinished copy, so that ``disks.delete`` removes it too.
+    """
     return f"{path}.part-save"
 
 

@@ -1,4 +1,8 @@
-"""Actions that change the devices of a running guest. They do nothing if the domain is gone."""
+"""Actions that hotplug the devices of a running guest. They succeed if its domain is gone.
+
+Devices are elements of libvirt's domain XML. ``work`` holds the arguments of the leader's order,
+and ``attempt`` is this agent's run of it.
+"""
 
 from __future__ import annotations
 
@@ -18,10 +22,14 @@ from oned.agent.storage import vm_files
 
 _POLL_SECONDS = 1
 _REQUEST_SECONDS = 6
-"""Between requests to unplug. On PCI Express, a second one within 5 seconds cancels the first."""
+"""The pause between unplug requests.
+
+On PCI Express, a second within 5 seconds cancels the first.
+"""
 
 
 async def plug(attempt: Attempt, work: Hotplug) -> Result:
+    """Attach a device and its controllers unless the guest has them, and connect a new NIC."""
     machine = work["machine"]
     if (domain := await _domain(attempt, machine)) is None:
         return {"outcome": "done", "running": False}
@@ -36,6 +44,7 @@ async def plug(attempt: Attempt, work: Hotplug) -> Result:
 
 
 async def _attach(attempt: Attempt, machine: Machine, xml: str) -> None:
+    """Attach one device to the domain. If no PCI slot is free, add advice to the error."""
     await attempt.check()
     try:
         await attempt.system.facet(DEVICES).attach(machine["uuid"], xml, attempt.lock)
@@ -46,11 +55,15 @@ async def _attach(attempt: Attempt, machine: Machine, xml: str) -> None:
 
 
 async def unplug(attempt: Attempt, work: Hotplug) -> Result:
+    """Ask the guest to release a device until it is gone, then clean up a NIC's network.
+
+    Raises ``Failed`` if the guest still has the device at the order's timeout.
+    """
     machine = work["machine"]
     next_request = clock()
     refusal = ""
     await attempt.say(f"Waiting for the guest to release {_target(work)}")
-    while (found := await _find(attempt, await _devices(attempt, machine), work)) is not None:
+    while (device := await _find(attempt, await _devices(attempt, machine), work)) is not None:
         if attempt.is_overdue:
             raise Failed(
                 f"The guest did not release {_target(work)} within"
@@ -63,7 +76,7 @@ async def unplug(attempt: Attempt, work: Hotplug) -> Result:
         # A guest that is still booting misses the request.
         await attempt.check()
         try:
-            await attempt.system.facet(DEVICES).detach(machine["uuid"], _text(found), attempt.lock)
+            await attempt.system.facet(DEVICES).detach(machine["uuid"], _text(device), attempt.lock)
         except Failed as error:  # also if an earlier request is pending, or has just succeeded
             refusal = f" ({error})"
         next_request = clock() + _REQUEST_SECONDS
@@ -82,6 +95,7 @@ async def find(attempt: Attempt, work: Hotplug) -> Result:
 
 
 async def change_context(attempt: Attempt, work: ChangeContext) -> Result:
+    """Write a new context CD for a running guest, eject the old one, and insert the new one."""
     system = attempt.system
     machine = work["machine"]
     if not await machines.is_running(system, machine):
@@ -104,12 +118,13 @@ async def change_context(attempt: Attempt, work: ChangeContext) -> Result:
 
 
 async def _devices(attempt: Attempt, machine: Machine) -> list[ET.Element] | None:
-    """The devices that the domain has now; None if it does not run."""
+    """Return the domain's current devices, or None if it does not run."""
     domain = await _domain(attempt, machine)
     return None if domain is None else domain.findall("devices/*")
 
 
 async def _domain(attempt: Attempt, machine: Machine) -> ET.Element | None:
+    """Return the domain's current XML, or None if it does not run."""
     if not await machines.is_running(attempt.system, machine):
         return None
     return _parse(await attempt.system.facet(DEVICES).domain_xml(machine["uuid"]))
@@ -118,9 +133,13 @@ async def _domain(attempt: Attempt, machine: Machine) -> ET.Element | None:
 async def _find(
     attempt: Attempt, present: list[ET.Element] | None, work: Hotplug
 ) -> ET.Element | None:
-    """A domain of OpenNebula may name an image by the link in the VM's directory."""
-    if (found := _match(present, work["device"])) is not None:
-        return found
+    """Return the order's device from among ``present``, or None if it is not attached.
+
+    Disks are also compared by their real paths, because a domain that OpenNebula started may name
+    an image by the link in the VM's directory.
+    """
+    if (attached := _match(present, work["device"])) is not None:
+        return attached
     image = _value(_parse(work["device"]), "source", "file")
     real_path = attempt.system.real_path
     for device in present or ():
@@ -131,12 +150,17 @@ async def _find(
 
 
 def _match(present: list[ET.Element] | None, xml: str) -> ET.Element | None:
+    """Return the element of ``present`` that is the same device as ``xml``, or None."""
     wanted = _identity(_parse(xml))
     return next((device for device in present or () if _identity(device) == wanted), None)
 
 
 def _identity(device: ET.Element) -> tuple[str, ...]:
-    """The target is not enough: after a restore, it may belong to a device that nobody knows."""
+    """Return the key by which devices are compared: tag, target, source name and MAC address.
+
+    For a controller, it is tag, type and index. The target alone is not enough: after a restore, it
+    may belong to a device that is not in the database.
+    """
     if device.tag == "controller":
         return device.tag, device.get("type", ""), device.get("index", "")
     source = _value(device, "source", "file") or _value(device, "source", "name")
@@ -148,32 +172,36 @@ def _identity(device: ET.Element) -> tuple[str, ...]:
 
 
 def _fitted(domain: ET.Element, xml: str) -> str:
-    """Leave out a PCI address or an I/O thread that the domain cannot provide.
+    """Return a device's XML without any PCI address or I/O thread that the domain cannot provide.
 
-    It may have been started without fixed addresses and spare ports, or before an ``updateconf``.
+    The domain may have been started without fixed addresses and spare ports, or before an
+    ``updateconf``.
     """
     device = _parse(xml)
     present = domain.findall("devices/*")
     for driver in device.iterfind("driver[@iothread]"):
         if int(driver.attrib["iothread"]) > int(domain.findtext("iothreads", "0")):
             del driver.attrib["iothread"]
-    taken = {slot for each in present for slot in _pci_slots(each)}
-    buses = {int(each.get("index", "0")) for each in present if each.get("type") == "pci"}
+    taken = {slot for other in present for slot in _pci_slots(other)}
+    buses = {int(other.get("index", "0")) for other in present if other.get("type") == "pci"}
     if any((bus, slot) in taken or bus not in {0, *buses} for bus, slot in _pci_slots(device)):
         device[:] = [child for child in device if child.tag != "address"]
     return _text(device)
 
 
 def _pci_slots(device: ET.Element) -> Iterator[tuple[int, int]]:
+    """Yield the bus and slot of each PCI address of a device."""
     for address in device.iterfind("address[@type='pci']"):
         yield int(address.get("bus", "0"), 0), int(address.get("slot", "0"), 0)
 
 
 def _target(work: Hotplug) -> str:
+    """Return the target name of the order's device, such as ``vdb`` or a tap's name."""
     return _value(_parse(work["device"]), "target", "dev")
 
 
 def _value(device: ET.Element, tag: str, attribute: str) -> str:
+    """Return an attribute of the device's child ``tag``, or "" if either is missing."""
     child = device.find(tag)
     return "" if child is None else child.get(attribute, "")
 
@@ -183,10 +211,12 @@ def _parse(xml: str) -> ET.Element:
 
 
 def _text(device: ET.Element) -> str:
+    """Serialize a device as XML."""
     return ET.tostring(device, encoding="unicode")
 
 
 def _mounts(work: Hotplug) -> list[str]:
+    """Return the datastore directories that must be reachable for a hotplug; none for a NIC."""
     return [] if work["nics"] else storage.mounts_of_xml(work["machine"], work["device"])
 
 

@@ -1,4 +1,8 @@
-"""Resize, snapshots and save-as of disks, and snapshots of images, on any storage backend."""
+"""Actions that resize, snapshot and export disks, and change the snapshots of images.
+
+They work on any storage backend, through its ``Content``. ``work`` holds the arguments of the
+leader's order, and ``attempt`` is this agent's run of it.
+"""
 
 from __future__ import annotations
 
@@ -19,6 +23,11 @@ from oned.agent.storage.guest import Guest
 
 
 async def change_disk(attempt: Attempt, work: ChangeDisk) -> Result:
+    """Resize or export a disk, or create, revert to or delete a snapshot, as the order says.
+
+    The action ``settle-disk`` cleans up after an interrupted one, and returns the disk's size and
+    snapshots.
+    """
     action = work["action"]
     content = await _open(attempt, work)
     if action == "resize-disk":
@@ -43,6 +52,11 @@ async def change_disk(attempt: Attempt, work: ChangeDisk) -> Result:
 
 
 async def change_image(attempt: Attempt, work: ChangeImage) -> Result:
+    """Revert an image to a snapshot, or delete snapshots of it.
+
+    After a failure, clean up, and add the image's size and remaining snapshots to the failed
+    result.
+    """
     content = await storage.backend(work["image"]).open_image(
         attempt, work["image"], work["format"]
     )
@@ -56,13 +70,21 @@ async def change_image(attempt: Attempt, work: ChangeImage) -> Result:
 
 
 async def _settle(content: Content) -> Result:
+    """Clean up after an interrupted change, and return a result with the size and snapshots."""
     await content.settle()
     details = {"snapshots": await content.snapshots()}
     return {"outcome": "done", "size_mb": await content.size_mb(), "details": details}
 
 
 async def _open(attempt: Attempt, work: ChangeDisk) -> Content:
-    """Ask libvirt whether a guest has the disk: it may have stopped since the order was written."""
+    """Return the disk's ``Content``, which acts through the guest if that has the disk open.
+
+    libvirt is asked, because the guest may have stopped since the order was written. A copy or
+    freeze that an interrupted attempt left in the guest is ended.
+
+    Raises:
+        Failed: the order reverts a running guest's disk, or the disk cannot be changed safely.
+    """
     system = attempt.system
     machine = work["machine"]
     guest = None
@@ -86,6 +108,6 @@ ACTIONS = {
     ),
     **dict.fromkeys(
         ("revert-image", "delete-image-snapshots"),
-        Action(change_image, lambda it: disks.mounts([it["image"]])),
+        Action(change_image, lambda work: disks.mounts([work["image"]])),
     ),
 }

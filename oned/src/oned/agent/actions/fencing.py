@@ -1,4 +1,7 @@
-"""Actions that fence another host, or follow the fencing of a host."""
+"""Actions that fence (power off) another host, or that follow the fencing of a host.
+
+``work`` holds the arguments of the leader's order, and ``attempt`` is this agent's run of it.
+"""
 
 from __future__ import annotations
 
@@ -25,6 +28,10 @@ class PowerOff(TypedDict):
 
 
 async def power_off(attempt: Attempt, work: PowerOff) -> Result:
+    """Power another host off with a fence agent.
+
+    Raises ``Failed`` if the agent's name is invalid, the order has expired, or the agent fails.
+    """
     if not re.fullmatch(r"fence_\w+", work["agent"]):
         raise Failed("FENCE_AGENT is not the name of a fence agent")
     await attempt.say(f"Running {work['agent']}")
@@ -38,7 +45,11 @@ async def power_off(attempt: Attempt, work: PowerOff) -> Result:
 
 
 async def withdraw(_attempt: Attempt, _work: Work) -> Result:
-    """Confirm that the subject's earlier orders have ended, as the result of any order does."""
+    """Do nothing, and return success.
+
+    Like any order, this cancels the earlier ones about the same object, and its result proves that
+    they have ended.
+    """
     return {"outcome": "done"}
 
 

@@ -1,4 +1,8 @@
-"""Starts, polls and kills a command in a guest. Nothing in a guest's reply is trusted."""
+"""Starts, polls and kills a command in a guest, through the QEMU guest agent.
+
+Nothing in a guest's reply is trusted. ``work`` holds the arguments of the leader's order, and
+``attempt`` is this agent's run of it.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +30,10 @@ _KILL = (
     'end() { kill -STOP "$1"; for pid in $(cat /proc/"$1"/task/*/children); do end "$pid"; done;'
     ' kill -KILL "$1"; }; end "$1"'
 )
-"""Kills the descendants too. They are in the guest agent's process group, which must survive."""
+"""A script that kills a process and its descendants one by one.
+
+Their process group cannot be killed, because the guest agent is in it.
+"""
 _INVALID = "The guest agent's reply is invalid"
 _LOST = (
     "The guest agent no longer knows the command. It or the guest has restarted, or the output was"
@@ -35,6 +42,11 @@ _LOST = (
 
 
 async def start(attempt: Attempt, work: StartCommand) -> Result:
+    """Start a command in the guest at most once, and return its ``pid`` in the details.
+
+    The stored results of earlier commands are deleted. Raises ``Uncertain`` if an interrupted
+    attempt may have started the command, and ``Failed`` if no guest agent answers.
+    """
     system = attempt.system
     machine = work["machine"]
     if attempt.noted("pid") is None:
@@ -53,6 +65,7 @@ async def start(attempt: Attempt, work: StartCommand) -> Result:
 
 
 async def kill(attempt: Attempt, work: KillCommand) -> Result:
+    """Kill a command and its descendants if it still runs, and report whether it was ``killed``."""
     pid = work["command"]["pid"]
     await _require_guest_agent(attempt)
     # After the command's end, another process may have its PID.
@@ -71,9 +84,12 @@ async def kill(attempt: Attempt, work: KillCommand) -> Result:
 
 
 async def status(mounts: Mounts, query: CommandStatus) -> Result:
-    """Answer with an ``Ending`` as details once there is one, or ``unknown`` if it is lost.
+    """Poll a command, and return a result that has an ``Ending`` as details if it has exited.
 
-    The guest agent gives a result only once, so its reply goes into a file for the next leader.
+    While the command runs, there are no details. The outcome is ``unknown`` if its result is lost.
+    The guest agent gives a result only once, so its reply is stored in the VM's directory for the
+    next leader. Raises ``Unavailable`` if the guest agent does not answer, or an earlier poll has
+    not ended.
     """
     system = mounts.system
     machine = query["machine"]
@@ -94,18 +110,24 @@ async def status(mounts: Mounts, query: CommandStatus) -> Result:
 
 
 def _result(reply: bytes | None) -> Result:
+    """Convert a reply to ``guest-exec-status`` into a result.
+
+    It has the exit code and output as details once the command has exited. The outcome is
+    ``unknown`` if the guest agent refused or sent invalid values. Raises ``Unavailable`` for any
+    other error, or a reply that cannot be parsed.
+    """
     try:
-        found = _parse(reply or b"")
+        process = _parse(reply or b"")
     except Failed:
         return {"outcome": "unknown", "message": _LOST}
-    if not found.get("exited"):
+    if not process.get("exited"):
         return {"outcome": "done"}
     try:
-        stdout, stderr = (b64decode(found.get(key, "")) for key in ("out-data", "err-data"))
+        stdout, stderr = (b64decode(process.get(key, "")) for key in ("out-data", "err-data"))
         code = (
-            _SIGNALLED + _number(found["signal"])
-            if "signal" in found
-            else _number(found.get("exitcode"))
+            _SIGNALLED + _number(process["signal"])
+            if "signal" in process
+            else _number(process.get("exitcode"))
         )
     except (TypeError, ValueError, Uncertain):
         return {"outcome": "unknown", "message": _INVALID}
@@ -117,17 +139,22 @@ def _result(reply: bytes | None) -> Result:
 
 
 def _pieces(output: bytes) -> list[str]:
+    """Truncate a command's output, and return it as base64 in chunks that fit a reply."""
     return pieces(b64encode(output[:OUTPUT_BYTES]).decode())
 
 
 def _number(value: object) -> int:
-    """Windows has signed exit codes, which are read as unsigned."""
+    """Return a guest's number as an unsigned 32-bit integer, or raise ``Uncertain`` if it is none.
+
+    Windows has signed exit codes.
+    """
     if not isinstance(value, int):
         raise Uncertain(_INVALID)
     return value % _NUMBER_MAX
 
 
 async def _require_guest_agent(attempt: Attempt) -> None:
+    """Raise ``Failed`` unless the guest agent answers a ping."""
     try:
         await _ask(attempt, "guest-ping", {})
     except Unavailable as error:
@@ -135,28 +162,37 @@ async def _require_guest_agent(attempt: Attempt) -> None:
 
 
 async def _ask(attempt: Attempt, command: str, arguments: Mapping[str, object]) -> dict[str, Any]:
+    """Send a command to the guest agent of the order's VM, and return the command's return
+    value.
+    """
     agent = attempt.system.facet(GUEST_AGENT)
     uuid = attempt.order["work"]["machine"]["uuid"]
     return _parse(await agent.ask(uuid, _request(command, arguments), attempt.lock))
 
 
 def _request(command: str, arguments: Mapping[str, object]) -> str:
+    """Encode a command for the guest agent as JSON."""
     return json.dumps({"execute": command, "arguments": arguments})
 
 
 def _parse(reply: str | bytes) -> dict[str, Any]:
-    """Raise ``Failed`` for the guest agent's refusal, and ``Unavailable`` for any other error."""
+    """Return the ``return`` value of a guest agent's JSON reply.
+
+    Raises ``Failed`` if the guest agent refused the command, and ``Unavailable`` for any other
+    error.
+    """
     try:
-        found = json.loads(reply)
-        if "return" in found:
-            return dict(found["return"])
-        error = str(found["error"])[:TEXT_MAX]
+        message = json.loads(reply)
+        if "return" in message:
+            return dict(message["return"])
+        error = str(message["error"])[:TEXT_MAX]
     except (KeyError, TypeError, ValueError, RecursionError):
         error = _INVALID
     raise Failed(error) if REFUSED in error else Unavailable(error)
 
 
 def _directory(work: StartCommand | KillCommand) -> list[str]:
+    """Return the VM's directory, which must be reachable before the action begins."""
     return [work["machine"]["directory"]]
 
 

@@ -1,4 +1,7 @@
-"""The actions of a migration. ``oned.agent.protocol.migration`` describes them."""
+"""The actions of a migration. ``oned.agent.protocol.migration`` describes them.
+
+``work`` holds the arguments of the leader's order, and ``attempt`` is this agent's run of it.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +21,11 @@ from oned.agent.storage import disks
 
 
 async def send(attempt: Attempt, work: Send) -> Result:
-    """A migration is tried once: a second try could meet what the first left on the target."""
+    """Migrate a running VM to another host or datastore, and report whether it has ``moved``.
+
+    The action ``recall`` starts nothing, and only completes or undoes an earlier migration. A
+    migration is tried once, because a second try could meet what the first left on the target.
+    """
     # Without the directory, a missing record of the handover would prove nothing.
     await storage.of(attempt, work["machine"]).require()
     move = DomainMove(attempt, work) if work["target"]["host"] else DiskMove(attempt, work)
@@ -37,6 +44,7 @@ async def send(attempt: Attempt, work: Send) -> Result:
 
 
 async def vacate(attempt: Attempt, work: Vacate) -> Result:
+    """Delete the directory that a migrated VM has left. Raise ``Failed`` if a guest uses a file."""
     store = storage.of(attempt, work["machine"])
     for name in await attempt.system.names(work["machine"]["directory"]):
         await disks.require_unused(attempt.system, store.path(name))
@@ -45,6 +53,7 @@ async def vacate(attempt: Attempt, work: Vacate) -> Result:
 
 
 async def _require_movable(attempt: Attempt, work: Send) -> None:
+    """Raise ``Failed`` unless the guest runs, is not halted, and uses each disk to be copied."""
     machine = work["machine"]
     if not await machines.is_running(attempt.system, machine):
         raise Failed(f"{machine['domain']} is not running")
@@ -59,6 +68,7 @@ async def _require_movable(attempt: Attempt, work: Send) -> None:
 
 
 def _mounts(work: Work) -> list[str]:
+    """Return the datastore directories that must be reachable before the action begins."""
     return storage.mounts(work["machine"]) + disks.mounts([work.get("source"), work.get("target")])
 
 

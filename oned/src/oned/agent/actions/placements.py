@@ -1,4 +1,9 @@
-"""Actions that begin or end a VM's placement on this host."""
+"""Actions that begin or end a VM's *placement*: its stay on this host.
+
+Each placement has a higher *epoch* than the last. Activating the VM's storage records the epoch
+there, which locks out the hosts of earlier placements. ``work`` holds the arguments of the leader's
+order, and ``attempt`` is this agent's run of it.
+"""
 
 from __future__ import annotations
 
@@ -23,6 +28,12 @@ _POLL_SECONDS = 2
 
 
 async def take_over(attempt: Attempt, work: TakeOver) -> Result:
+    """Take over the storage of a VM whose host was fenced.
+
+    This deletes that host's scratch directories, creates any disks that the order lists, and
+    activates the storage. Unless the guest already runs here, it also evicts the old host from the
+    volumes, and waits for its file locks.
+    """
     machine = work["machine"]
     for stage in ("new", "old"):
         suffix = f".{stage}-{work.get('former_epoch', 0)}"
@@ -42,7 +53,10 @@ async def take_over(attempt: Attempt, work: TakeOver) -> Result:
 
 
 async def _wait_for_locks(attempt: Attempt, machine: Machine) -> None:
-    """Whatever step comes next would fail on a disk that the fenced host still has locked."""
+    """Wait until no QEMU has a write lock on the VM's disk files, or ``LOCKS_SECONDS`` pass.
+
+    The next step would fail on a disk that the fenced host still has locked.
+    """
     system = attempt.system
     directory = machine["directory"]
     for name in await system.names(directory):
@@ -59,11 +73,13 @@ async def _wait_for_locks(attempt: Attempt, machine: Machine) -> None:
 
 
 async def activate(attempt: Attempt, work: Handover) -> Result:
+    """Activate the VM's directory and volumes on this host."""
     await storage.of(attempt, work["machine"]).activate()
     return {"outcome": "done"}
 
 
 async def deactivate(attempt: Attempt, work: Handover) -> Result:
+    """Release the VM's volumes for use by another host. Raise ``Failed`` if the guest runs."""
     machine = work["machine"]
     if await machines.is_running(attempt.system, machine):
         raise Failed(f"{machine['domain']} is running, so it keeps its disks")
@@ -72,12 +88,18 @@ async def deactivate(attempt: Attempt, work: Handover) -> Result:
 
 
 async def release(attempt: Attempt, work: Handover) -> Result:
+    """Destroy the VM's domain, and release its volumes for another host. No data is deleted."""
     result = await machines.destroy(attempt, {"action": "destroy", "machine": work["machine"]})
     await storage.deactivate(attempt, work["machine"])
     return result
 
 
 async def delete(attempt: Attempt, work: Handover) -> Result:
+    """Delete the VM's directory, and its volumes if the order has ``with_volumes``.
+
+    System snapshots that the order lists are removed from its disks first. Raises ``Failed`` if the
+    guest runs.
+    """
     machine = work["machine"]
     if await machines.is_running(attempt.system, machine):
         raise Failed(f"{machine['domain']} is running, so its disks cannot be deleted")

@@ -1,4 +1,9 @@
-"""Copies an image to a marketplace, and deletes it there. An app's file is complete or absent."""
+"""Copies an image to a marketplace atomically, and deletes it there.
+
+A marketplace is a web server's directory or an S3 bucket. An image that cannot be read directly is
+first exported to a local file, the *staged* copy. ``work`` holds the arguments of the leader's
+order, and ``attempt`` is this agent's run of it.
+"""
 
 from __future__ import annotations
 
@@ -18,6 +23,7 @@ from oned.agent.storage import disks
 
 
 async def publish(attempt: Attempt, work: Publish) -> Result:
+    """Copy an image to the marketplace, delete the staged copy, and report the ``md5``."""
     try:
         if not attempt.noted("published"):
             await _copy(attempt, work)
@@ -32,6 +38,7 @@ async def publish(attempt: Attempt, work: Publish) -> Result:
 
 
 async def _copy(attempt: Attempt, work: Publish) -> None:
+    """Store the image's checksum in the journal, and copy the image to the server or bucket."""
     path = await _local_file(attempt, work)
     markets = attempt.system.facet(MARKETPLACES)
     if not attempt.noted("md5"):
@@ -46,6 +53,7 @@ async def _copy(attempt: Attempt, work: Publish) -> None:
 
 
 async def _local_file(attempt: Attempt, work: Publish) -> str:
+    """Return the path of a local file with the image, creating the staged copy if needed."""
     system = attempt.system
     source = work["source"]
     staged = work["staged"]
@@ -61,11 +69,16 @@ async def _local_file(attempt: Attempt, work: Publish) -> str:
 
 
 async def _copy_to_server(attempt: Attempt, path: str, file: Location) -> None:
+    """Copy ``path`` to ``file`` on the web server, readable by all, unless that exists.
+
+    Raises ``Failed`` if its directory is missing.
+    """
     system = attempt.system
     host = file["host"]
     directory = dirname(file["path"])
 
     async def write(temporary: str) -> None:
+        """Copy the image to a temporary path on the server, and make it readable by all."""
         target = Location(host=host, path=temporary)
         await system.copy(disks.local(path), target, attempt.lock)
         await system.facet(MARKETPLACES).make_public(target)
@@ -81,6 +94,10 @@ async def _copy_to_server(attempt: Attempt, path: str, file: Location) -> None:
 
 
 async def unpublish(attempt: Attempt, work: Unpublish) -> Result:
+    """Delete an app's file or S3 object, and clean up after an unfinished ``publish``.
+
+    Raises ``Failed`` if the file's path is a directory with entries.
+    """
     system = attempt.system
     await attempt.check()
     await _remove_staged(attempt, work["staged"])
@@ -108,12 +125,16 @@ async def _remove_staged(attempt: Attempt, staged: str) -> None:
 
 
 async def _release_source(attempt: Attempt, work: Work) -> None:
-    """An order that cancels a ``Publish`` has its source too."""
+    """Have the storage backend release the source image on this host, if the order names one.
+
+    An order that cancels a ``Publish`` names its source too.
+    """
     if source := work.get("source"):
         await storage.backend(source).release_image(attempt, source)
 
 
 def _mounts(work: Publish) -> Iterable[str]:
+    """Return the directory of the staged copy, or else of the image, which must be reachable."""
     return [dirname(work["staged"] or work["source"]["path"])]
 
 

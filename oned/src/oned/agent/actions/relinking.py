@@ -11,6 +11,7 @@ from oned.agent.protocol.devices import Relink
 
 
 async def relink(attempt: Attempt, work: Relink) -> Result:
+    """Apply new network settings and bandwidth limits to the order's NICs, if the guest runs."""
     machine = work["machine"]
     nics = work["nics"]
     if not await machines.is_running(attempt.system, machine):

@@ -1,4 +1,7 @@
-"""Actions on one disk that the guest does not have. The VM may be running."""
+"""Actions on one disk that is not attached to the guest. The VM may be running.
+
+``work`` holds the arguments of the leader's order, and ``attempt`` is this agent's run of it.
+"""
 
 from __future__ import annotations
 
@@ -13,6 +16,7 @@ from oned.agent.storage.files.content import require_closed
 
 
 async def create(attempt: Attempt, work: DiskWork) -> Result:
+    """Create a disk, after renaming any data that an earlier disk with its ID has left."""
     volume = storage.volume(attempt, work["machine"], work["disk"])
     # Disk IDs are reused, and a failed deletion or a restored database can leave a file behind.
     if not attempt.noted("vacated"):
@@ -24,6 +28,10 @@ async def create(attempt: Attempt, work: DiskWork) -> Result:
 
 
 async def save(attempt: Attempt, work: DiskWork) -> Result:
+    """Remove the VM's system snapshots from a disk, and copy it back to its persistent image.
+
+    Raises ``Failed`` if a guest has the disk open.
+    """
     store = storage.of(attempt, work["machine"])
     disk = work["disk"]
     assert disk["source"] is not None
@@ -35,12 +43,14 @@ async def save(attempt: Attempt, work: DiskWork) -> Result:
 
 
 async def delete(attempt: Attempt, work: DiskWork) -> Result:
+    """Delete a disk, after removing the system snapshots that the order lists from its file."""
     result = await internal_snapshots.purge(attempt, work)
     await storage.volume(attempt, work["machine"], work["disk"]).delete()
     return result
 
 
 def _mounts(work: DiskWork) -> list[str]:
+    """Return the datastore directories that must be reachable before the action begins."""
     return storage.mounts(work["machine"], [work["disk"]])
 
 

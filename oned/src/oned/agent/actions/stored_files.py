@@ -21,6 +21,10 @@ from oned.agent.storage.files import snapshot_files
 
 
 async def reserve(attempt: Attempt, work: Reserve) -> Result:
+    """Create the VM's directory on the storage host, and check that its files will fit.
+
+    Raises ``Failed`` if space is lacking, or if a shared datastore is not mounted.
+    """
     directory = work["machine"]["directory"]
     if work["is_mounted"]:
         await attempt.mounts.require_shared(dirname(dirname(directory)))
@@ -34,6 +38,10 @@ async def reserve(attempt: Attempt, work: Reserve) -> Result:
 
 
 async def store(attempt: Attempt, work: Transfer) -> Result:
+    """Release the VM's volumes, and copy its files to ``work["stored"]``, if that is set.
+
+    Raises ``Failed`` if the guest runs.
+    """
     machine = work["machine"]
     if await machines.is_running(attempt.system, machine):
         raise Failed(f"{machine['domain']} is running, so its disks cannot be stored")
@@ -51,6 +59,7 @@ async def store(attempt: Attempt, work: Transfer) -> Result:
 
 
 async def fetch(attempt: Attempt, work: Transfer) -> Result:
+    """Prepare this host for a stored VM, and copy its files from ``work["stored"]``, if set."""
     machine = work["machine"]
     stored = work["stored"]
     if not (stored or work["is_shared"]):
@@ -71,6 +80,7 @@ async def fetch(attempt: Attempt, work: Transfer) -> Result:
 
 
 def _mounts(work: Transfer) -> list[str]:
+    """Return the datastore directories that must be reachable before the action begins."""
     return storage.mounts(work["machine"]) + disks.mounts([work["stored"]])
 
 

@@ -1,4 +1,8 @@
-"""System snapshots: a guest's memory and disks at one moment, stored inside its qcow2 files."""
+"""System snapshots: a guest's memory and disks at one moment, stored inside its qcow2 files.
+
+Each also has a *description*, an XML file in the VM's directory. ``work`` holds the arguments of
+the leader's order, and ``attempt`` is this agent's run of it.
+"""
 
 from __future__ import annotations
 
@@ -18,6 +22,7 @@ from oned.agent.storage.files.volume import data_path
 
 
 async def create(attempt: Attempt, work: SystemSnapshot) -> Result:
+    """Snapshot a running guest, replacing any snapshot of that name, and write the description."""
     if not attempt.noted("complete"):
         # An interrupted attempt, or an earlier VM of a persistent image, may have used the name.
         await delete(attempt, work)
@@ -39,7 +44,15 @@ async def create(attempt: Attempt, work: SystemSnapshot) -> Result:
 
 
 async def revert(attempt: Attempt, work: SystemSnapshot) -> Result:
-    """All checks come first: libvirt destroys the guest before it reads the snapshot."""
+    """Revert a running guest to a snapshot, and configure its NICs again.
+
+    This removes the dirty bitmaps of incremental backups. All checks come first, because libvirt
+    destroys the guest before it reads the snapshot.
+
+    Raises:
+        Failed: the description is missing, or the snapshot does not match the VM and its disks.
+        Uncertain: an interrupted attempt may already have reverted the guest.
+    """
     system = attempt.system
     machine = work["machine"]
     name = work["name"]
@@ -70,6 +83,7 @@ async def revert(attempt: Attempt, work: SystemSnapshot) -> Result:
 
 
 async def delete(attempt: Attempt, work: SystemSnapshot) -> Result:
+    """Delete a snapshot from each disk that has it, and its description. The guest may be off."""
     system = attempt.system
     machine = work["machine"]
     name = work["name"]
@@ -104,19 +118,21 @@ async def settle(attempt: Attempt, work: SystemSnapshot) -> Result:
 
 
 async def _require_disks(attempt: Attempt, work: SystemSnapshot) -> None:
+    """Raise ``Failed`` unless the directory is the VM's, and each disk is safe to change."""
     await storage.of(attempt, work["machine"]).require()
     for disk in work["disks"]:
         await storage.volume(attempt, work["machine"], disk).verify()
 
 
 async def _definition(attempt: Attempt, work: SystemSnapshot) -> str:
+    """Return the domain's XML, with passwords. Raise ``Failed`` if it is not running."""
     if not await machines.is_running(attempt.system, work["machine"]):
         raise Failed(f"{work['machine']['domain']} is not running")
     return await attempt.system.facet(SNAPSHOTS).definition(work["machine"]["uuid"])
 
 
 async def _times(attempt: Attempt, work: SystemSnapshot) -> dict[str, int]:
-    """Return the snapshot's time in each file that has it."""
+    """Return the snapshot's creation time, by the path of each disk file that contains it."""
     times = {}
     for disk in work["disks"]:
         path = data_path(work["machine"], disk)
@@ -135,10 +151,12 @@ async def _memory_disk(attempt: Attempt, domain_xml: str, name: str) -> str:
 
 
 def _description(work: SystemSnapshot) -> str:
+    """Return the path of the snapshot's description."""
     return f"{work['machine']['directory']}/{description_file(work['name'])}"
 
 
 def _mounts(work: SystemSnapshot) -> list[str]:
+    """Return the datastore directories that must be reachable before the action begins."""
     return storage.mounts(work["machine"], work["disks"])
 
 

@@ -21,6 +21,7 @@ _DIMM = "<memory model='dimm'><target><size unit='MiB'>{}</size><node>0</node></
 
 
 async def resize(attempt: Attempt, work: Resize) -> Result:
+    """Set the memory, vCPUs and CPU shares of a running guest, as far as ``work`` gives them."""
     return await _unless_stopped(attempt, work["machine"], partial(_resize, attempt, work))
 
 
@@ -31,7 +32,11 @@ async def limit_nic(attempt: Attempt, work: LimitNic) -> Result:
 async def _unless_stopped(
     attempt: Attempt, machine: Machine, change: Callable[[], Awaitable[None]]
 ) -> Result:
-    """A guest that stops before or during the change gets it with its next boot."""
+    """Call ``change`` if the guest runs, and return a successful result.
+
+    If ``change`` raises ``Failed`` and the guest has stopped meanwhile, the error becomes a
+    warning. A stopped guest gets the change with its next boot.
+    """
     if not await machines.is_running(attempt.system, machine):
         return {"outcome": "done", "running": False}
     try:
@@ -44,6 +49,7 @@ async def _unless_stopped(
 
 
 async def _resize(attempt: Attempt, work: Resize) -> None:
+    """Set the guest's memory (by DIMMs or balloon), vCPUs and CPU shares. Skip any that is 0."""
     tuning = attempt.system.facet(TUNING)
     uuid = work["machine"]["uuid"]
     await attempt.say(f"Resizing {work['machine']['domain']}")
@@ -61,7 +67,11 @@ async def _resize(attempt: Attempt, work: Resize) -> None:
 
 
 async def _set_vcpus(attempt: Attempt, uuid: str, count: int) -> None:
-    """Libvirt gives the guest only five seconds to release a vCPU, so the request is repeated."""
+    """Set the number of vCPUs, or raise ``Failed``.
+
+    libvirt gives the guest only five seconds to release a vCPU, so a removal is retried until the
+    order's timeout.
+    """
     while True:
         (vcpu,) = (await _describe(attempt, uuid)).iterfind("vcpu")
         if count == (present := int(vcpu.get("current") or vcpu.text or 0)):
@@ -83,19 +93,24 @@ async def _set_vcpus(attempt: Attempt, uuid: str, count: int) -> None:
 
 
 async def _set_dimms(attempt: Attempt, uuid: str, wanted_mb: int) -> None:
-    """Unplug modules while the guest has too much memory, then plug in what it lacks."""
+    """Unplug and plug memory modules until the guest has ``wanted_mb``.
+
+    Raises ``Failed`` if too little memory is removable, or the guest does not release it in time.
+    """
     devices = attempt.system.facet(DEVICES)
     while True:
         domain = await _describe(attempt, uuid)
         excess_mb = _megabytes(domain, "memory") - wanted_mb
         if excess_mb <= 0:
             break
-        dimms = {it: _megabytes(it, "target/size") for it in domain.iterfind("devices/memory")}
+        dimms = {
+            dimm: _megabytes(dimm, "target/size") for dimm in domain.iterfind("devices/memory")
+        }
         if sum(dimms.values()) < excess_mb:
             raise Failed("Only memory that was added since the boot can be removed while it runs")
         if attempt.is_overdue:
             raise Failed("The guest did not release the memory. Power the VM off first")
-        closest = min(reversed(dimms), key=lambda it: abs(dimms[it] - excess_mb))
+        closest = min(reversed(dimms), key=lambda dimm: abs(dimms[dimm] - excess_mb))
         await attempt.check()
         await devices.detach(uuid, ET.tostring(closest, encoding="unicode"), attempt.lock)
         await attempt.pause(_POLL_SECONDS)
@@ -112,11 +127,13 @@ async def _limit_nic(attempt: Attempt, work: LimitNic) -> None:
 
 
 async def _describe(attempt: Attempt, uuid: str) -> ET.Element:
+    """Return the domain's current XML."""
     xml = await attempt.system.facet(DEVICES).domain_xml(uuid)
     return ET.fromstring(xml)  # noqa: S314 (written by libvirt)
 
 
 def _megabytes(parent: ET.Element, path: str) -> int:
+    """Return the size in the XML element at ``path``, converted to MiB."""
     (size,) = parent.iterfind(path)
     return int(size.text or 0) // (1 if size.get("unit") == "MiB" else 1024)
 

@@ -24,6 +24,11 @@ _VERIFY_SECONDS = 3600
 
 
 async def await_upload(attempt: Attempt, work: AwaitUpload) -> Result:
+    """Create the staging file, wait until it is complete, and validate the image in it.
+
+    The result has the image's ``size_mb``. Raises ``Failed`` if the upload times out or the image
+    is refused.
+    """
     system = attempt.system
     path = work["staged"]
     if not await system.exists(path):
@@ -48,6 +53,10 @@ async def await_upload(attempt: Attempt, work: AwaitUpload) -> Result:
 
 
 async def _wait_until_complete(attempt: Attempt, work: AwaitUpload) -> None:
+    """Report progress until the staging file has its full length.
+
+    Raises ``Failed`` at the order's timeout, or if the file does not grow for ``idle_seconds``.
+    """
     size = attempt.system.facet(TRANSFERS).size
     last = -1
     grown = clock()
@@ -64,6 +73,7 @@ async def _wait_until_complete(attempt: Attempt, work: AwaitUpload) -> None:
 
 
 async def end_upload(attempt: Attempt, work: EndUpload) -> Result:
+    """Run the action nested in ``work``, if any, delete the staging file, and return its result."""
     # Noted, because the work cannot be repeated once the staged file is gone.
     result: Result | None = attempt.noted("upload result")
     if result is None:
@@ -80,6 +90,10 @@ async def end_upload(attempt: Attempt, work: EndUpload) -> Result:
 
 
 async def _outcome(attempt: Attempt, work: Work | None) -> Result:
+    """Run the action that ``work`` names, and return its result; success if ``work`` is None.
+
+    ``Failed`` and ``Uncertain`` become the outcomes ``failed`` and ``unknown``.
+    """
     if work is None:
         return {"outcome": "done"}
     try:
@@ -95,6 +109,7 @@ def _progress_file(staged: str) -> str:
 
 
 def _mounts(work: AwaitUpload | EndUpload) -> Iterable[str]:
+    """Return the staging file's directory, which must be reachable before the action begins."""
     return [dirname(work["staged"])]
 
 

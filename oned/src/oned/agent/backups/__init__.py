@@ -1,1 +1,13 @@
-"""Backups of VMs, on any storage backend: copying disks, storing the copies, and restoring them."""
+"""Backups of VMs, on any storage backend.
+
+A backup is first *captured*: its disks are copied to a *staging* directory on the host. Then it is
+stored in a *repository* (restic or rsync). Its random *label* is chosen in advance, and its
+*source* is the repository's name for it. A *chain* is a full backup and its increments. A
+*checkpoint* is a dirty bitmap or snapshot that tracks a disk's changes since a backup.
+
+capture    copies the disks; begin reading here
+tracking   names checkpoints, and opens disks for a backup
+transfer   stores, merges, fetches and deletes backups
+restoring  turns a chain into disks or an image
+survey     lists a backup datastore
+"""

@@ -1,4 +1,8 @@
-"""Copies the disks of a VM, as they are at one moment, into a staging directory."""
+"""Copies the disks of a VM, as they are at one moment, into a staging directory for a backup.
+
+An incremental backup has only the changes since its *parent*, the backup before it. They are known
+from the parent's *checkpoint*, a dirty bitmap or snapshot on each disk.
+"""
 
 from __future__ import annotations
 
@@ -24,17 +28,23 @@ _PAUSED = "paused (user)"
 
 
 async def capture(attempt: Attempt, work: Capture) -> Result:
-    own = _Capture(
+    """Copy the VM's disks to the staging directory, and return a result with their size.
+
+    If a disk lacks a valid checkpoint of the parent, nothing is copied, and the details have
+    ``is_broken``. Raises ``Failed`` if the guest has started or stopped since the order was
+    written.
+    """
+    backup = _Capture(
         attempt, work, is_live=await machines.is_running(attempt.system, work["machine"])
     )
     if not attempt.noted("size"):
-        if own.is_live != work["is_live"]:
-            raise Failed(f"The guest {'is running' if own.is_live else 'has stopped'}")
-        await own.settle()
-        if not await own.prepare():
+        if backup.is_live != work["is_live"]:
+            raise Failed(f"The guest {'is running' if backup.is_live else 'has stopped'}")
+        await backup.settle()
+        if not await backup.prepare():
             return {"outcome": "done", "details": {"is_broken": True}}
-        await own.copy()
-    await own.finish()
+        await backup.copy()
+    await backup.finish()
     result = Result(outcome="done", size_mb=attempt.noted("size"))
     if warning := attempt.noted("warning"):
         result["warning"] = warning
@@ -42,17 +52,22 @@ async def capture(attempt: Attempt, work: Capture) -> Result:
 
 
 async def discard(attempt: Attempt, work: Capture) -> Result:
-    own = _Capture(
+    """Abort a capture, and delete its staging directory and all checkpoints but the parent's."""
+    backup = _Capture(
         attempt, work, is_live=await machines.is_running(attempt.system, work["machine"])
     )
-    await own.settle()
+    await backup.settle()
     await attempt.check()
     await attempt.system.remove(work["staging"])
-    await own.sweep(keep=tracking.checkpoint(work["parent"]))
+    await backup.sweep(keep=tracking.checkpoint(work["parent"]))
     return {"outcome": "done"}
 
 
 async def wait(attempt: Attempt, work: Await) -> Result:
+    """Sleep until the order times out or a later order cancels it.
+
+    Return immediately if the guest has started or stopped since the order was written.
+    """
     if attempt.noted("deadline") is None:
         await attempt.note("deadline", attempt.system.now() + attempt.order["timeout_seconds"])
     if work["is_live"] == await machines.is_running(attempt.system, work["machine"]):
@@ -62,6 +77,8 @@ async def wait(attempt: Attempt, work: Await) -> Result:
 
 
 class _Capture:
+    """The steps of one capture. ``is_live`` means that the guest is running."""
+
     def __init__(self, attempt: Attempt, work: Capture, *, is_live: bool) -> None:
         self._attempt = attempt
         self._work = work
@@ -75,30 +92,41 @@ class _Capture:
         self._copies: dict[Tracked, str] = {}
 
     async def settle(self) -> None:
-        """End the job and the freeze that an interrupted attempt may have left."""
+        """Thaw a running guest and abort its backup job, in case an attempt was interrupted."""
         if self.is_live:
             await self._attempt.check()
             await self._thaw()
             await self._qemu.end_job(self._uuid, self._attempt.lock)
 
     async def sweep(self, *, keep: str) -> list[dict[str, bool] | None]:
-        """Remove the other checkpoints of backups, and return what each disk had."""
-        found = []
+        """Remove all checkpoints of backups except ``keep`` from the disks.
+
+        Returns:
+            For each disk, its checkpoints before the removal and whether each was valid, or None if
+            the disk supports none.
+        """
+        by_disk = []
         for disk in await self._disks():
-            found.append(checkpoints := await disk.checkpoints())
+            by_disk.append(checkpoints := await disk.checkpoints())
             for name in checkpoints or ():
                 if tracking.OF_BACKUPS.fullmatch(name) and name != keep:
                     await self._attempt.check()
                     await disk.remove(name)
-        return found
+        return by_disk
 
     async def prepare(self) -> bool:
-        """Begin with an empty directory. Return whether all changes since the parent are known."""
-        found = await self.sweep(keep=self._since)
+        """Remove old checkpoints and staging directories, and create an empty staging directory.
+
+        Return False, with only the checkpoints removed, if a disk lacks a valid checkpoint of the
+        parent. Change tracking is turned off if a disk does not support it.
+        """
+        by_disk = await self.sweep(keep=self._since)
         staging = self._work["staging"]
-        if self._since and not all(each and each.get(self._since) for each in found):
+        if self._since and not all(
+            checkpoints and checkpoints.get(self._since) for checkpoints in by_disk
+        ):
             return False
-        self._tracks &= None not in found
+        self._tracks &= None not in by_disk
         await self._attempt.check()
         # A VM has one backup at a time. Others were left by a host that was fenced.
         for name in await self._system.names(dirname(staging)):
@@ -108,10 +136,15 @@ class _Capture:
         return True
 
     async def copy(self) -> None:
+        """Copy the disks to the staging directory, and store their size in the journal.
+
+        If the order asks for a freeze, it lasts only while the new checkpoints are added and
+        libvirt's job starts.
+        """
         attempt = self._attempt
         name = self._name if self._tracks else ""
-        open_files = {it.open_file: path for it, path in self._copies.items() if it.open_file}
-        others = {it: path for it, path in self._copies.items() if not it.open_file}
+        open_files = {disk.open_file: path for disk, path in self._copies.items() if disk.open_file}
+        others = {disk: path for disk, path in self._copies.items() if not disk.open_file}
         await attempt.check()
         async with self._frozen():
             for disk in others:
@@ -121,6 +154,9 @@ class _Capture:
                 await self._qemu.start_job(open_files, self._since, name, attempt.lock)
 
         async def write() -> int:
+            """Export the disks or await libvirt's job, and return the synced backup's size in
+            MB.
+            """
             for disk, path in others.items():
                 await attempt.say(f"Copying {basename(path).rpartition('.')[0]}")
                 await disk.export(self._name, self._since, path)
@@ -132,7 +168,11 @@ class _Capture:
         await attempt.note("size", await attempt.interruptible(write()))
 
     async def finish(self) -> None:
-        """The parent's checkpoint stays: it is needed again if this backup is not stored."""
+        """End libvirt's backup job, and remove all checkpoints unless the order tracks changes.
+
+        With tracking, the parent's checkpoint stays too: it is needed again if this backup is not
+        stored.
+        """
         if self.is_live:
             await self._attempt.check()
             await self._qemu.end_job(self._uuid, self._attempt.lock)
@@ -140,13 +180,14 @@ class _Capture:
             await self.sweep(keep="")
 
     async def _await_job(self) -> None:
+        """Report progress until libvirt's backup job ends. Raise ``Failed`` if it fails."""
         began = clock()
-        while found := await self._qemu.job(self._uuid):
-            await self._attempt.say(progress.line("Copying", found.sent, found.total))
+        while job := await self._qemu.job(self._uuid):
+            await self._attempt.say(progress.line("Copying", job.sent, job.total))
             await asyncio.sleep(min(max(clock() - began, POLL_SECONDS), progress.SECONDS))
 
     async def _complete(self) -> int:
-        """Make the directory durable, and return its size in MB."""
+        """Add the VM's description and recovery record, sync all files, and return their MB."""
         texts = {f"{self._directory}/{DESCRIPTION}": self._work["description"]}
         size = 0
         if record := self._attempt.order.get("record"):
@@ -160,6 +201,7 @@ class _Capture:
         return max(megabytes(size), 1)
 
     async def _disks(self) -> list[Tracked]:
+        """Return the disks to back up. The first call opens them and names their copies."""
         work = self._work
         for source in work["disks"][len(self._copies) :]:
             disk = await tracking.of(self._attempt, work["machine"], source, is_live=self.is_live)
@@ -169,6 +211,10 @@ class _Capture:
 
     @asynccontextmanager
     async def _frozen(self) -> AsyncIterator[None]:
+        """Pause a running guest or freeze its file systems for the block, if the order asks.
+
+        If the guest agent cannot freeze them, store a warning in the journal and continue.
+        """
         how = self._work["freeze"] if self.is_live else ""
         lock = self._attempt.lock
         try:
@@ -186,6 +232,7 @@ class _Capture:
                 await self._thaw()
 
     async def _thaw(self) -> None:
+        """Thaw the guest's file systems or resume the guest, by the order's kind of freeze."""
         if self._work["freeze"] == "AGENT":
             with suppress(Failed):
                 await self._system.facet(SNAPSHOTS).thaw(self._uuid, self._attempt.lock)

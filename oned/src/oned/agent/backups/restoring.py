@@ -1,4 +1,8 @@
-"""Turns a chain of backups into the disks of a VM, or into a new image."""
+"""Restores a *chain* (a full backup and its increments) to a VM's disks, or to a new image.
+
+A ``Replacement`` holds a disk's new content until it is committed. ``work`` holds the arguments of
+the leader's order, and ``attempt`` is this agent's run of it.
+"""
 
 from __future__ import annotations
 
@@ -27,27 +31,33 @@ async def restore_disks(attempt: Attempt, work: RestoreDisks) -> Result:
         for disk in work["disks"]:
             await storage.volume(attempt, machine, disk).verify()
         await _settle(attempt, work)
-        for each in replacements.values():
-            await each.begin()
+        for replacement in replacements.values():
+            await replacement.begin()
         await attempt.check()
         written = await attempt.interruptible(_write(attempt, work, replacements))
         await attempt.note("files", written)
-    for name, each in replacements.items():
-        await each.commit(attempt.noted("files").get(name, ""))
+    for name, replacement in replacements.items():
+        await replacement.commit(attempt.noted("files").get(name, ""))
     return await settle(attempt, work)
 
 
 async def settle(attempt: Attempt, work: RestoreDisks) -> Result:
+    """Discard the fetched files and uncommitted content of a restore, and return success."""
     await _settle(attempt, work)
     return {"outcome": "done"}
 
 
 async def restore_image(attempt: Attempt, work: RestoreImage) -> Result:
+    """Create an image from one disk of a backup, and report its format and size."""
     system = attempt.system
     path = work["path"]
     archive = transfer.archive_of(attempt, work["repository"])
 
     async def fetch() -> Fetched:
+        """Fetch the disk's chain, and return its files and the size that the image needs.
+
+        The size is also stored in the journal. Raises ``Failed`` if it is above the order's limit.
+        """
         await attempt.say(f"Fetching {work['disk']}")
         await system.remove(scratch := f"{path}.part-chain")
         chain = await transfer.fetch(attempt, archive, work["chain"], work["disk"], scratch)
@@ -68,26 +78,31 @@ async def restore_image(attempt: Attempt, work: RestoreImage) -> Result:
 
 
 async def _open(attempt: Attempt, work: RestoreDisks) -> dict[str, Replacement]:
-    """Open the disks, by name, if this placement may change them."""
+    """Return a ``Replacement`` by disk name. Raise ``Failed`` if this host may not change them."""
     machine = work["machine"]
     await storage.of(attempt, machine).require()
     return {
-        it["name"]: await storage.volume(attempt, machine, it).replace() for it in work["disks"]
+        disk["name"]: await storage.volume(attempt, machine, disk).replace()
+        for disk in work["disks"]
     }
 
 
 async def _settle(attempt: Attempt, work: RestoreDisks) -> None:
+    """Delete a restore's scratch directory, and discard each disk's uncommitted content."""
     replacements = await _open(attempt, work)
     await attempt.check()
     await attempt.system.remove(_scratch(work))
-    for each in replacements.values():
-        await each.settle()
+    for replacement in replacements.values():
+        await replacement.settle()
 
 
 async def _write(
     attempt: Attempt, work: RestoreDisks, replacements: dict[str, Replacement]
 ) -> dict[str, str]:
-    """Write each disk's backup, and return the new files by disk."""
+    """Fetch each disk's backup, and write it to the disk's replacement without committing.
+
+    Return the new files by disk name, for those replacements that use a file.
+    """
     archive = transfer.archive_of(attempt, work["repository"])
     written = {}
     for disk in work["disks"]:
@@ -102,7 +117,10 @@ async def _write(
 
 
 async def _capacity_mb(attempt: Attempt, machine: Machine, disk: Disk) -> int:
-    """A volume may be larger than it was ordered, and then so is its backup."""
+    """Return the size of the largest backup that fits a disk.
+
+    A volume may be larger than was requested, and then so is its backup.
+    """
     if storage.is_file(disk):
         return disk["size_mb"]
     content = await storage.volume(attempt, machine, disk).open(None)
@@ -110,6 +128,7 @@ async def _capacity_mb(attempt: Attempt, machine: Machine, disk: Disk) -> int:
 
 
 async def _check_size(attempt: Attempt, chain: list[str], name: str, limit_mb: int) -> int:
+    """Return the disk's size in a fetched chain, in MB. Raise ``Failed`` above ``limit_mb``."""
     size_mb = (await attempt.system.facet(DISK_FILES).describe(chain[-1], "qcow2")).size_mb
     if size_mb > limit_mb:
         raise Failed(f"{name} has {size_mb} MB in the backup. Resize the disk from {limit_mb} MB")
@@ -117,4 +136,5 @@ async def _check_size(attempt: Attempt, chain: list[str], name: str, limit_mb: i
 
 
 def _scratch(work: RestoreDisks) -> str:
+    """Return the path of the temporary directory into which backups are fetched."""
     return f"{work['machine']['directory']}/.restore"

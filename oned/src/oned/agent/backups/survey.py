@@ -1,4 +1,7 @@
-"""Lists what a backup datastore holds, for a zone with a new history. It changes nothing."""
+"""Lists the content of a backup datastore, for a restored zone whose database may lack backups.
+
+It changes nothing.
+"""
 
 from __future__ import annotations
 
@@ -39,6 +42,7 @@ async def answer(system: System, query: SurveyBackups) -> Result:
 
 
 def _page(entries: dict[str, str], *, after: str) -> Result:
+    """Return a result with up to ``PAGE_ENTRIES`` entries whose keys sort after ``after``."""
     names = sorted(name for name in entries if name > after)
     page = {name: entries[name] for name in names[:PAGE_ENTRIES]}
     return {"outcome": "done", "details": {"entries": page, "has_more": len(names) > len(page)}}

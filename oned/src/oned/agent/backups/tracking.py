@@ -1,4 +1,4 @@
-"""The checkpoints from which a disk's changes are known.
+"""Names and removes *checkpoints*: bitmaps or snapshots that track a disk's changes for backups.
 
 Each has the random label of its backup in its name. So a disk that was copied, replaced or crashed
 either has exactly the changes since that backup, or has no valid checkpoint of that name.
@@ -22,11 +22,12 @@ OF_BACKUPS = CHECKPOINT_NAME
 
 
 def checkpoint(label: str) -> str:
+    """Return the name of the checkpoint of the backup with this label; "" for an empty label."""
     return label and f"{CHECKPOINT_PREFIX}{label}"
 
 
 async def of(attempt: Attempt, machine: Machine, source: SourceDisk, *, is_live: bool) -> Tracked:
-    """Open a disk, or raise ``Failed`` if this placement may not."""
+    """Open a VM's disk for a backup, or raise ``Failed`` if this host may not use it."""
     volume = storage.volume(attempt, machine, source["disk"])
     return await volume.track(source["device"] if is_live else "")
 

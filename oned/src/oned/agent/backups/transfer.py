@@ -1,4 +1,7 @@
-"""Stores, merges, deletes and describes the backups in a repository.
+"""Stores, merges, deletes and describes the backups in a repository, through an ``Archive``.
+
+A backup's *label* is chosen in advance, and its *source* is the repository's name for it. A *chain*
+is a full backup and its increments. A new backup waits in a local *staging* directory.
 
 No backup is changed in place. A merge adds a new one, and a later order deletes the old ones, after
 the log has recorded that. So a failure leaves at most a backup too many.
@@ -24,18 +27,23 @@ from oned.agent.storage.interface import Exports
 from oned.agent.system import System
 
 DESCRIPTION_MAX = 1_000_000
-"""It must fit into one reply."""
+"""The largest description of a VM in a backup, in bytes, that fits into one reply."""
 
 
 def archive_of(attempt: Attempt, repository: Repository) -> Archive:
+    """Return a client for a repository, whose programs inherit the attempt's lock."""
     return attempt.system.facet(REPOSITORIES)(repository, attempt.lock)
 
 
 async def store(attempt: Attempt, work: Store) -> Result:
+    """Upload a staged backup once, delete the staging directory, and report its ``source``.
+
+    If the repository lacks an earlier backup of the chain, change nothing and report ``is_broken``.
+    """
     archive = archive_of(attempt, work["repository"])
     system = attempt.system
     labels = await attempt.interruptible(archive.labels())
-    if any(each["source"] not in labels for each in work["parents"]):
+    if any(parent["source"] not in labels for parent in work["parents"]):
         return {"outcome": "done", "details": {"is_broken": True}}
     if not (source := _find(labels, work["label"])):
         directory = backups.staged(work["staging"], work["vm"])
@@ -50,6 +58,7 @@ async def store(attempt: Attempt, work: Store) -> Result:
 
 
 async def discard(attempt: Attempt, work: Store) -> Result:
+    """Delete a backup's staging directory, and its partial or complete copy in the repository."""
     archive = archive_of(attempt, work["repository"])
     await attempt.check()
     await attempt.system.remove(work["staging"])
@@ -61,6 +70,7 @@ async def discard(attempt: Attempt, work: Store) -> Result:
 
 
 async def merge(attempt: Attempt, work: Merge) -> Result:
+    """Store a chain as one new full backup, and report its size and ``source``. The chain stays."""
     archive = archive_of(attempt, work["repository"])
     system = attempt.system
     staging = work["staging"]
@@ -68,6 +78,10 @@ async def merge(attempt: Attempt, work: Merge) -> Result:
     last = work["chain"][-1]
 
     async def write() -> int:
+        """Flatten each disk's chain into the staging directory, and return their size in MB.
+
+        The VM's description and recovery record are copied from the last backup.
+        """
         size = 0
         await system.remove(staging)
         await system.make_directory(directory)
@@ -106,12 +120,17 @@ async def merge(attempt: Attempt, work: Merge) -> Result:
 
 
 async def delete(attempt: Attempt, work: Delete) -> Result:
+    """Delete the backups in ``work["sources"]`` from the repository."""
     await attempt.check()
     await attempt.interruptible(archive_of(attempt, work["repository"]).delete(work["sources"]))
     return {"outcome": "done"}
 
 
 async def describe(system: System, query: Describe) -> Result:
+    """Return a backup's VM description and disk names, or without a source, the repository's space.
+
+    Raises ``Failed`` if the backup is missing, or its description is too large.
+    """
     archive = system.facet(REPOSITORIES)(query["repository"], None)
     source = query["source"]
     if not source:
@@ -129,7 +148,11 @@ async def describe(system: System, query: Describe) -> Result:
 async def fetch(
     attempt: Attempt, archive: Archive, chain: Sequence[Link], disk: str, directory: str
 ) -> list[str]:
-    """Return local qcow2 files with the layers of one disk, the full copy first."""
+    """Fetch one disk's chain, and return the paths of local qcow2 files, the full copy first.
+
+    Copies go into ``directory``. A chain in a storage backend's own format is converted to a single
+    file. Raises ``Failed`` if a file is missing.
+    """
     await attempt.system.make_directory(directory)
     first = await archive.names(chain[0]["source"])
     paths = list[str]()
@@ -148,10 +171,12 @@ async def fetch(
 
 
 def _exports() -> list[Exports]:
+    """Return the storage backends' own formats of backups, which OpenNebula wrote."""
     return [it.exports for it in storage.backends().values() if it.exports]
 
 
 async def _store(attempt: Attempt, archive: Archive, directory: str, work: Store | Merge) -> str:
+    """Upload a directory as a backup, after cleaning up any earlier try, and return its source."""
     await attempt.check()
     if attempt.entry["attempts"] > 1:
         await attempt.interruptible(archive.discard(work["label"]))
@@ -159,10 +184,12 @@ async def _store(attempt: Attempt, archive: Archive, directory: str, work: Store
 
 
 def _find(labels: dict[str, str], label: str) -> str:
-    return next((source for source, each in labels.items() if each == label), "")
+    """Return the source of the backup with this label, or "" if there is none."""
+    return next((source for source, stored_label in labels.items() if stored_label == label), "")
 
 
 def _disks(names: Sequence[str]) -> list[str]:
+    """Return the names of the disks, such as ``disk.0``, from the names of a backup's files."""
     suffixes = ("[0-9]+", *(rf"{it.full}|[0-9]+\.{it.increment}" for it in _exports()))
     pattern = re.compile(rf"(disk\.[0-9]+)\.({'|'.join(suffixes)})")
-    return [found[1] for found in map(pattern.fullmatch, names) if found]
+    return [match[1] for match in map(pattern.fullmatch, names) if match]

@@ -1,4 +1,8 @@
-"""One agent's work on an order, under the subject's lock."""
+"""An *attempt*: one agent's run of a leader's order, under the lock of its VM or image.
+
+If the agent crashes, another attempt continues the order. It can read the *notes* that earlier
+attempts stored in the host's journal.
+"""
 
 from __future__ import annotations
 
@@ -22,15 +26,18 @@ T = TypeVar("T")
 
 
 def clock() -> float:
+    """Return the event loop's monotonic time, in seconds."""
     return asyncio.get_running_loop().time()
 
 
 @dataclass(frozen=True)
 class Attempt:
-    """Work is interrupted only in ``check``, ``pause`` and ``interruptible``.
+    """The context in which an action runs.
+
+    An action is interrupted only in ``check``, ``pause`` and ``interruptible``.
 
     Attributes:
-        guards: further conditions for ``check``, by the directory that each protects.
+        guards: further checks that ``check`` runs, by the directory that each protects.
     """
 
     system: System
@@ -47,20 +54,24 @@ class Attempt:
 
     @property
     def is_overdue(self) -> bool:
+        """Whether the order's timeout has passed since this attempt began."""
         return clock() - self.began >= self.order["timeout_seconds"]
 
     def unique_name(self) -> str:
+        """Return a new name, made of the order's ID, the attempt's number and a counter."""
         return f"{self.order['id']}-{self.entry['attempts']}-{next(self._names)}"
 
     async def say(self, line: str) -> None:
+        """Show a line of progress to the leader, and to agents that wait for this order."""
         self.progress(line)
         await self.journal.set_output(line)
 
     def noted(self, key: str) -> Any:
-        """What this attempt or an earlier one has noted; None if nothing."""
+        """Return the note that this or an earlier attempt stored under ``key``, or None."""
         return self.entry["notes"].get(key)
 
     async def note(self, key: str, value: object) -> None:
+        """Store a JSON value durably in the journal, for this and later attempts."""
         await self.journal.note({key: value})
         self.entry["notes"][key] = value
 
@@ -75,20 +86,30 @@ class Attempt:
             await self.note("warnings", [*self.warnings, text])
 
     async def check(self) -> None:
-        """Call this before each effect: it raises if a later order or leader has arrived."""
+        """Raise if this attempt may no longer act. Call it before each change to the host.
+
+        Raises:
+            Superseded: a later order for the same VM or image has arrived.
+            Stale: the host has accepted a newer leader.
+            Failed: one of the ``guards`` refuses, for example because another host took the VM
+                over.
+        """
         for guard in list(self.guards.values()):
             await guard()
         await self._check_sequence()
         await self.leader.check()
 
     async def pause(self, seconds: float) -> None:
+        """Sleep, then call ``check``, which raises if this attempt may no longer act."""
         await asyncio.sleep(seconds)
         await self.check()
 
     async def interruptible(self, work: Awaitable[T]) -> T:
-        """Await work that is safe to abandon, until a later order or the timeout stops it.
+        """Await ``work``, which must be safe to cancel, and return its result.
 
-        A later leader does not stop it: that leader will want the same result.
+        A later order cancels it and raises ``Superseded``. The order's timeout cancels it and
+        raises ``Failed``. A newer leader does not stop it, because that leader will want the same
+        result.
         """
         task = asyncio.ensure_future(work)
         try:
@@ -104,5 +125,6 @@ class Attempt:
             await asyncio.gather(task, return_exceptions=True)
 
     async def _check_sequence(self) -> None:
+        """Raise ``Superseded`` if a later order for the same VM or image has arrived."""
         if await self.journal.is_superseded():
             raise Superseded

@@ -1,4 +1,8 @@
-"""Remembers in one file which orders are over, so that their journals can be deleted."""
+"""Stores in one file which orders are *closed* (over), so that their journals can be deleted.
+
+``Closed`` stands for all sequence numbers up to ``through``, except those in ``still_open``. They
+are counted per *history*, the zone's ID that changes with each restore.
+"""
 
 from __future__ import annotations
 
@@ -11,6 +15,7 @@ from oned.agent.system import System
 
 
 def covers(closed: Closed, sequence: int) -> bool:
+    """Return True if the order with this sequence number is closed."""
     return sequence <= closed["through"] and sequence not in closed["still_open"]
 
 
@@ -23,6 +28,7 @@ class ClosedOrders:
         self._path = f"{directory}/closed"
 
     async def load(self) -> Closed:
+        """Return the closed orders of the leader's history; none if the file is lost or damaged."""
         try:
             by_history = json.loads(await self._system.read(f"{self._path}.json") or b"{}")
         except ValueError:
@@ -31,7 +37,10 @@ class ClosedOrders:
         return closed or Closed(through=-1, still_open=[])
 
     async def add(self, new: Closed) -> Closed:
-        """Store further closed orders durably, and return all. A late query reopens none."""
+        """Merge ``new`` durably into the stored closed orders, and return the union.
+
+        So a delayed query reopens none. Raises ``Stale`` if the host has accepted a newer leader.
+        """
         async with files.locked(self._system, f"{self._path}.lock"):
             await self._leader.check()
             old = await self.load()

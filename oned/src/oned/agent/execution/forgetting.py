@@ -1,4 +1,8 @@
-"""Deletes the journals of subjects that have ended, and the lock files that nobody holds."""
+"""Deletes the journals of VMs and images that have ended, and unused lock files.
+
+A *journal* is the file with the latest orders for one VM or image. An order is *closed* once the
+leader has declared it over.
+"""
 
 from __future__ import annotations
 
@@ -13,12 +17,16 @@ from oned.agent.protocol.journals import Closed, ForgetJournals
 from oned.agent.system import System
 
 KEPT_SECONDS = 7 * 86400
-"""A journal outlasts its last order by this, for troubleshooting. Safety does not depend on it."""
+"""How long a journal is kept after its last order. This is for troubleshooting, not safety."""
 PAGE_NAMES = 256
 
 
 async def answer(system: System, leader: LeaderToken, query: ForgetJournals) -> Result:
-    """Delete the ended journals whose orders are all closed, and list the next ones."""
+    """Delete those journals in ``query["ended"]`` that have expired, and list the remaining ones.
+
+    The query's closed orders are stored before any deletion. The result has a page of ``names``
+    after ``query["after"]``. When that page is empty, unused lock files are deleted too.
+    """
     directory = journal.directory(system)
     if query["ended"]:
         closed = await ClosedOrders(system, leader, directory).add(query["closed"])
@@ -33,7 +41,10 @@ async def answer(system: System, leader: LeaderToken, query: ForgetJournals) -> 
 
 
 async def _forget(system: System, leader: LeaderToken, name: str, closed: Closed) -> None:
+    """Delete a journal if it is not locked, and all its orders are closed and old enough."""
+
     def is_over(entry: journal.Entry) -> bool:
+        """Return True if an order is closed or predates a restore, and is ``KEPT_SECONDS`` old."""
         is_closed = entry["history"] != leader.token["history"] or covers(closed, entry["sequence"])
         return is_closed and entry["events"][-1]["time"] <= system.now() - KEPT_SECONDS
 
@@ -52,7 +63,10 @@ async def _forget(system: System, leader: LeaderToken, name: str, closed: Closed
 
 
 async def _sweep_locks(system: System, journals: set[str]) -> None:
-    """Delete the free locks that belong to no journal. Those of volume groups hold data."""
+    """Delete the unlocked lock files that belong to none of these journals.
+
+    Those of volume groups stay, because they hold data.
+    """
     directory = f"{journal.directory(system)}/locks"
     for name in await system.names(directory):
         is_needed = name.startswith("group.") or unquote(name).rpartition(".")[0] in journals

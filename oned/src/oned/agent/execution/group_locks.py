@@ -21,20 +21,21 @@ from oned.agent.system import Lock, System
 POLL_SECONDS = 0.05
 _FOR_GRANT = Backoff(POLL_SECONDS, 0.25, 1.05)
 _IN_QUEUE = Backoff(POLL_SECONDS, 1.0, 1.1)
-"""Many orders may queue on one host, and their polling takes CPU time from the holder."""
+"""The polling for the local lock. It is slower, since many waiters would take the holder's CPU."""
 LEAST_WAIT_SECONDS = 60
 """An order waits this long even after its timeout, so that it can still clean up."""
 
 
 @asynccontextmanager
 async def hold(attempt: Attempt, group: str) -> AsyncIterator[Lock]:
-    """Hold a group's lock, which every program that changes the group must inherit.
+    """Wait for a volume group's local lock and the leader's grant, and yield the lock.
 
-    All other hosts wait meanwhile, so copy no data in the block. It is not reentrant. While it
-    waits, nothing else may call ``attempt.say``.
+    Every program that changes the group must inherit it. All other hosts wait meanwhile, so copy no
+    data in the block. It is not reentrant. The request reaches the leader as a line of progress, so
+    nothing else may call ``attempt.say`` during the wait.
 
     Raises:
-        Unavailable: the order's time is over.
+        Unavailable: the order has timed out.
     """
     system = attempt.system
     began = clock()
@@ -44,6 +45,7 @@ async def hold(attempt: Attempt, group: str) -> AsyncIterator[Lock]:
     for_grant = iter(_FOR_GRANT)
 
     async def pause(seconds: float) -> None:
+        """Sleep, or raise ``Unavailable`` after the order's timeout and the minimum wait."""
         if attempt.is_overdue and clock() > began + LEAST_WAIT_SECONDS:
             raise Unavailable(str(Request(group)))
         await attempt.pause(seconds)
@@ -68,7 +70,11 @@ async def hold(attempt: Attempt, group: str) -> AsyncIterator[Lock]:
 
 
 async def answer(system: System, history: str, inquiry: Inquiry) -> Result:
-    """Tell the leader of ``history`` whether a ticket is in use, and pass its grant on."""
+    """Report whether a ticket ``is_in_use``. If so, write any grant to the file its order polls.
+
+    ``history`` is the zone's ID, which changes with each restore. An inquiry without a ticket asks
+    whether an order of another history holds the local lock.
+    """
     path = _path(system, inquiry["group"])
     ticket = _content(history, inquiry["ticket"])
     # Only the holder of the local lock writes a ticket, so a new one proves that the last is over.
@@ -83,8 +89,10 @@ async def answer(system: System, history: str, inquiry: Inquiry) -> Result:
 
 
 def _path(system: System, group: str) -> str:
+    """Return the path of a volume group's local lock file."""
     return journal.lock_path(system, f"group.{group}")
 
 
 def _content(history: str, ticket: str) -> bytes:
+    """Return the content of the ``.ticket`` and ``.granted`` files for a ticket."""
     return f"{history} {ticket}".encode()

@@ -1,7 +1,10 @@
-"""The journal: a file for each VM and image, with its latest orders and their results.
+"""The journal: a file for each *subject* (VM or image), with its latest orders and their results.
 
-All agents on a host share it, those of other versions too: add optional keys, and keep the keys
-that you do not know. The arguments of orders are left out, because they may be secret.
+An order with a higher sequence number supersedes the earlier ones. The numbers are counted per
+*history*, the zone's ID that changes with each restore. A ``Journal`` object acts for one order.
+
+All agents on a host share the files, those of other versions too: add optional keys, and keep the
+keys that you do not know. The arguments of orders are left out, because they may be secret.
 """
 
 from __future__ import annotations
@@ -53,6 +56,7 @@ class Entry(TypedDict):
 
 
 def directory(system: System) -> str:
+    """Return the directory that holds the host's journal files, locks and leader token."""
     return f"{system.home}/journal"
 
 
@@ -61,24 +65,31 @@ def lock_path(system: System, name: str) -> str:
 
 
 def orders_path(system: System, name: str) -> str:
+    """Return the path of the journal file with this name, which is usually a subject."""
     return f"{directory(system)}/orders/{quote(name, safe='')}.json"
 
 
 async def load(system: System, path: str) -> list[Entry]:
+    """Return the orders in a journal file, oldest first; none if it is missing or damaged."""
     try:
         entries: list[Entry] = json.loads(await system.read(path) or b"[]")
     except ValueError:
-        return []  # A damaged journal is a lost one.
+        return []  # A damaged journal is treated like a missing one.
     return entries
 
 
 def name_of(order: Order) -> str:
-    """A stored copy has a journal of its own, because its VM may run on the same host."""
+    """Return the name of an order's journal: its subject, with a suffix for a stored VM.
+
+    The stored files of a stopped or undeployed VM have their own journal, because the VM may run on
+    the same host again meanwhile.
+    """
     machine = order["work"].get("machine", {})
     return order["subject"] + (f".stored-{machine['epoch']}" if machine.get("is_stored") else "")
 
 
 def cancelled() -> Result:
+    """Return the result of an order that a later one has superseded."""
     return {"outcome": "cancelled", "message": "The host has received a later order"}
 
 
@@ -94,11 +105,15 @@ class Journal:
         self._locks = lock_path(system, name_of(order))
 
     async def try_lock(self) -> Lock | None:
-        """The lock of whoever works on the subject."""
+        """Take the lock for working on the subject, or return None if it is held."""
         return await self._system.try_lock(f"{self._locks}.work")
 
     async def receive(self) -> None:
-        """Record the order, unless it is a repetition or comes after a later one."""
+        """Append the order to the journal, unless it is a repetition, outdated or known to be over.
+
+        Only the last ``KEPT_ORDERS`` are kept. Raises ``Stale`` if the host has accepted a newer
+        leader.
+        """
         async with self._edit() as entries:
             await self._leader.check()
             if self._is_sequence_used(entries):
@@ -119,7 +134,10 @@ class Journal:
             del entries[:-KEPT_ORDERS]
 
     async def result(self) -> Result | None:
-        """The result of an order that was received; None while it is open."""
+        """Return the order's result, or None while it is open. Call ``receive`` first.
+
+        An order that came too late to be recorded counts as cancelled.
+        """
         entries = await self._load()
         if not self._find(entries) and self._is_sequence_used(entries):
             return cancelled()
@@ -136,7 +154,11 @@ class Journal:
         return bool(entries) and entries[-1]["id"] != self._order["id"]
 
     async def begin(self) -> Entry:
-        """Record an attempt, unless the order is over. The caller holds the subject's lock."""
+        """Count a new attempt unless the order has a result, and return the order's entry.
+
+        All open orders but the latest are marked as cancelled first. The caller holds the subject's
+        lock.
+        """
         async with self._edit() as entries:
             # The lock proves that nobody works on the earlier orders any more.
             for earlier in entries[:-1]:
@@ -150,27 +172,31 @@ class Journal:
         return entry
 
     async def note(self, notes: dict[str, Any]) -> None:
+        """Add to the order's notes durably, so that the next attempt can read them."""
         async with self._edit() as entries:
             self._own(entries)["notes"].update(notes)
 
     async def finish(self, result: Result) -> None:
+        """Store the order's result durably, and mark it as finished."""
         async with self._edit() as entries:
             entry = self._own(entries)
             entry["result"] = result
             self._advance(entry, "finished")
 
     async def set_output(self, line: str) -> None:
-        """Show progress to the agents that wait for this order. It may be lost."""
+        """Write a line of progress for agents that wait for this order. Failures are ignored."""
         with suppress(Failed):
             content = f"{self._order['id']} {line}\n".encode()
             await self._system.write(f"{self._locks}.output", content)
 
     async def output(self) -> str:
+        """Return this order's last line of progress, or "" if there is none."""
         content = await self._system.read(f"{self._locks}.output") or b""
         order_id, _, line = content.decode(errors="replace").partition(" ")
         return line.strip() if order_id == self._order["id"] else ""
 
     def _new_entry(self, *, first: bool) -> Entry:
+        """Return a new entry for the order. ``first`` means that the journal was empty."""
         return Entry(
             id=self._order["id"],
             action=self._order["work"]["action"],
@@ -185,21 +211,29 @@ class Journal:
         )
 
     def _advance(self, entry: Entry, state: State) -> None:
+        """Set an entry's state and append an event, keeping only the first and latest events."""
         entry["state"] = state
         now = round(self._system.now(), 3)
         entry["events"].append(Event(state=state, term=self._leader.token["term"], time=now))
         del entry["events"][1:-_KEPT_EVENTS]
 
     def _is_sequence_used(self, entries: list[Entry]) -> bool:
-        """Each history counts for itself: a restored zone repeats sequence numbers."""
+        """Return True if an entry of this history has the order's sequence number or a higher one.
+
+        Other histories do not count, because a restored zone repeats sequence numbers.
+        """
         history = self._leader.token["history"]
         sequence = self._order["sequence"]
-        return any(one["history"] == history and one["sequence"] >= sequence for one in entries)
+        return any(
+            entry["history"] == history and entry["sequence"] >= sequence for entry in entries
+        )
 
     def _find(self, entries: list[Entry]) -> Entry | None:
+        """Return this order's entry, or None."""
         return next((entry for entry in entries if entry["id"] == self._order["id"]), None)
 
     def _own(self, entries: list[Entry]) -> Entry:
+        """Return this order's entry, or raise ``AgentError`` if it is missing."""
         entry = self._find(entries)
         if entry is None:
             raise AgentError(f"The order has disappeared from {self._path}")
@@ -214,6 +248,7 @@ class Journal:
 
     @asynccontextmanager
     async def _edit(self) -> AsyncIterator[list[Entry]]:
+        """Lock the journal file, yield its entries, and write them back durably if they changed."""
         async with files.locked(self._system, f"{self._locks}.edit"):
             entries = await self._load()
             before = _encode(entries)
@@ -223,5 +258,5 @@ class Journal:
 
 
 def _encode(entries: list[Entry]) -> bytes:
-    """A JSON array with one order on each line, which suits both grep and jq."""
+    """Encode entries as a JSON array with one on each line, which suits both grep and jq."""
     return ("[\n" + ",\n".join(map(json.dumps, entries)) + "\n]\n").encode()

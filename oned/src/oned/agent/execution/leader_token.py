@@ -1,4 +1,8 @@
-"""The leader token: which leader this host obeys."""
+"""Stores the latest leader's token on the host, and refuses outdated leaders with ``Stale``.
+
+A token has the leader's Raft term and its zone's *history*. That is an ID to which each restore of
+the zone appends a dot and a new part.
+"""
 
 from __future__ import annotations
 
@@ -13,6 +17,8 @@ from oned.agent.system import System
 
 
 class _Stored(Token):
+    """The content of token.json. ``retired`` lists the histories that the host accepted before."""
+
     retired: list[str]
 
 
@@ -39,10 +45,10 @@ class LeaderToken:
             await files.replace(self._system, self._path, content.encode())
 
     async def keep_mark(self, mark: str) -> None:
-        """Store how far the leader's log has come, or raise ``Stale``.
+        """Store ``mark``, the position of the leader's log, in the token file; or raise ``Stale``.
 
-        A zone whose disks were reverted learns from this that it has lost entries. Concurrent
-        calls share one write.
+        An empty or unchanged mark is ignored. A zone whose disks were reverted learns from the mark
+        that it has lost entries. Concurrent calls share one write.
         """
         if not mark or mark == self._stored_mark:
             return
@@ -56,13 +62,15 @@ class LeaderToken:
 
     @cached_property
     def _marking(self) -> asyncio.Lock:
+        """The lock that serializes this object's writes in ``keep_mark``."""
         return asyncio.Lock()  # Python 3.9 needs a running loop for this.
 
     async def check(self) -> None:
-        """Raise ``Stale`` unless the host still obeys this token."""
+        """Raise ``Stale`` unless the host still accepts this leader's token."""
         await self._load_obeyed()
 
     async def _load_obeyed(self) -> _Stored:
+        """Return the stored token. Raise ``Stale`` if there is none, or this leader is outdated."""
         stored = await self._load()
         if stored is None:
             raise Stale("The host was released, or has lost its journal")
@@ -70,6 +78,9 @@ class LeaderToken:
         return stored
 
     def _admit(self, stored: _Stored) -> None:
+        """Raise ``Stale`` if this leader is of another zone, a replaced history or an older
+        term.
+        """
         history = self.token["history"]
         term = self.token["term"]
         if _zone(history) != _zone(stored["history"]):
@@ -79,13 +90,14 @@ class LeaderToken:
             )
         # A history that was restored from is over, even if this host has never seen it.
         seen = (stored["history"], *stored["retired"])
-        if history in stored["retired"] or any(one.startswith(f"{history}.") for one in seen):
+        if history in stored["retired"] or any(other.startswith(f"{history}.") for other in seen):
             successor = stored.get("endpoint", "an unknown address")
             raise Stale(f"{SUCCEEDED}, history {stored['history']} at {successor}")
         if history == stored["history"] and term < stored["term"]:
             raise Stale(f"The host obeys the leader of term {stored['term']}, not of term {term}")
 
     async def _load(self) -> _Stored | None:
+        """Return the stored token, or None if there is none. Raise ``Stale`` if it is damaged."""
         content = await self._system.read(self._path)
         if content is None:
             return None
@@ -97,4 +109,5 @@ class LeaderToken:
 
 
 def _zone(history: str) -> str:
+    """Return the first part of a history, which identifies the zone across restores."""
     return history.partition(".")[0]

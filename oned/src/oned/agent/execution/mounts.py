@@ -17,9 +17,12 @@ from oned.agent.protocol import Space
 from oned.agent.system import System
 
 READ_SECONDS = 2.0
-"""Short enough for the first report after a reconnect to arrive before the host counts as lost."""
+"""The default timeout of a read.
+
+It is short enough for the first report after a reconnect to arrive before the host counts as lost.
+"""
 SPACE_SECONDS = 5.0
-"""Longer, because a call fails when a datastore cannot be measured."""
+"""The timeout of a measurement. It is longer, because an API call fails without one."""
 
 SHARED_MARKER = ".shared"
 """This file marks a datastore's directory as the shared one, rather than a bare mount point."""
@@ -35,7 +38,10 @@ class Mounts:
         self._reads: dict[tuple[str, str], tuple[asyncio.Future[Any], float]] = {}
 
     async def space(self, directory: str) -> Space:
-        """Measure the space. This also tests the mount, because statfs(2) is never cached."""
+        """Return the space of a directory's file system, or raise ``Stalled`` after a timeout.
+
+        This also tests the mount, because statfs(2) is never cached.
+        """
         return await self.read(self.system.space, directory, SPACE_SECONDS)
 
     async def require_shared(self, directory: str) -> None:
@@ -52,11 +58,16 @@ class Mounts:
     async def read(
         self, function: Callable[[str], Awaitable[T]], directory: str, seconds: float = READ_SECONDS
     ) -> T:
-        """Call ``function(directory)``, or join the call in progress; raises ``Stalled``."""
+        """Return ``function(directory)``, or raise ``Stalled`` if it times out.
+
+        ``seconds`` is scaled by the configured factor for mounts. If a function of the same name is
+        already running for this directory, its result and deadline are shared instead.
+        """
         key = (function.__name__, directory)
         now = asyncio.get_running_loop().time()
 
         def forget(ended: asyncio.Future[T]) -> None:
+            """Unregister a finished read, and retrieve its exception so asyncio logs nothing."""
             del self._reads[key]
             if not ended.cancelled():
                 ended.exception()  # Its callers may have given up.

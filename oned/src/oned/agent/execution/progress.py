@@ -24,9 +24,13 @@ def line(verb: str, done: int, total: int | None) -> str:
 
 @asynccontextmanager
 async def polled(attempt: Attempt, describe: Callable[[], Awaitable[str]]) -> AsyncIterator[None]:
-    """Report a line every second. An error in ``describe`` only ends the reports."""
+    """Report ``describe()`` as progress every second during the block, unless it is empty.
+
+    An error in ``describe`` only ends the reports.
+    """
 
     async def report() -> None:
+        """Report the current line of progress every second, until cancelled."""
         while True:
             await asyncio.sleep(SECONDS)
             if text := await describe():
@@ -42,9 +46,13 @@ async def polled(attempt: Attempt, describe: Callable[[], Awaitable[str]]) -> As
 
 @asynccontextmanager
 async def from_file(attempt: Attempt, path: str) -> AsyncIterator[None]:
-    """Report the line that another process keeps in a file, which is deleted after a success."""
+    """Report the content of a file, which another process updates, as progress during the block.
+
+    The file is deleted if the block succeeds.
+    """
 
     async def describe() -> str:
+        """Return the text of the progress file, or "" if it is missing."""
         return (await attempt.system.read(path) or b"").decode(errors="replace")
 
     async with polled(attempt, describe):
@@ -53,11 +61,12 @@ async def from_file(attempt: Attempt, path: str) -> AsyncIterator[None]:
 
 
 def of_copy(attempt: Attempt, source: Location, path: str) -> AbstractAsyncContextManager[None]:
-    """Report how much of a file has been copied to ``path``."""
+    """Return a context manager that reports how much of ``source`` has been copied to ``path``."""
     size = attempt.system.facet(TRANSFERS).size
     total = 0
 
     async def describe() -> str:
+        """Return a line with the copy's progress, or "" until its target exists."""
         nonlocal total
         if not await attempt.system.exists(path):
             return ""
