@@ -1,4 +1,7 @@
-"""Primitives that track the changes of disks, copy them, and put them together again."""
+"""The host interface that tracks the changes of disks, copies them, and restores the copies.
+
+A *checkpoint* is a dirty bitmap in a qcow2 file. A *chain* is a full copy and its increments.
+"""
 
 from __future__ import annotations
 
@@ -20,10 +23,10 @@ class DiskFile(NamedTuple):
 
 
 class DiskBackups(Protocol):
-    """A *checkpoint* is a dirty bitmap in a qcow2 file. Copies are qcow2 without a backing file."""
+    """Backs up and restores disks. Copies are qcow2 files without a backing file."""
 
     async def checkpoints(self, file: DiskFile) -> dict[str, bool] | None:
-        """Return whether each checkpoint has all changes; None if the file can have none."""
+        """Return by name whether each checkpoint is valid, or None if the file supports none."""
 
     async def add_checkpoint(self, path: str, name: str, lock: Lock) -> None:
         """Begin to track the changes of a file that no guest has open."""
@@ -33,18 +36,31 @@ class DiskBackups(Protocol):
     async def export(
         self, disk: Location, disk_format: str, since: str, path: str, lock: Lock
     ) -> None:
-        """Copy a closed file; with ``since``, only the changes after that."""
+        """Copy a disk that no guest has open to a new qcow2 file at ``path``.
+
+        If ``since`` names a checkpoint, copy only the changes after it.
+        """
 
     async def start_job(
         self, copies: Mapping[DiskFile, str], since: str, checkpoint: str, lock: Lock
     ) -> None:
-        """Have a domain copy its disks as they are now, and add a checkpoint unless it is empty."""
+        """Start a running domain's job that copies each disk, as it is now, to its given path.
+
+        If ``since`` names a checkpoint, only the changes after it are copied. A new checkpoint is
+        added unless ``checkpoint`` is empty.
+        """
 
     async def job(self, uuid: str) -> Progress | None:
-        """Return how far a domain's copy is; None once it has succeeded, or raise ``Failed``."""
+        """Return the progress of a domain's backup job, or None once it has succeeded.
+
+        Raises ``Failed`` if it has failed or was aborted.
+        """
 
     async def end_job(self, uuid: str, lock: Lock) -> None:
-        """Abort the copy if it runs. libvirt forgets the checkpoints, and the files keep them."""
+        """Abort a domain's backup job if it runs, and drop libvirt's metadata of checkpoints.
+
+        The files keep their checkpoints.
+        """
 
     async def pause(self, uuid: str, lock: Lock) -> None:
         """Stop the guest's CPUs."""
@@ -55,7 +71,10 @@ class DiskBackups(Protocol):
     async def overwrite(
         self, chain: Sequence[str], disk: Location, disk_format: str, lock: Lock
     ) -> None:
-        """Write the same content, zeros included, to anything large enough that QEMU opens."""
+        """Write a chain's content, zeros included, over an existing disk.
+
+        The disk may be anything large enough that QEMU can open.
+        """
 
 
 BACKUPS = Facet[DiskBackups]("backups")

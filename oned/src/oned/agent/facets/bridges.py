@@ -1,4 +1,8 @@
-"""Primitives for bridges, their uplinks and Open vSwitch."""
+"""The host interface for Linux bridges, Open vSwitch bridges (*switches*) and their uplinks.
+
+An *uplink* is the device that connects a bridge to other hosts. Programs inherit ``lock``, so that
+it stays held for as long as they run.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +14,11 @@ from oned.agent.system import Facet, Lock
 
 
 class Interface(NamedTuple):
-    """``kind`` is the kernel's device type, such as ``bridge``; ``master`` may be empty."""
+    """A network interface.
+
+    ``kind`` is the kernel's device type, such as ``bridge``. ``master`` is the device that it is a
+    port of, or empty.
+    """
 
     kind: str
     master: str
@@ -19,46 +27,53 @@ class Interface(NamedTuple):
 
 
 class Bridges(Protocol):
-    """Reading needs no sudo, except from Open vSwitch."""
+    """Reads and changes network interfaces. Reading needs no sudo, except from Open vSwitch."""
 
-    async def inspect(self, name: str) -> Interface | None: ...
+    async def inspect(self, name: str) -> Interface | None:
+        """Return the state of a network interface, or None if it does not exist."""
 
     async def addresses(self, name: str) -> list[str]:
-        """The host's global IP addresses on an interface."""
+        """Return the host's global IP addresses on an interface."""
 
-    async def ports(self, bridge: str) -> list[str]: ...
+    async def ports(self, bridge: str) -> list[str]:
+        """Return the names of a Linux bridge's ports."""
 
     async def create_bridge(self, name: str, lock: Lock) -> None: ...
 
-    async def create_uplink(self, uplink: Uplink, lock: Lock) -> None: ...
+    async def create_uplink(self, uplink: Uplink, lock: Lock) -> None:
+        """Create the VLAN or VXLAN device of an uplink."""
 
     async def set_master(self, name: str, bridge: str, lock: Lock) -> None:
-        """An empty ``bridge`` takes the interface out of its bridge."""
+        """Add an interface to a Linux bridge, or remove it from its bridge if ``bridge`` is ""."""
 
-    async def set_up(self, name: str, lock: Lock) -> None: ...
+    async def set_up(self, name: str, lock: Lock) -> None:
+        """Bring a network interface up."""
 
     async def set_mtu(self, name: str, mtu: int, lock: Lock) -> None: ...
 
-    async def delete(self, name: str, lock: Lock) -> None: ...
+    async def delete(self, name: str, lock: Lock) -> None:
+        """Delete a network interface, such as a Linux bridge or a VLAN device."""
 
     # Open vSwitch. Each change may be repeated.
 
-    async def switch_ports(self, bridge: str) -> list[str]: ...
+    async def switch_ports(self, bridge: str) -> list[str]:
+        """Return the names of a switch's ports."""
 
     async def create_switch(self, name: str, options: Sequence[str], lock: Lock) -> None: ...
 
     async def delete_switch(self, name: str, lock: Lock) -> None: ...
 
     async def add_port(self, bridge: str, name: str, lock: Lock) -> None:
-        """Fails if it is a port of another bridge."""
+        """Add a port to a switch. Raise ``Failed`` if it is a port of another one."""
 
     async def reserve_port(self, bridge: str, tap: str, lock: Lock) -> None:
-        """Add a port that passes nothing, unless it exists. libvirt's tap then takes it over."""
+        """Add a switch port that passes no traffic, unless it exists, for a future tap to use."""
 
-    async def remove_port(self, name: str, lock: Lock) -> None: ...
+    async def remove_port(self, name: str, lock: Lock) -> None:
+        """Remove a port from its switch, if it exists."""
 
     async def tag_port(self, name: str, tags: Tags, lock: Lock) -> None:
-        """Replace all its tags at once."""
+        """Replace all VLAN settings of a switch port atomically."""
 
 
 BRIDGES = Facet[Bridges]("bridges")

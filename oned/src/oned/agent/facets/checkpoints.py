@@ -20,7 +20,7 @@ class Checkpoints(Protocol):
         """Start a domain from a file, paused."""
 
     async def set_clock(self, uuid: str) -> None:
-        """Give the guest agent the host's time. Does nothing without one."""
+        """Set the guest's clock to the host's time. Do nothing if it has no guest agent."""
 
 
 CHECKPOINTS = Facet[Checkpoints]("checkpoints")

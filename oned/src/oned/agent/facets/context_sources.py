@@ -10,7 +10,11 @@ from oned.agent.system import Facet
 
 
 class Entry(NamedTuple):
-    """``name`` is relative, and empty for the root. ``kind`` is f, d, or another of find(1)."""
+    """A file or directory in a listing.
+
+    ``name`` is relative, and empty for the root. ``kind`` is f, d, or another type letter of
+    find(1).
+    """
 
     kind: str
     size: int
@@ -22,10 +26,13 @@ class ContextSources(Protocol):
         """Resolve symbolic links and ``..``. The paths need not exist."""
 
     async def walk(self, root: Location, most: int) -> list[Entry]:
-        """List a file, or a directory and what is below it, without following links."""
+        """List up to ``most`` entries: ``root`` and all below it, without following links."""
 
     async def fetch(self, source: Location, target: str, most: int) -> None:
-        """Copy up to ``most`` bytes. Fails unless the opened file has exactly this real path."""
+        """Copy up to ``most`` bytes of a file to ``target``.
+
+        Raises ``Failed`` unless the opened file's real path is exactly that of ``source``.
+        """
 
     async def extract(self, path: str, offset: int, size: int, target: str) -> None:
         """Copy a part of a file."""

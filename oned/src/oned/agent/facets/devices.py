@@ -11,7 +11,7 @@ class Devices(Protocol):
     """``xml`` is one element of a domain's ``<devices>``."""
 
     async def domain_xml(self, uuid: str) -> str:
-        """Describe the domain with the devices that it has now."""
+        """Return the domain's XML, with the devices that it has now."""
 
     async def attach(self, uuid: str, xml: str, lock: Lock) -> None:
         """Add a device. Never cancelled: libvirt might still add it later."""

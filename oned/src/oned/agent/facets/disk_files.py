@@ -25,13 +25,17 @@ class FileInfo(NamedTuple):
 
 class DiskFiles(Protocol):
     async def describe(self, path: str, disk_format: str) -> FileInfo:
-        """A guest may have the file open."""
+        """Return a disk's size, backing file and internal snapshots. A guest may have it open."""
 
     async def create_like(self, source: str, path: str, disk_format: str, lock: Lock) -> None:
         """Create an empty file with the exact size and the backing file of another one."""
 
     async def convert(self, source: str, path: str, backing: str, lock: Lock) -> None:
-        """Copy a qcow2 file without its internal snapshots. ``backing`` is its own, or empty."""
+        """Copy the qcow2 file ``source`` to ``path``, without its internal snapshots.
+
+        ``backing`` is the source's backing file, for the copy to share, or "" for a standalone
+        copy.
+        """
 
     async def resize(self, path: str, disk_format: str, size_mb: int, lock: Lock) -> None:
         """Grow a file that no guest has open."""

@@ -11,9 +11,10 @@ class FenceAgents(Protocol):
     async def power_off(
         self, agent: str, options: dict[str, str], seconds: int, lock: Lock
     ) -> None:
-        """Return once the device reports that the power is off, or raise ``Failed``.
+        """Run a fence agent until it reports that the power is off, for ``seconds`` at most.
 
-        The program keeps the lock for as long as it may act, even if its caller is killed.
+        Raises ``Failed`` otherwise. The program keeps the lock for as long as it may act, even if
+        its caller is killed.
         """
 
 

@@ -1,4 +1,8 @@
-"""The facts that a check of the host gathers. Nothing here changes the host."""
+"""The host interface that gathers facts for a check of the host. Nothing here changes the host.
+
+A ``require_`` method raises ``Failed`` or ``Unavailable``, with the fix, if the host lacks
+something.
+"""
 
 from __future__ import annotations
 
@@ -64,32 +68,41 @@ class Directory(NamedTuple):
 
 
 class Firewall(NamedTuple):
-    """The tables of nftables that are not ours. They see bridged packets of these IP versions."""
+    """The nftables tables that are not ours, and the IP versions whose bridged packets they
+    filter.
+    """
 
     tables: Mapping[str, Table]
     bridged_versions: frozenset[int]
 
 
 class Health(Protocol):
-    """A method that is named ``require`` raises ``Failed`` or ``Unavailable`` with the fix."""
+    """Reads and tests the host's configuration."""
 
-    async def account(self) -> Account: ...
+    async def account(self) -> Account:
+        """Return the user and groups that the agent runs as."""
 
-    async def setup(self) -> Setup: ...
+    async def setup(self) -> Setup:
+        """Return how the host is installed: its account, libvirt, AppArmor and firmware."""
 
     async def version(self, program: str) -> str:
-        """The first line of its ``--version``; empty if it is not installed."""
+        """Return the first line of a program's ``--version``, or "" if it is not installed."""
 
     def has_apparmor(self) -> bool: ...
 
-    async def directory(self, path: str) -> Directory: ...
+    async def directory(self, path: str) -> Directory:
+        """Return the facts about access to a directory, or to its nearest existing parent."""
 
-    async def stamp(self, path: str) -> Stamp: ...
+    async def stamp(self, path: str) -> Stamp:
+        """Return a directory's change time and whether it is mounted.
+
+        The leader compares these to tell whether hosts share the directory.
+        """
 
     async def require_program(self, program: str) -> None: ...
 
     async def require_tool(self, program: str) -> None:
-        """Run a network tool as root, with a command that only reads."""
+        """Check that the agent can run a network tool as root, with a command that only reads."""
 
     async def firewall(self) -> Firewall:
         """Read the host's own rules. Raises ``Failed`` if the agent may not run nft."""
@@ -97,15 +110,18 @@ class Health(Protocol):
     async def require_qemu_protocol(self, protocol: str) -> None: ...
 
     async def require_login(self, host: str) -> None:
-        """Log in to another host. For this host itself, do nothing."""
+        """Check that this host can log in to another by SSH. For this host itself, do nothing."""
 
     async def require_fence_agent(self, agent: str) -> None: ...
 
     async def is_powered_on(self, device: FenceDevice) -> bool:
-        """Ask a fence device for its status."""
+        """Ask a fence device for its status, and return True if the power is on."""
 
     def listen(self, candidates: Sequence[range]) -> list[int]:
-        """Close the ports of the last call, and listen on the first free one of each range."""
+        """Listen on the first free TCP port of each range, and return those ports.
+
+        The ports of the previous call are closed first.
+        """
 
     async def can_connect(self, host: str, port: int) -> bool: ...
 

@@ -1,4 +1,7 @@
-"""Primitives that move a running domain to another host, or its disks to other files."""
+"""The host interface that moves a running domain to another host, or its disks to other files.
+
+A *mirror* is libvirt's block copy job. A *checkpoint* is a file with a suspended guest's memory.
+"""
 
 from __future__ import annotations
 
@@ -57,44 +60,51 @@ class Peer(Protocol):
     """An open connection to libvirt on another host. Its methods may raise ``Unavailable``."""
 
     async def has_arrived(self, uuid: str) -> bool:
-        """Whether the domain's state is ``ARRIVED``."""
+        """Return True if the domain has fully arrived on the target, and is still paused."""
 
     async def resume(self, uuid: str) -> None:
         """Try to resume a domain. A refusal is not reported."""
 
 
 class Migrations(Protocol):
-    def connect(self, host: str) -> AbstractAsyncContextManager[Peer]: ...
+    def connect(self, host: str) -> AbstractAsyncContextManager[Peer]:
+        """Return a context manager that holds a connection to libvirt on another host."""
 
     async def migrate(self, transfer: Transfer, lock: Lock) -> None:
-        """Move a domain and leave it ``ARRIVED``. This outlives the agent, and keeps the lock.
+        """Live-migrate a domain, and leave it paused on the target, in the state ``ARRIVED``.
 
-        After an error, the source runs, is ``IN_TRANSIT`` or is gone, and the target may have a
-        paused copy. After a success, the source is gone or, rarely, still ``IN_TRANSIT``.
+        The transfer outlives the agent, and keeps the lock. After an error, the source runs, is
+        ``IN_TRANSIT`` or is gone, and the target may have a paused copy. After a success, the
+        source is gone or, rarely, still ``IN_TRANSIT``.
         """
 
     async def wait_until_exited(self, uuid: str) -> None:
         """Return as soon as the domain's process has ended; never, if that cannot be seen."""
 
     async def progress(self, uuid: str) -> Progress | None:
-        """None if the domain is missing or has no migration."""
+        """Return a migration's progress, or None if the domain is missing or has no migration."""
 
     async def abort(self, uuid: str) -> None:
         """Ask libvirt to cancel a migration. Fails if there is none, or if it is too late."""
 
     async def state(self, uuid: str) -> str:
-        """As ``running (booted)``. Fails if there is no such domain."""
+        """Return a domain's state, such as ``running (booted)``, or raise ``Failed`` if it is
+        gone.
+        """
 
     async def create_blank(self, like: Location, path: str, disk_format: str, lock: Lock) -> None:
         """Create an empty disk of exactly the size of one that is in use. May be cancelled."""
 
     async def drives(self, uuid: str) -> dict[str, Drive]:
-        """A domain's disks, by device. Fails if there is no such domain."""
+        """Return a domain's disks by device name. Raise ``Failed`` if there is no such domain."""
 
     async def start_mirror(
         self, uuid: str, device: str, path: str, disk_format: str, lock: Lock
     ) -> None:
-        """Copy a disk's top layer into an existing file. Once in sync, writes wait for both."""
+        """Start to mirror a disk's top layer into an existing file.
+
+        Once the mirror is in sync, the guest's writes wait for both files.
+        """
 
     async def end_mirror(self, uuid: str, device: str, lock: Lock, *, pivot: bool) -> None:
         """Drop a mirror, or with ``pivot`` use only the mirror from now on."""
@@ -103,7 +113,11 @@ class Migrations(Protocol):
         """Let a confined domain open its disks again, after their paths have changed."""
 
     async def relocate_checkpoint(self, path: str, former: str, port: int, lock: Lock) -> None:
-        """Replace the ``former`` directory in a checkpoint by its own, and set a port unless 0."""
+        """Edit the domain XML in a checkpoint that was moved from the directory ``former``.
+
+        Paths in ``former`` get the checkpoint's present directory, and the console gets ``port``
+        unless that is 0.
+        """
 
 
 MIGRATIONS = Facet[Migrations]("migrations")

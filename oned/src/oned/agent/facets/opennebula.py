@@ -14,10 +14,13 @@ class Leftovers(Protocol):
         """Return the domain XML in a checkpoint; empty if it has none. This needs no libvirt."""
 
     async def start_pull(self, uuid: str, device: str, lock: Lock, *, keeps_base: bool) -> None:
-        """Begin to copy a running guest's lower layers into its top one, perhaps but the last."""
+        """Start a job that copies the backing files of a running guest's disk into its top layer.
+
+        With ``keeps_base``, the lowest file is not copied, and stays the backing file.
+        """
 
     async def pull_progress(self, uuid: str, device: str) -> tuple[int, int] | None:
-        """Return the bytes done and the total; None once the job has ended."""
+        """Return the bytes done and the total of a disk's block pull, or None once it has ended."""
 
     async def rebase(self, path: str, backing: str, lock: Lock, *, is_same: bool = False) -> None:
         """Give a closed qcow2 file another backing file, or none, and keep its content.

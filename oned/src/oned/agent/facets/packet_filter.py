@@ -1,4 +1,7 @@
-"""The interface of packet filters, and the kernel's own, which covers all Linux bridges."""
+"""The interface of the packet filters that enforce security groups on the taps of guests.
+
+``PACKET_FILTER`` is the kernel's own filter, which covers all Linux bridges.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,8 @@ class PacketFilter(Protocol):
         had the same rules at most ``max_age_seconds`` ago.
         """
 
-    def has_tap(self, name: str) -> bool: ...
+    def has_tap(self, name: str) -> bool:
+        """Return True if a tap device of this name exists on the host."""
 
 
 PACKET_FILTER: Facet[PacketFilter] = Facet("packet_filter")

@@ -1,4 +1,7 @@
-"""Primitives for the backups in a restic repository, or in a directory that rsync fills."""
+"""The host interface for backups in a restic repository, or in a directory that rsync fills.
+
+A backup's *label* is chosen before it is stored, and its *source* is the repository's name for it.
+"""
 
 from __future__ import annotations
 
@@ -18,13 +21,14 @@ class StoredFile(NamedTuple):
 
 
 class Archive(Protocol):
-    """A backup is a set of files that is complete or absent, and never changes.
+    """A client for one repository.
 
-    Its *label* is chosen before it is stored, and its *source* is the driver's name for it.
-    Each method may be cancelled, and raises ``Unavailable`` while the repository is locked.
+    A backup is a set of files that is stored atomically, and never changes. Each method may be
+    cancelled, and raises ``Unavailable`` while the repository is locked.
     """
 
-    async def space(self) -> Space: ...
+    async def space(self) -> Space:
+        """Return the total, used and free space of the repository's storage."""
 
     async def directories(self) -> list[str]:
         """List the repositories of a datastore. This archive must be that of its top directory."""
@@ -33,7 +37,7 @@ class Archive(Protocol):
         """Return the label of each complete backup, by source. OpenNebula's have none."""
 
     async def store(self, directory: str, label: str, vm: int) -> str:
-        """Add the files in a local directory, and return their source."""
+        """Store the files of a local directory as a new backup, and return its source."""
 
     async def sync(self) -> None:
         """Make all listed backups durable, also one whose ``store`` was interrupted at its end."""
@@ -48,7 +52,7 @@ class Archive(Protocol):
         """Return the text of a small file."""
 
     async def fetch(self, source: str, name: str, path: str) -> str:
-        """Return a local path to read a file from: ``path``, unless it needs no copy."""
+        """Copy a backup's file to ``path`` and return that, or return a path that needs no copy."""
 
     async def delete(self, sources: Sequence[str]) -> None:
         """Delete backups and free their space. Missing ones are skipped."""

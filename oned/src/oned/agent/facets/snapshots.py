@@ -8,7 +8,10 @@ from oned.agent.system import Facet, Lock
 
 
 class Snapshots(Protocol):
-    """libvirt refuses to migrate a domain whose snapshots it knows, so it never keeps one."""
+    """Resizes, freezes and snapshots the disks of a running domain.
+
+    libvirt refuses to migrate a domain with snapshot metadata, so none is left there.
+    """
 
     async def resize_drive(self, uuid: str, device: str, size_mb: int, lock: Lock) -> None:
         """Set the size of a disk, and tell the guest. This can also shrink it."""
@@ -29,7 +32,9 @@ class Snapshots(Protocol):
         """Restart the domain from the snapshot that this ``<domainsnapshot>`` describes."""
 
     async def delete(self, uuid: str, name: str, xml: str, lock: Lock) -> None:
-        """Delete that snapshot from all disks that have it."""
+        """Delete the snapshot that the ``<domainsnapshot>`` describes from all disks that have
+        it.
+        """
 
     async def forget(self, uuid: str, name: str, lock: Lock) -> None:
         """Drop the metadata that an interrupted revert or delete has left in libvirt, if any."""

@@ -10,17 +10,21 @@ from oned.agent.system import Facet, Lock
 
 class SwitchFilters(Protocol):
     def of(self, bridge: str) -> PacketFilter:
-        """The filter of a bridge. It covers the taps that have a port there, also a reserved one.
+        """Return the packet filter of an Open vSwitch bridge.
 
-        Such a tap's VLANs belong to its ``switch_port``. The tap passes nothing while the switch
-        lacks the rules. When it leaves the rule set, it passes nothing until it is tagged.
+        It covers the taps that have a port there, also a reserved one. Such a tap's VLANs belong to
+        its ``switch_port``. The tap passes nothing while the switch lacks the rules. When it leaves
+        the rule set, it passes nothing until it is tagged.
         """
 
     async def release(self, bridge: str, tap: str, lock: Lock) -> None:
         """Take one tap out of the filter. This works even if no rules can be loaded."""
 
     def starts(self) -> set[str]:
-        """A new value for each time that a bridge starts, without rules. This runs no program."""
+        """Return a value for each running bridge that changes whenever the bridge restarts.
+
+        A restart loses the bridge's rules. This runs no program.
+        """
 
 
 SWITCH_FILTERS: Facet[SwitchFilters] = Facet("switch_filter")

@@ -15,9 +15,10 @@ class Tpms(Protocol):
         """End the emulator, if there is one, and wait for that. No domain may be using it."""
 
     async def fault(self, datastores: str) -> str:
-        """Say why an installed emulator cannot serve guests; empty if it can, or there is none.
+        """Return why the installed emulator does not work; "" if it works or none is installed.
 
-        It is tried with its state below this directory, unless it has worked as it is installed.
+        This starts a trial emulator with its state below ``datastores``, unless one has worked
+        since the installation last changed.
         """
 
 

@@ -10,10 +10,10 @@ from oned.agent.system import Facet
 
 class Transfers(Protocol):
     async def size(self, path: str, host: str = "") -> int:
-        """The length of a file in bytes."""
+        """Return the length of a file in bytes."""
 
     async def read(self, path: str, offset: int, length: int) -> bytes:
-        """A part of a file; empty if the file is shorter, or missing."""
+        """Return up to ``length`` bytes from ``offset``; none if the file is missing."""
 
     async def concatenate(self, path: str, parts: Sequence[bytes | str]) -> None:
         """Write a file from bytes and from the files at the given paths; not atomic."""

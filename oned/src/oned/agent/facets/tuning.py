@@ -12,12 +12,16 @@ class Tuning(Protocol):
     """Each sets an absolute value, and is never cancelled: libvirt might still set it later."""
 
     async def set_vcpus(self, uuid: str, count: int, lock: Lock) -> None:
-        """Fails if the guest does not release a vCPU within a few seconds."""
+        """Set the number of vCPUs.
+
+        Raise ``Failed`` unless the guest releases one within seconds.
+        """
 
     async def set_balloon(self, uuid: str, memory_mb: int, lock: Lock) -> None:
         """Tell the guest how much memory it may use. It follows in its own time."""
 
-    async def set_shares(self, uuid: str, shares: int, lock: Lock) -> None: ...
+    async def set_shares(self, uuid: str, shares: int, lock: Lock) -> None:
+        """Set the domain's CPU shares: its weight against other guests."""
 
     async def set_bandwidth(self, uuid: str, mac: str, limits: Bandwidth, lock: Lock) -> None: ...
 

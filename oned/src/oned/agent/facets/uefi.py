@@ -9,7 +9,7 @@ from oned.agent.system import Facet
 
 class Uefi(Protocol):
     async def variables_template(self, xml: str) -> str:
-        """The file with the first UEFI variables of this domain; empty if it is not known."""
+        """Return the path of the template for a domain's UEFI variables, or "" if unknown."""
 
 
 UEFI = Facet[Uefi]("uefi")

@@ -21,7 +21,10 @@ class Volumes(Protocol):
         """Whether QEMU on any host has locked this file. False for a link or a missing file."""
 
     async def has_writer(self, path: str) -> bool:
-        """As ``is_in_use``, but readers of a CD-ROM or a backing file do not count."""
+        """Return True if QEMU on any host has locked this file for writing.
+
+        Readers of a CD-ROM or a backing file do not count.
+        """
 
     async def is_mounted(self, directory: str) -> bool:
         """Whether a datastore is on a network file system, or on a mount of its own."""

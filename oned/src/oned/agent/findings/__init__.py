@@ -1,6 +1,8 @@
-"""Judges the facts about one host. Pure: facts go in, and findings come out.
+"""Pure functions that evaluate the facts about one host.
 
-readiness  what every report checks
+They return *findings*: messages that each describe a problem and, where possible, its fix.
+
+readiness  the conditions that every report checks; begin reading here
 setup      versions, groups, qemu.conf and confinement
 storage    the directories of datastores
 networks   bridges, physical devices and MTUs

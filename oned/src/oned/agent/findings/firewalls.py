@@ -1,4 +1,7 @@
-"""Judges the host's own firewall, which with br_netfilter also sees the packets of guests."""
+"""Checks whether the host's own firewall drops the traffic of guests, and says how to fix that.
+
+With the kernel module br_netfilter, the firewall also filters bridged packets.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +16,7 @@ _FIREWALLD = "inet firewalld"
 _CHANGE = "sudo firewall-cmd --permanent"
 _RELOAD = "sudo firewall-cmd --reload"
 _ZONE = '--zone "$(sudo firewall-cmd --get-zone-of-interface {} 2>/dev/null)"'
-"""An interface without a zone gives an empty name, which means the default zone."""
+"""The option that selects an interface's firewalld zone, or the default zone if it has none."""
 _NO_RPFILTER = (
     "sudo sed -i -e '$a IPv6_rpfilter=no' -e '/^IPv6_rpfilter=/d' /etc/firewalld/firewalld.conf"
 )
@@ -31,7 +34,11 @@ _GENERATED = "onebr"
 
 
 def without_br_netfilter(tables: Mapping[str, Table], bridges: Iterable[str]) -> str:
-    """Say how to load it. It applies to all bridges, so the firewall has to be opened first."""
+    """Return the message that br_netfilter is needed, with the steps to take.
+
+    The module applies to all bridges, so a firewall that would then drop packets has to be opened
+    first.
+    """
     need = "Security groups need br_netfilter"
     bridges = [*bridges, f"{_GENERATED}0"]
     names = _dropping_bridged(tables, (4, 6), bridges)
@@ -44,7 +51,7 @@ def without_br_netfilter(tables: Mapping[str, Table], bridges: Iterable[str]) ->
 
 
 def bridge(firewall: Firewall, name: str) -> list[str]:
-    """Judge the way between two ports of a Linux bridge."""
+    """Return a list with one message if the firewall drops a Linux bridge's packets, else []."""
     names = _dropping_bridged(firewall.tables, firewall.bridged_versions, [name])
     if not names:
         return []
@@ -55,11 +62,11 @@ def bridge(firewall: Firewall, name: str) -> list[str]:
 
 
 def vxlan(firewall: Firewall, uplink: Uplink) -> list[str]:
-    """Judge the way from other hosts to a VXLAN device."""
+    """Return a list with one message if the firewall drops incoming VXLAN packets, else []."""
     phydev = uplink["phydev"]
     options = uplink["options"]
-    given = dict(zip(options, options[1:])).get("dstport", "")
-    port = (int(given) if given.isdecimal() else 0) or _VXLAN_PORT
+    dstport = dict(zip(options, options[1:])).get("dstport", "")
+    port = (int(dstport) if dstport.isdecimal() else 0) or _VXLAN_PORT
     names = list(dropping(firewall.tables, Packet(4, phydev, udp_port=port), "input"))
     if not names:
         return []
@@ -74,25 +81,32 @@ def vxlan(firewall: Firewall, uplink: Uplink) -> list[str]:
 def _dropping_bridged(
     tables: Mapping[str, Table], versions: Iterable[int], bridges: list[str]
 ) -> list[str]:
-    packets = [Packet(version, it, it) for version in versions for it in bridges]
+    """Return the names of the tables that drop packets of these IP versions on these bridges."""
+    packets = [Packet(version, name, name) for version in versions for name in bridges]
     hooks = ("prerouting", "forward")
-    return sorted({name for it in packets for hook in hooks for name in dropping(tables, it, hook)})
+    return sorted(
+        {name for packet in packets for hook in hooks for name in dropping(tables, packet, hook)}
+    )
 
 
 def _open_firewalld(tables: Mapping[str, Table], bridges: list[str]) -> str:
-    """A zone forwards only between the interfaces that it lists. Each keeps its zone.
+    """Return a shell command that makes firewalld pass the packets of these bridges.
 
-    A policy would not do: firewalld 2 applies none between two interfaces without a zone.
+    A firewalld zone forwards only between the interfaces that it lists, so each blocked bridge is
+    added to its current zone. A policy would not do: firewalld 2 applies none between two
+    interfaces without a zone.
     """
     closed = {
-        f"{_GENERATED}+" if it.startswith(_GENERATED) else quote(it)
-        for it in bridges
-        if any(dropping(tables, Packet(4, it, it), "forward"))
+        f"{_GENERATED}+" if name.startswith(_GENERATED) else quote(name)
+        for name in bridges
+        if any(dropping(tables, Packet(4, name, name), "forward"))
     }
     add = f"{_CHANGE} {_ZONE.format('$b')} --add"
     loop = f"for b in {' '.join(sorted(closed))}; do {add}-interface $b && {add}-forward || exit"
-    return " && ".join([f"({loop}; done)"] * bool(closed) + [_NO_RPFILTER, _RELOAD])
+    commands = [f"({loop}; done)"] if closed else []
+    return " && ".join([*commands, _NO_RPFILTER, _RELOAD])
 
 
 def _named(names: list[str]) -> str:
+    """Return the words for the firewall with these tables, for use in a message."""
     return "firewalld" if names == [_FIREWALLD] else f"the firewall (table {', '.join(names)})"

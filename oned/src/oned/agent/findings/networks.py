@@ -1,4 +1,9 @@
-"""Judges whether a host can connect the NICs of a network."""
+"""Checks whether a host can connect the NICs of a virtual network, and describes the problems.
+
+``need`` has the network's settings, and ``Interfaces`` the host's state. An *uplink* connects a
+bridge to other hosts: PHYDEV itself, or a VLAN or VXLAN device on it. ``is_switch`` means Open
+vSwitch.
+"""
 
 from __future__ import annotations
 
@@ -31,6 +36,7 @@ class Interfaces(NamedTuple):
 
 
 def named(ids: Sequence[int]) -> str:
+    """Return a label such as ``Networks 1, 2``, which lists five IDs and counts any others."""
     listed = ", ".join(map(str, ids[:_NAMED_MAX]))
     more = len(ids) - _NAMED_MAX
     text = f"Networks {listed}" if len(ids) > 1 else f"Network {listed}"
@@ -67,7 +73,10 @@ def managed_bridge(need: NetworkNeed, found: Interfaces, *, is_switch: bool) -> 
 
 
 def changes_links(need: NetworkNeed, found: Interfaces, *, is_switch: bool) -> bool:
-    """Whether a boot runs ``ip link``. The bridge of a VLAN is deleted with its last guest."""
+    """Return True if booting a guest on this network may have to run ``ip link``.
+
+    That always holds for a VLAN or VXLAN, whose bridge is deleted with its last guest.
+    """
     uplink = need["uplink"]
     bridge = found.bridge
     if (uplink and uplink["kind"]) or need["mtu"] > max(bridge.mtu if bridge else 0, ETHERNET_MTU):
@@ -78,38 +87,47 @@ def changes_links(need: NetworkNeed, found: Interfaces, *, is_switch: bool) -> b
     return is_new_port or bridge is None or not bridge.is_up
 
 
-def _uplink(need: NetworkNeed, uplink: Uplink, found: Interfaces) -> Iterator[str]:
+def _uplink(need: NetworkNeed, uplink: Uplink, interfaces: Interfaces) -> Iterator[str]:
+    """Yield the problems that keep an uplink from being added to the bridge, or from working."""
     name = uplink["name"]
     phydev = uplink["phydev"]
-    device = found.uplink
-    if found.phydev is None:
+    device = interfaces.uplink
+    if interfaces.phydev is None:
         yield f"PHYDEV {phydev} is missing. {_LIST}"
         return
     if device and uplink["kind"] not in ("", device.kind):
         yield f"{name} exists, and is not a {uplink['kind']} device. {_LIST}"
-    elif device and name not in found.ports:
-        # A bridge that was left behind gives up a VLAN's device.
+    elif device and name not in interfaces.ports:
+        # A VLAN device can be reclaimed from a leftover bridge.
         if device.master and not (uplink["kind"] and device.master.startswith(("onebr", _SWITCH))):
             yield f"{name} is in another bridge than {need['bridge']}. {_LIST}"
-        elif name in found.addressed:
+        elif name in interfaces.addressed:
             yield (
                 f"{name} has an address of the host, which bridge {need['bridge']} would cut off."
                 " Move the address to that bridge in the host's own configuration"
             )
-    if uplink["is_routed"] and phydev not in found.addressed:
+    if uplink["is_routed"] and phydev not in interfaces.addressed:
         yield f"PHYDEV {phydev} has no IP address, which VXLAN_TEP = local_ip needs"
-    yield from _mtu(need, phydev, found.phydev, VXLAN_HEADERS if uplink["kind"] == "vxlan" else 0)
+    yield from _mtu(
+        need, phydev, interfaces.phydev, VXLAN_HEADERS if uplink["kind"] == "vxlan" else 0
+    )
 
 
-def _bridge_mtu(need: NetworkNeed, found: Interfaces) -> Iterator[str]:
-    """The agent raises a bridge's MTU only for a network with large frames, and never a port's."""
-    if of_ports := [it for name, port in found.ports.items() for it in _mtu(need, name, port, 0)]:
+def _bridge_mtu(need: NetworkNeed, interfaces: Interfaces) -> Iterator[str]:
+    """Yield a problem for each port whose MTU is too small, or else for the bridge's MTU.
+
+    The agent raises a bridge's MTU only for a network with large frames, and never a port's.
+    """
+    if of_ports := [
+        problem for name, port in interfaces.ports.items() for problem in _mtu(need, name, port, 0)
+    ]:
         yield from of_ports
-    elif found.bridge and (need["mtu"] <= ETHERNET_MTU or need["backend"] == "dummy"):
-        yield from _mtu(need, need["bridge"], found.bridge, 0)
+    elif interfaces.bridge and (need["mtu"] <= ETHERNET_MTU or need["backend"] == "dummy"):
+        yield from _mtu(need, need["bridge"], interfaces.bridge, 0)
 
 
 def _mtu(need: NetworkNeed, name: str, device: Interface, overhead: int) -> Iterator[str]:
+    """Yield a problem if the network's packets plus ``overhead`` bytes exceed a device's MTU."""
     largest = max(need["guest_mtu"], need["mtu"] if need["mtu"] > ETHERNET_MTU else 0)
     if (wanted := largest + overhead) > device.mtu:
         setting = "MTU" if need["mtu"] > ETHERNET_MTU else "GUEST_MTU"

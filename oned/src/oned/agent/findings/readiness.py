@@ -1,4 +1,6 @@
-"""The conditions without which a host runs no VM."""
+"""Checks the basic conditions for running VMs, and returns a message with the fix for each
+failure.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +12,13 @@ LOW_MB = 1024
 
 
 class Virtualization(NamedTuple):
-    """``domain_types`` are what libvirt offers. ``is_kvm_closed``: /dev/kvm denies the agent."""
+    """The host's support for virtualization.
+
+    Attributes:
+        domain_types: those that libvirt offers, such as ``kvm``.
+        is_kvm_closed: the agent may not open /dev/kvm.
+        install_qemu: the command that installs QEMU on this host.
+    """
 
     domain_types: Collection[str]
     cpu_flags: Collection[str]
@@ -19,6 +27,7 @@ class Virtualization(NamedTuple):
 
 
 def virtualization(hypervisor: str, found: Virtualization) -> list[str]:
+    """Return a list with the reason why libvirt does not offer ``hypervisor``; empty if it does."""
     if not found.domain_types:
         return [f"libvirt finds no QEMU. Run on the host: {found.install_qemu}"]
     if hypervisor in found.domain_types:
@@ -41,6 +50,7 @@ def virtualization(hypervisor: str, found: Virtualization) -> list[str]:
 
 
 def unwritable(directory: str) -> str:
+    """Return the message that oneadmin cannot write to a directory."""
     return (
         f"oneadmin cannot write to {directory}."
         f" Run on the host: sudo install -d -o oneadmin -g oneadmin {directory}"
@@ -48,7 +58,11 @@ def unwritable(directory: str) -> str:
 
 
 def space(directory: str, free_mb: int, least_mb: int) -> list[str]:
-    """The text has the threshold and not the free space: each new text is a write to the log."""
+    """Return a list with one message if less than ``least_mb`` is free, else an empty list.
+
+    The message names the threshold and not the free space, because each new text is a write to the
+    Raft log.
+    """
     if free_mb >= least_mb:
         return []
     return [

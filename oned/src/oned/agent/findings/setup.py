@@ -1,4 +1,7 @@
-"""Judges how a host is installed: versions, groups, qemu.conf and confinement."""
+"""Checks how a host is installed: versions, groups, qemu.conf and AppArmor confinement.
+
+A *finding* is a message that describes a problem and its fix.
+"""
 
 from __future__ import annotations
 
@@ -23,26 +26,32 @@ _SETTING = re.compile(r"""^[ \t]*(\w+)[ \t]*=[ \t]*(?:"([^"]*)"|'([^']*)'|(\w+))
 
 
 def programs(versions: Mapping[str, str]) -> Iterator[str]:
-    """Judge the first lines of ``--version``, by the keys of ``PROGRAMS``."""
-    if (found := _version(r"util-linux ", versions["setpriv"])) and found < UTIL_LINUX_MIN:
-        yield _too_old("util-linux", found, UTIL_LINUX_MIN)
+    """Yield findings if util-linux is too old, or if tar or cp is not GNU's.
+
+    ``versions`` has the first line of ``--version`` for each key of ``PROGRAMS``.
+    """
+    if (version := _version(r"util-linux ", versions["setpriv"])) and version < UTIL_LINUX_MIN:
+        yield _too_old("util-linux", version, UTIL_LINUX_MIN)
     for program in ("tar", "cp"):
         if versions[program] and PROGRAMS[program] not in versions[program]:
             yield f"{program} is not from {PROGRAMS[program]}, so copies may fail. Install that"
 
 
 def hypervisor(setup: Setup, role: str, location: str) -> Iterator[str]:
-    """Judge a host that runs VMs. ``role`` is its VM_MAD."""
+    """Yield the findings about a host that runs VMs.
+
+    ``role`` is its VM_MAD, and ``location`` the directory of its datastores.
+    """
     yield from _groups(setup.account, role)
     if setup.libvirt:
-        if (found := libvirt_version(setup.libvirt.versions)) and found < LIBVIRT_MIN:
-            yield _too_old("libvirt", found, LIBVIRT_MIN)
+        if (version := libvirt_version(setup.libvirt.versions)) and version < LIBVIRT_MIN:
+            yield _too_old("libvirt", version, LIBVIRT_MIN)
         yield from _ownership(setup, setup.libvirt)
         yield from _confinement(setup, setup.libvirt, location)
 
 
 def skipped(setup: Setup) -> Iterator[str]:
-    """Say what ``hypervisor`` cannot judge."""
+    """Yield a description of each check that cannot be made on this host, with the reason."""
     if setup.libvirt is None:
         yield "versions, qemu.conf and confinement, because libvirt does not answer"
     elif setup.qemu_conf is None:
@@ -58,6 +67,7 @@ def skipped(setup: Setup) -> Iterator[str]:
 
 
 def identity(hostname: str, libvirt: Libvirt) -> Identity:
+    """Return the host's UUID, name, QEMU version and security driver, for comparing hosts."""
     return Identity(
         uuid=_host(libvirt).findtext("uuid", ""),
         hostname=hostname,
@@ -67,13 +77,14 @@ def identity(hostname: str, libvirt: Libvirt) -> Identity:
 
 
 def libvirt_version(versions: str) -> tuple[int, ...]:
-    """Read the output of ``virsh version --daemon``."""
+    """Return (major, minor) from the output of ``virsh version --daemon``, or () if absent."""
     return _version("daemon: ", versions)
 
 
 def migration_ports(qemu_conf: str | None) -> range:
-    given = settings(qemu_conf or "")
-    first, last = (given.get(f"migration_port_{it}", "") for it in ("min", "max"))
+    """Return the migration ports that the text of qemu.conf sets, or libvirt's defaults."""
+    configured = settings(qemu_conf or "")
+    first, last = (configured.get(f"migration_port_{bound}", "") for bound in ("min", "max"))
     return range(
         int(first) if first.isdecimal() else MIGRATION_PORTS.start,
         int(last) + 1 if last.isdecimal() else MIGRATION_PORTS.stop,
@@ -81,12 +92,19 @@ def migration_ports(qemu_conf: str | None) -> range:
 
 
 def settings(qemu_conf: str) -> dict[str, str]:
-    """Read the plain values. As for libvirt, the first of a repeated setting counts."""
+    """Return the scalar settings of qemu.conf.
+
+    As in libvirt, the first of a repeated one counts.
+    """
     return {name: "".join(forms) for name, *forms in reversed(_SETTING.findall(qemu_conf))}
 
 
 def _groups(account: Account, role: str) -> Iterator[str]:
-    """A host may grant the access in another way, so only a group that was taken away counts."""
+    """Yield a finding for each needed group that the account will lose at its next login.
+
+    A group that it lacks already is not reported, because a host may grant the access in another
+    way.
+    """
     for group in ("libvirt", "kvm") if role == "kvm" else ("libvirt",):
         if group in account.groups - account.next_groups:
             yield (
@@ -96,6 +114,7 @@ def _groups(account: Account, role: str) -> Iterator[str]:
 
 
 def _ownership(setup: Setup, libvirt: Libvirt) -> Iterator[str]:
+    """Yield a finding unless QEMU runs as the agent's user and group, without dynamic ownership."""
     account = setup.account
     restart = f"sudo systemctl restart {libvirt.unit}"
     wanted = {
@@ -109,12 +128,12 @@ def _ownership(setup: Setup, libvirt: Libvirt) -> Iterator[str]:
     if setup.qemu_conf is None:
         wrong = list(wanted) if is_other_user else []
     else:
-        given = settings(setup.qemu_conf)
-        wrong = [name for name, forms in wanted.items() if given.get(name) not in forms]
+        configured = settings(setup.qemu_conf)
+        wrong = [name for name, forms in wanted.items() if configured.get(name) not in forms]
     if wrong:
-        added = " ".join(f"'{lines[it]}'" for it in wrong)
+        added = " ".join(f"'{lines[name]}'" for name in wrong)
         yield (
-            f"{QEMU_CONF} needs {', '.join(lines[it] for it in wrong)}. Otherwise QEMU and"
+            f"{QEMU_CONF} needs {', '.join(lines[name] for name in wrong)}. Otherwise QEMU and"
             f" {account.name} cannot open each other's files. Run on the host:"
             f" sudo sed -i -E '/^\\s*({'|'.join(wrong)})\\s*=/d' {QEMU_CONF}"
             f" && printf '\\n%s' {added} '' | sudo tee -a {QEMU_CONF} && {restart}"
@@ -127,6 +146,10 @@ def _ownership(setup: Setup, libvirt: Libvirt) -> Iterator[str]:
 
 
 def _confinement(setup: Setup, libvirt: Libvirt, location: str) -> Iterator[str]:
+    """Yield findings if AppArmor is active but does not confine guests, or has harmful rules.
+
+    A rule is harmful if it grants or denies all guests the datastores in ``location``.
+    """
     if not setup.has_apparmor:
         return
     if _model(libvirt) != "apparmor":
@@ -147,7 +170,7 @@ def _confinement(setup: Setup, libvirt: Libvirt, location: str) -> Iterator[str]
 
 
 def _effect(rule: str, location: str) -> str:
-    """What an AppArmor rule for all guests does to the datastores; empty if nothing."""
+    """Describe how an AppArmor rule grants or denies entire datastores; "" if it does neither."""
     words = rule.partition("#")[0].replace('"', "").split()
     tree, stars, rest = next((it for it in words if it.startswith("/")), "").partition("**")
     is_above = f"{location}/".startswith(tree)
@@ -158,20 +181,24 @@ def _effect(rule: str, location: str) -> str:
 
 
 def _host(libvirt: Libvirt) -> ET.Element:
-    found = ET.fromstring(libvirt.capabilities).find("host")  # noqa: S314 (written by libvirt)
-    return ET.Element("host") if found is None else found
+    """Return the ``<host>`` element of libvirt's capabilities, or an empty one."""
+    host = ET.fromstring(libvirt.capabilities).find("host")  # noqa: S314 (written by libvirt)
+    return ET.Element("host") if host is None else host
 
 
 def _model(libvirt: Libvirt) -> str:
+    """Return libvirt's security driver, such as ``apparmor``, or "" if it has none besides DAC."""
     models = (it.text or "" for it in _host(libvirt).iterfind("secmodel/model"))
     return next((it for it in models if it not in ("dac", "none")), "")
 
 
 def _version(before: str, text: str) -> tuple[int, ...]:
-    found = re.search(rf"{before}(\d+)\.(\d+)", text)
-    return tuple(map(int, found.groups())) if found else ()
+    """Return the (major, minor) that follows the pattern ``before`` in ``text``, or ()."""
+    match = re.search(rf"{before}(\d+)\.(\d+)", text)
+    return tuple(map(int, match.groups())) if match else ()
 
 
-def _too_old(name: str, found: tuple[int, ...], least: tuple[int, ...]) -> str:
-    has, needs = (".".join(map(str, it)) for it in (found, least))
+def _too_old(name: str, version: tuple[int, ...], least: tuple[int, ...]) -> str:
+    """Return the finding that a package's version is below ``least``."""
+    has, needs = (".".join(map(str, it)) for it in (version, least))
     return f"{name} {has} is too old. Upgrade it to {needs} or later"

@@ -1,4 +1,4 @@
-"""Judges the directory of a datastore."""
+"""Checks the directory of a datastore."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from oned.agent.findings import readiness
 
 
 def directory(path: str, found: Directory, free_mb: int) -> list[str]:
+    """Return messages if a directory is not writable, unreachable with root_squash, or full."""
     if point := found.read_only_mount:
         return [
             (

@@ -1,1 +1,12 @@
-"""A guest's domain: starting and stopping it, its context CD, its TPM and its state."""
+"""Starts and stops the domains of VMs, and provides what a guest needs to boot.
+
+A domain is *halted* if it exists but is paused, asleep or crashed. The *context CD* is the ISO
+image from which a guest reads its configuration.
+
+machines       the basic actions on VMs; begin reading here
+context        writes the context CD
+context_paths  fetches the files of CONTEXT/FILES for it
+halts          describes and resumes halted domains
+tpm            runs a VM's TPM emulator
+watch          detects cheaply that the domains may have changed
+"""

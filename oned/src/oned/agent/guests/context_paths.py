@@ -23,7 +23,7 @@ from oned.agent.protocol.path_rules import PRIVATE_DIRECTORIES, refusal
 from oned.agent.storage import disks
 
 ENTRIES_MAX = 256
-"""Files and directories of all paths together."""
+"""The most files and directories that all paths of a VM may have together."""
 
 TOTAL_MB_MAX = 1024
 
@@ -47,7 +47,12 @@ class Copies:
         self.warnings: list[str] = []
 
     async def add(self, source: ContextPath, taken: Iterable[str]) -> None:
-        """Copy one path. The present CD's files with the names ``taken`` are never used for it."""
+        """Copy one path of CONTEXT/FILES, and add its content to ``self.files``.
+
+        If it cannot be read, use the present CD's copy, except for the names in ``taken``, and add
+        a warning. Without such a copy, an optional path only gets a warning, and any other raises
+        ``Failed`` or ``Unavailable``.
+        """
         try:
             self.files |= await self._attempt.interruptible(self._from_host(source))
         except (Failed, Unavailable) as error:
@@ -61,6 +66,11 @@ class Copies:
                 raise type(error)(problem) from error
 
     async def _from_host(self, source: ContextPath) -> dict[str, str]:
+        """Copy a path from its storage host, and return the local copies by name on the CD.
+
+        Their size counts toward the VM's limit. Raises ``Failed`` if the path is not allowed or
+        exceeds a limit.
+        """
         if source["refusal"]:
             raise Failed(source["refusal"])
         source, private = await self._resolve(source)
@@ -73,15 +83,19 @@ class Copies:
             name = _join(source["name"], entry.name)
             if reason := refusal(path, source, private) or _fault(entry, name):
                 raise Failed(f"{path}: {reason}")
-        found = {f"{_join(source['name'], it.name)}/": "" for it in entries if it.kind == "d"}
+        copies = {f"{_join(source['name'], it.name)}/": "" for it in entries if it.kind == "d"}
         for entry in entries:
             if entry.kind == "f":
-                found[_join(source["name"], entry.name)] = await self._fetch(source, entry)
+                copies[_join(source["name"], entry.name)] = await self._fetch(source, entry)
         self._bytes += sum(it.size for it in entries)
-        return found
+        return copies
 
     async def _resolve(self, source: ContextPath) -> tuple[ContextPath, list[str]]:
-        """Resolve the links in a path and in the directories of its rules, on the storage host."""
+        """Resolve the symbolic links in a path and in its access rules, on the storage host.
+
+        Return a resolved copy of ``source``, and the real paths of the private directories, such as
+        datastores.
+        """
         system = self._attempt.system
         host = source["host"]
         datastores = dirname(dirname(self._machine["directory"]))
@@ -97,12 +111,14 @@ class Copies:
         return resolved, [real[it] for it in private]
 
     def _check_limits(self, entries: list[Entry]) -> None:
+        """Raise ``Failed`` if these entries would exceed the VM's limit on count or size."""
         if len(self.files) + len(entries) > ENTRIES_MAX:
             raise Failed(f"a VM has {ENTRIES_MAX} such files and directories at most")
         if self._bytes + sum(it.size for it in entries) > TOTAL_MB_MAX * MB:
             raise Failed(f"a VM has {TOTAL_MB_MAX} MB of such files at most")
 
     async def _fetch(self, source: ContextPath, entry: Entry) -> str:
+        """Copy one file, and return the copy's path. Raise ``Failed`` if its size has changed."""
         file = Location(host=source["host"], path=_join(source["path"], entry.name))
         await self._sources.fetch(file, copy := self._new_path(), entry.size + 1)
         if await self._transfers.size(copy) != entry.size:
@@ -110,17 +126,22 @@ class Copies:
         return copy
 
     async def _from_cd(self, pattern: str, taken: set[str]) -> dict[str, str]:
-        """OpenNebula passes a path to a shell, so an imported one may have wildcards."""
-        found: dict[str, str] = {}
+        """Extract the present CD's entries whose top-level name matches ``pattern``.
+
+        Return the copies by name on the CD, without the names in ``taken``. OpenNebula passes a
+        path to a shell, so an imported one may have wildcards.
+        """
+        copies: dict[str, str] = {}
         for name, part in (await iso.contents(partial(self._transfers.read, self._cd))).items():
             top = name.partition("/")[0]
             if name not in taken and (top == pattern or fnmatchcase(top, pattern)):
-                found[name] = "" if name.endswith("/") else self._new_path()
-                if found[name]:
-                    await self._sources.extract(self._cd, part.offset, part.size, found[name])
-        return found
+                copies[name] = "" if name.endswith("/") else self._new_path()
+                if copies[name]:
+                    await self._sources.extract(self._cd, part.offset, part.size, copies[name])
+        return copies
 
     def _new_path(self) -> str:
+        """Return a unique path for a temporary copy in the VM's directory."""
         return f"{self._machine['directory']}/{CONTEXT_FILE}{self._attempt.unique_name()}"
 
 
@@ -129,6 +150,7 @@ def _join(root: str, name: str) -> str:
 
 
 def _fault(entry: Entry, name: str) -> str:
+    """Return why an entry cannot be put on the CD under this name, or "" if it can."""
     if entry.kind not in ("f", "d"):
         return "it is neither a file nor a directory"
     if not fits(name):

@@ -1,4 +1,4 @@
-"""Domains that exist but do not run: what users are told, and when they can be resumed."""
+"""Describes and resumes *halted* domains: those that are paused, asleep or crashed."""
 
 from __future__ import annotations
 
@@ -13,13 +13,13 @@ from oned.agent.protocol import HALTED, Machine, Report
 from oned.agent.system import ASLEEP, CRASHED, IO_ERROR
 
 RESUME_FREE_MB = 16
-"""With less space, a guest would be paused again at once."""
+"""The free space needed to resume a guest. With less, it would be paused again immediately."""
 _RESUME = Backoff(first=5.0, most=300.0)
 """First and longest pause between two attempts: free space does not cure a broken disk."""
 
 
 def describe(state: str) -> str:
-    """A state of ``System.halted_domains``, with its remedy."""
+    """Return a halted domain's state together with its remedy, as a message for users."""
     return {
         IO_ERROR: f"{state}: its datastore on the host is full or failing. It resumes"
         " automatically when there is space",
@@ -29,6 +29,7 @@ def describe(state: str) -> str:
 
 
 async def state_of(attempt: Attempt, machine: Machine) -> str | None:
+    """Return the state of the VM's domain if it is halted, or None if it runs or is missing."""
     return (await attempt.system.halted_domains(machine["uuid"])).get(machine["domain"])
 
 
@@ -56,9 +57,17 @@ class Resumer:
         """By UUID: when the next attempt is due, and the pause before it."""
 
     async def resume_next(self, report: Report) -> None:
-        """Resume at most one domain, so that the next report is not late."""
+        """Resume a domain that an I/O error has paused, if its datastore has space again.
+
+        Each domain is retried with backoff. A call tries at most one, so that the next report is
+        not late.
+        """
         longest = _RESUME.most
-        self._backoffs = {k: it for k, it in self._backoffs.items() if clock() < it[0] + longest}
+        self._backoffs = {
+            uuid: backoff
+            for uuid, backoff in self._backoffs.items()
+            if clock() < backoff[0] + longest
+        }
         for uuid, directory in self._paused(report):
             due, pause = self._backoffs.get(uuid, (clock(), 0.0))
             if clock() < due or not await _has_space(self._mounts, directory):
@@ -71,7 +80,10 @@ class Resumer:
             return
 
     def _paused(self, report: Report) -> list[tuple[str, str]]:
-        """UUIDs and directories. A domain without a directory here is somebody else's."""
+        """Return the UUID and directory of each domain that an I/O error has paused.
+
+        A domain without a VM directory on this host is not ours, and is left out.
+        """
         halted = report.get("halted")
         domains = report["domains"]
         if not halted or not domains:
@@ -86,6 +98,7 @@ class Resumer:
 
 
 async def _has_space(mounts: Mounts, directory: str) -> bool:
+    """Return True if the datastore of a VM's directory answers, and has ``RESUME_FREE_MB`` free."""
     with suppress(Failed, Unavailable):
         return (await mounts.space(directory.rpartition("/")[0]))["free_mb"] >= RESUME_FREE_MB
     return False

@@ -1,4 +1,8 @@
-"""Orders about VMs. Each inspects the host first, so it can continue an interrupted attempt."""
+"""The basic actions on VMs: prepare, boot, stop, restart, save and clean up.
+
+``work`` holds the arguments of the leader's order, and ``attempt`` is this agent's run of it. Each
+action inspects the host first, so it can continue an interrupted attempt.
+"""
 
 from __future__ import annotations
 
@@ -32,13 +36,18 @@ _POWER_BUTTON_SECONDS = 3
 
 
 async def is_running(system: System, machine: Machine) -> bool:
-    """By name and UUID: a restored zone repeats names, and users can choose UUIDs."""
+    """Return True if the VM has an active domain on this host, even a paused one.
+
+    Both name and UUID must match, because a restored zone repeats names and users can choose UUIDs.
+    For the stored files of a stopped or undeployed VM, this is always False.
+    """
     if machine.get("is_stored"):
         return False
     return (await system.domains()).get(machine["domain"]) == machine["uuid"]
 
 
 async def prepare(attempt: Attempt, work: Prepare) -> Result:
+    """Create the VM's directory and disks, and fetch its kernel and context files, if missing."""
     store = storage.of(attempt, work["machine"])
     await store.claim()
     await vm_files.provide(attempt, work["machine"])
@@ -49,6 +58,14 @@ async def prepare(attempt: Attempt, work: Prepare) -> Result:
 
 
 async def boot(attempt: Attempt, work: Boot) -> Result:
+    """Prepare the VM's storage, network, context CD and TPM, and start its domain.
+
+    Any saved memory is deleted. If the domain already runs, only its NICs are configured.
+
+    Raises:
+        Failed: another domain has its name, a PCI device has moved, or the start fails.
+        Uncertain: an interrupted attempt may already have booted it.
+    """
     system = attempt.system
     machine = work["machine"]
     domains = await system.domains()
@@ -90,9 +107,14 @@ async def boot(attempt: Attempt, work: Boot) -> Result:
 
 
 async def _check_pci_devices(attempt: Attempt, work: Boot) -> None:
-    """Addresses can shift when cards are added, and the guest must not get the host's own disk."""
+    """Raise ``Failed`` unless each passthrough device is still at its expected PCI address.
+
+    Addresses can shift when cards are added, and the guest must not get the host's own disk.
+    """
     if expected := work.get("pci_devices"):
-        present = {it["address"]: list(it["ids"]) for it in await attempt.system.facet(PCI)()}
+        present = {
+            device["address"]: list(device["ids"]) for device in await attempt.system.facet(PCI)()
+        }
         for address, ids in expected.items():
             if present.get(address) != ids:
                 raise Failed(
@@ -102,14 +124,19 @@ async def _check_pci_devices(attempt: Attempt, work: Boot) -> None:
 
 
 def _nics(work: Boot) -> list[Nic]:
-    """An order without NICs names only the bridges."""
+    """Return the VM's NICs. If the order has none, return a placeholder for each of its bridges."""
     return work["machine"].get("nics") or [
-        Nic(backend="bridge", bridge=it["name"], phydev=it["phydev"], tap="", mac="")
-        for it in work["bridges"]
+        Nic(backend="bridge", bridge=bridge["name"], phydev=bridge["phydev"], tap="", mac="")
+        for bridge in work["bridges"]
     ]
 
 
 async def shutdown(attempt: Attempt, work: Control) -> Result:
+    """Press the power button until the guest is off, then clean up its network.
+
+    A guest that has crashed, or still runs at the order's timeout, is destroyed, and the result has
+    a warning.
+    """
     system = attempt.system
     machine = work["machine"]
     # The guest's time does not start again with each new leader.
@@ -134,7 +161,10 @@ async def shutdown(attempt: Attempt, work: Control) -> Result:
 
 
 async def _press_power_button(attempt: Attempt, machine: Machine) -> bool:
-    """Wakes a halted guest for the next press. False if waiting cannot help."""
+    """Press the power button. If that fails, try to resume a paused or sleeping guest.
+
+    Return False if the guest has crashed, so that waiting cannot help.
+    """
     with suppress(Failed):
         await attempt.system.signal_domain(machine["uuid"], "shutdown", attempt.lock)
         return True
@@ -147,6 +177,7 @@ async def _press_power_button(attempt: Attempt, machine: Machine) -> bool:
 
 
 async def _force_off(attempt: Attempt, work: Control) -> Result:
+    """Destroy a guest that did not shut down, and return a result with the reason as a warning."""
     machine = work["machine"]
     reason = f"did not shut down within {attempt.order['timeout_seconds']} seconds"
     with suppress(Unavailable):
@@ -159,6 +190,7 @@ async def _force_off(attempt: Attempt, work: Control) -> Result:
 
 
 def _shut_down(attempt: Attempt) -> Result:
+    """Return the result of a finished shutdown, with a warning if the guest was destroyed."""
     result = Result(outcome="done", running=False)
     if reason := attempt.noted("forced"):
         result["warning"] = f"The guest {reason}, so it was destroyed. Unwritten data is lost"
@@ -166,6 +198,7 @@ def _shut_down(attempt: Attempt) -> Result:
 
 
 async def destroy(attempt: Attempt, work: Control) -> Result:
+    """Power the domain off if it runs, stop its TPM emulator, and clean up its network."""
     system = attempt.system
     machine = work["machine"]
     if await is_running(system, machine):
@@ -181,6 +214,11 @@ async def destroy(attempt: Attempt, work: Control) -> Result:
 
 
 async def restart(attempt: Attempt, work: Control) -> Result:
+    """Reboot or reset a guest, as the order says, after resuming it if it is paused or asleep.
+
+    Raises ``Failed`` if it is not running, and ``Uncertain`` if an interrupted attempt may have
+    done it.
+    """
     system = attempt.system
     machine = work["machine"]
     require_not_issued(attempt)
@@ -194,18 +232,27 @@ async def restart(attempt: Attempt, work: Control) -> Result:
 
 
 async def inspect(attempt: Attempt, work: Control) -> Result:
+    """Return success, after resuming a paused or sleeping guest if the order has ``wake``.
+
+    The agent adds to the result whether the VM runs, which is the purpose of this action.
+    """
     if work.get("wake") and await is_running(attempt.system, work["machine"]):
         await halts.wake(attempt, work["machine"])
     return {"outcome": "done"}
 
 
 async def cleanup(attempt: Attempt, work: Control) -> Result:
+    """Destroy the VM's domain, release its volumes, and delete its directory."""
     result = await destroy(attempt, work)
     await storage.of(attempt, work["machine"]).delete_all()
     return result
 
 
 async def save(attempt: Attempt, work: Save) -> Result:
+    """Copy a VM's disks back to their persistent images, without the VM's system snapshots.
+
+    Raises ``Failed`` if the guest runs.
+    """
     machine = work["machine"]
     if await is_running(attempt.system, machine):
         raise Failed(f"{machine['domain']} is running, so its disks cannot be saved")
@@ -235,17 +282,23 @@ async def save_disk(
 
 
 def _volumes(machine: Machine) -> dict[str, Disk]:
+    """Return the VM's disks that are outside its directory, such as on Ceph or LVM, by name."""
     return {disk["name"]: disk for disk in machine.get("volumes", ())}
 
 
 async def _copy_back(attempt: Attempt, path: str, image: Location, temporary: str) -> None:
+    """Copy the disk at ``path`` to the file ``temporary`` on the image's host."""
     await attempt.say(f"Copying {path} to {disks.display(image)}")
     target = Location(host=image["host"], path=temporary)
     await attempt.system.copy(disks.local(path), target, attempt.lock)
 
 
 def require_not_issued(attempt: Attempt) -> None:
-    """A boot or a reboot may leave no trace, so only the journal can prevent a second one."""
+    """Raise ``Uncertain`` if the order's command may already have been sent to the guest.
+
+    That is so after ``note_issued``, or if the journal was lost. A boot or a reboot may leave no
+    trace, so only the journal can prevent a second one.
+    """
     action = attempt.order["work"]["action"]
     if attempt.noted("issued"):
         raise Uncertain(f"The {action} was interrupted, and may have taken place")
@@ -255,6 +308,11 @@ def require_not_issued(attempt: Attempt) -> None:
 
 
 async def note_issued(attempt: Attempt) -> None:
+    """Record in the journal that a command which must not be repeated is about to be sent.
+
+    Then call ``attempt.check``. If that raises ``Stale``, the note is withdrawn, so that the next
+    leader's attempt can send the command.
+    """
     await attempt.note("issued", True)
     try:
         await attempt.check()  # Last, because the note waits for the disk.

@@ -16,7 +16,10 @@ from oned.agent.protocol.devices import TPM_STATE, tpm_socket
 
 
 async def start(attempt: Attempt, machine: Machine) -> None:
-    """Call before a domain is started, restored or received. It replaces an unused emulator."""
+    """Start the emulator, replacing any old one, if the VM has a TPM and no domain here.
+
+    Call this before a domain is started, restored or received.
+    """
     if await _is_unused(attempt, machine):
         await attempt.check()
         emulators = attempt.system.facet(TPMS)
@@ -24,7 +27,7 @@ async def start(attempt: Attempt, machine: Machine) -> None:
 
 
 async def stop(attempt: Attempt, machine: Machine) -> None:
-    """End an emulator whose domain has stopped, or never came."""
+    """Stop the VM's emulator, if it has one, unless its domain exists on this host."""
     if await _is_unused(attempt, machine):
         await attempt.system.facet(TPMS).stop(tpm_socket(machine))
 

@@ -15,7 +15,7 @@ class DomainWatch:
         self._due: float | None = clock()
 
     async def may_have_changed(self) -> bool:
-        """Whether there may be a change since this last returned true. At first, it is true."""
+        """Return True at first, and if the domains may have changed since it last did so."""
         version = await self._system.domains_version()
         if version != self._version:
             # The version may be a moment ahead of libvirt's list: look now, and once more.
