@@ -1,1 +1,20 @@
-"""What the zones of a federation store and send: see docs/explanation/federation.md."""
+"""Defines the rows that the zones of a federation store, and the messages that they exchange.
+
+A federation is a set of zones that share users, groups, ACL rules, VDCs and marketplaces. The
+*master* zone changes these *shared rows*, and its *slaves* copy them. All other rows are *local*.
+An *epoch* is a period in which one zone is the master. A *branch* is one history of the shared
+rows: a forced promotion or a restore of the master begins a new one. The federation's *level* is
+the version of its rows and messages.
+
+Begin with ``membership``, then read ``log`` and ``messages``.
+
+- ``membership``: this zone's ID, role and epoch, and the table of member zones
+- ``log``: the log of shared changes, and the state of this zone's copy
+- ``messages``: the requests and replies between zones
+- ``joining``: the invitation token, and the messages before a zone is a member
+- ``scopes``: which types of objects are shared
+- ``successions``: signed replacements of a zone's certificate
+- ``app_jobs``: pending work on the files of marketplace apps
+
+The logic is in ``oned.resources.federation``. See also docs/explanation/federation.md.
+"""

@@ -1,4 +1,8 @@
-"""The work on an app's file, which the master records and the marketplace's zone carries out."""
+"""Defines the tables for pending work on the file of a marketplace app.
+
+The master zone records a job, such as copying or deleting the file. The zone that the marketplace
+belongs to carries it out.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""The token that invites a zone, and what the zone and the master say before it is a member."""
+"""Defines the invitation token, and the messages between a joining zone and the master.
+
+The zone first sends an ``Inquiry``, which is a dry run, and gets an ``Overview`` or a ``Referral``.
+It then sends its ``Application``, and gets an ``Admission``.
+"""
 
 from __future__ import annotations
 
@@ -36,10 +40,10 @@ class Token:
 
     @classmethod
     def parse(cls, text: str) -> Self:
-        """Parse the result of ``str``.
+        """Decode a token from the text that ``str(token)`` returns.
 
         Raises:
-            ValueError: it is no token, or only a part of one.
+            ValueError: the text is not a token, or is truncated.
         """
         prefix, _, word = text.strip().partition(FEDERATION_TOKEN_PREFIX)
         content = base64.b64decode(word + "=" * (-len(word) % 4), b"-_", validate=True)
@@ -79,10 +83,11 @@ class Accounts(Enum):
 
 
 class Inquiry(Struct, frozen=True, kw_only=True):
-    """Asks whether an application would succeed, and what the master has. It changes nothing.
+    """A request to validate an application and describe the master, without changing anything.
 
     Attributes:
-        proof: signed with the applicant's key. It stands in for a token that the zone has used.
+        proof: a signature by the applicant's key. It authenticates a zone that has already used up
+            its token.
     """
 
     application: Application
@@ -110,7 +115,7 @@ class Entry(Struct, frozen=True, array_like=True):
 
 
 class Listing(Struct, frozen=True):
-    """A zone's users or groups, without the first ones, and the last ID that it has given out."""
+    """A zone's users or groups, except the built-in ones, and the last ID that it has assigned."""
 
     entries: tuple[Entry, ...]
     last_id: int
@@ -132,8 +137,9 @@ class Overview(Struct, frozen=True, kw_only=True, tag=True):
     """The master's answer to an inquiry.
 
     Attributes:
-        members: the master comes first.
-        is_kin: the two zones have had the same shared objects, so equal IDs may mean the same.
+        is_kin: True if the two zones have a common history of shared objects, so that equal IDs may
+            mean the same object. The field's name is part of the wire format.
+        members: the member zones, the master first.
     """
 
     is_kin: bool
@@ -143,7 +149,7 @@ class Overview(Struct, frozen=True, kw_only=True, tag=True):
 
 
 class Referral(Struct, frozen=True, tag=True):
-    """The role has moved to this zone since the token was made."""
+    """The answer of a zone that is no longer the master. It names the current master."""
 
     master: MemberZone
 

@@ -1,7 +1,9 @@
-"""The federation's log: each change of shared rows, as values.
+"""Reads and writes the federation's log, whose records hold the new values of shared rows.
 
-The master appends a record in the entry that makes the change, and a slave in the entry that
-copies it. So the last record is a slave's cursor, and a promoted slave has the log to serve.
+The master appends a record in the Raft entry that makes the change, and a slave in the entry that
+copies it. So the last record, the *head*, is a slave's replication cursor, and a promoted slave can
+serve the log. A slave that cannot continue from its cursor copies a *snapshot* of all shared rows,
+page by page. A *branch* is one history of the log. An *epoch* is a period with one master.
 """
 
 from __future__ import annotations
@@ -20,7 +22,7 @@ from oned.model.tables.table import Table
 
 RECORDS_MAX = 10_000
 CHARACTERS_MAX = 64 * 2**20
-"""The log keeps no more. A slave that is further behind gets a snapshot."""
+"""The log's size limits. A slave that is further behind gets a snapshot."""
 
 _TRIMMED_MAX = 64
 """Old records that one entry deletes, beyond the number that it adds."""
@@ -95,18 +97,27 @@ class Branch(Struct, frozen=True):
 
     @property
     def start(self) -> int:
-        """Its first record. A slave whose cursor is older needs a snapshot."""
+        """The sequence number of its first record.
+
+        A slave with an older cursor needs a snapshot.
+        """
         return self.ancestors[-1][1] + 1 if self.ancestors else 0
 
     def in_common(self, other: Branch, head: int) -> int:
-        """Return the last of this branch's records, up to ``head``, that ``other`` has too."""
+        """Return the sequence number of the last record, up to ``head``, that both branches have.
+
+        The result is 0 if the branches are unrelated.
+        """
         theirs = dict([*other.ancestors, (other.id, head)])
         ours = (*self.ancestors, (self.id, head))
-        return max((min(last, theirs[it], head) for it, last in ours if it in theirs), default=0)
+        return max(
+            (min(last, theirs[branch_id], head) for branch_id, last in ours if branch_id in theirs),
+            default=0,
+        )
 
 
 class Scan(Struct, frozen=True):
-    """How far a snapshot is: the number of a shared part, and the last key that was copied."""
+    """A snapshot's progress: an index into ``shared.PARTS``, and the last key copied there."""
 
     part: int = 0
     after: Row = ()
@@ -128,14 +139,16 @@ class Replica(Struct, frozen=True, omit_defaults=True):
     reached: Position | None = None
 
     def row(self) -> attributes.Attribute:
+        """Encode this state as its row of ``system_attributes``."""
         return attributes.Attribute(REPLICA, msgspec.json.encode(self).decode())
 
 
 REPLICA = "ONED_FEDERATION_REPLICA"
-"""Its row in ``system_attributes``."""
+"""The name of the ``Replica``'s row in ``system_attributes``."""
 
 
 def replica(reader: Reader) -> Replica:
+    """Read the state of this zone's copy of the shared rows, or the default if none is stored."""
     return msgspec.json.decode(attributes.read(reader, REPLICA) or "{}", type=Replica)
 
 
@@ -147,13 +160,18 @@ class Version(Struct, frozen=True):
     is_partial: bool
 
     def rank(self, epoch: Epoch) -> tuple[bool, int, int]:
-        """Order versions. The newest epoch's branch wins, and each begins later than its parent."""
+        """Return a sort key that is higher for newer shared rows.
+
+        The branch of ``epoch`` ranks highest. Next counts the branch's start, which is always later
+        than its parent's, and then the last record. A version without a branch ranks lowest.
+        """
         if self.branch is None:
             return False, -1, -1
         return self.branch.id == epoch.branch, self.branch.start, self.head.sequence
 
 
 def version(reader: Reader) -> Version:
+    """Return the branch and position of this zone's shared rows, and whether they are partial."""
     copy = replica(reader)
     last = head(reader) or Position(0, "")
     reached = copy.reached if copy.reached and copy.reached.sequence > last.sequence else last
@@ -161,54 +179,69 @@ def version(reader: Reader) -> Version:
 
 
 def head(reader: Reader) -> Position | None:
-    """The last record. A decision that reads it waits for all shared changes in flight."""
-    found = reader.rows(*_HEAD())
-    return Position(_number(found[0][0]), str(found[0][1])) if found else None
+    """Return the position of the last record, or None if the log is empty.
+
+    A transaction that calls this waits for all shared changes in flight.
+    """
+    last_rows = reader.rows(*_HEAD())
+    return Position(_number(last_rows[0][0]), str(last_rows[0][1])) if last_rows else None
 
 
 def has(reader: Reader, position: Position) -> bool:
-    return any(found[1] == position.hash for found in reader.rows(*_AT(position.sequence)))
+    """Return True if the log has a record with this sequence number and hash."""
+    return any(row[1] == position.hash for row in reader.rows(*_AT(position.sequence)))
 
 
 def after(reader: Reader, sequence: int, *, most: int, characters: int) -> list[Record] | None:
-    """Return the next records, at least one if there are any. None if the first one is gone."""
-    found = reader.rows(*_FROM(sequence, most + 1))
-    if not found or found[0][0] != sequence:
+    """Return the records that follow ``sequence``, limited in number and total length.
+
+    The next record is returned even if it exceeds ``characters``. The result is None if the log
+    lacks the record ``sequence``, or has a gap after it.
+    """
+    headers = reader.rows(*_FROM(sequence, most + 1))
+    if not headers or headers[0][0] != sequence:
         return None
-    limit = _number(found[0][2]) + characters
-    count = max(sum(_number(total) <= limit for _, _, total in found[1:]), min(len(found) - 1, 1))
+    limit = _number(headers[0][2]) + characters
+    count = max(
+        sum(_number(total) <= limit for _, _, total in headers[1:]), min(len(headers) - 1, 1)
+    )
     records = between(reader, sequence + 1, sequence + count)
     return records if len(records) == count else None
 
 
 def between(reader: Reader, first: int, last: int) -> list[Record]:
+    """Return the stored records with the sequence numbers ``first`` to ``last``, inclusive."""
     return [_DECODER.decode(str(body)) for (body,) in reader.rows(*_BODIES(first, last))]
 
 
 def newest(reader: Reader, *, most: int, characters: int) -> list[Record]:
-    """Return the last records in order, at least one unless the log is empty."""
+    """Return the last records, oldest first, and at least one unless the log is empty.
+
+    There are at most ``most``, and their length exceeds ``characters`` by at most one record.
+    """
     if (last := head(reader)) is None:
         return []
-    found = reader.rows(*_FROM(last.sequence - most + 1, most))
-    limit = _number(found[-1][2]) - characters
-    first = next(_number(sequence) for sequence, _, total in found if _number(total) >= limit)
+    headers = reader.rows(*_FROM(last.sequence - most + 1, most))
+    limit = _number(headers[-1][2]) - characters
+    first = next(_number(sequence) for sequence, _, total in headers if _number(total) >= limit)
     return between(reader, first, last.sequence)
 
 
 def is_oldest(reader: Reader, sequence: int) -> bool:
+    """Return True if the log has no record directly before ``sequence``."""
     return not reader.rows(*_AT(sequence - 1))
 
 
 def following(last: Position | None, draft: Record, salt: str = "") -> Record:
-    """Give a record its place after ``last``."""
+    """Return a copy of ``draft`` with the sequence number and chained hash that follow ``last``."""
     before = last or Position(0, "")
     digest = hashlib.sha256(msgspec.json.encode((before, salt, draft))).hexdigest()[:32]
     return msgspec.structs.replace(draft, sequence=before.sequence + 1, hash=digest)
 
 
 def append(reader: Reader, records: Sequence[Record]) -> list[Statement]:
-    """Store records after the last one, and delete the oldest beyond the log's limits."""
-    total = sum(_number(found[2]) for found in reader.rows(*_HEAD()))
+    """Return the statements that append records, and delete the oldest beyond the log's limits."""
+    total = sum(_number(row[2]) for row in reader.rows(*_HEAD()))
     statements = []
     for record in records:
         body = msgspec.json.encode(record).decode()
@@ -225,5 +258,6 @@ def append(reader: Reader, records: Sequence[Record]) -> list[Statement]:
 
 
 def _number(value: object) -> int:
+    """Assert that a column's value is an integer, and return it."""
     assert isinstance(value, int)
     return value

@@ -1,4 +1,9 @@
-"""A zone's ID and role, the member zones, and the invitations of the master."""
+"""Defines and reads a zone's ID and role in a federation, the members, and the invitations.
+
+Zones identify each other by their certificates. A *succession* replaces a zone's certificate, and
+an *expulsion* revokes it. An *epoch* is a period in which one zone is the master. The federation's
+*level* is the version of its shared rows and messages.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +36,7 @@ FEDERATION_LEVEL = RECOVERY
 """The newest version of the shared rows and the messages that this release knows."""
 
 EXPELLED_MAX = 1024
-"""Certificates that a zone remembers as expelled."""
+"""The most expelled certificates that a zone stores."""
 
 ZONES_MAX = 16
 
@@ -84,7 +89,7 @@ class Epoch(Struct, frozen=True, kw_only=True):
     Attributes:
         federation: its UUID.
         number: grows with each promotion, and with each restore or new key of the master.
-        promotions: counts only the former, so that a restored master does not depose a newer one.
+        promotions: counts only promotions, so that a restored master does not depose a newer one.
         branch: the ID of the master's ``Branch``.
         block: the block of IDs at which that branch began.
         handed_over_at: the hash of the former master's last record; empty unless it handed over.
@@ -102,6 +107,7 @@ class Epoch(Struct, frozen=True, kw_only=True):
 
     @property
     def rank(self) -> tuple[int, int, int]:
+        """A sort key by which the higher of two epochs wins."""
         return self.promotions, self.number, self.master.zone_id
 
 
@@ -113,12 +119,15 @@ class Credentials(Struct, frozen=True):
 
 
 class Recovery(Struct, frozen=True, kw_only=True):
-    """A master may lack rows that its slaves have. It writes none until it has compared them.
+    """The state of a restored master, which may lack shared rows that its slaves have.
+
+    It writes no shared rows until it has compared them with the slaves'.
 
     Attributes:
-        is_held: it waits for an administrator, whatever it finds.
-        approved: the mark of the differences that an administrator has accepted.
-        without: the zones that it need not wait for.
+        is_held: wait for an administrator, whatever the comparison shows.
+        approved: the hash (``Findings.mark``) of the differences that an administrator has
+            accepted.
+        without: the IDs of the zones that it need not wait for.
     """
 
     is_held: bool = False
@@ -168,7 +177,7 @@ class Membership(Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     @property
     def is_replaced(self) -> bool:
-        """Whether the zone's key has a successor that it does not hold."""
+        """Whether another copy of this zone, such as a promoted standby, has replaced its key."""
         own = self.credentials
         return own is not None and any(it.former == own.certificate for it in self.successions)
 
@@ -177,14 +186,16 @@ class Membership(Struct, frozen=True, kw_only=True, omit_defaults=True):
         return lineage(self.successions, certificate)
 
     def followed(self, zone: MemberZone) -> MemberZone:
-        """Return a zone with its newest certificate."""
+        """Return a copy of ``zone`` with its newest known certificate."""
         return zone._replace(certificate=self.lineage(zone.certificate)[-1])
 
     def trusts(self, zone: MemberZone) -> bool:
+        """Return True if a zone has a certificate, and none of its certificates was expelled."""
         digests = map(digest, self.lineage(zone.certificate))
         return bool(zone.certificate) and not any(it in self.expelled for it in digests)
 
     def row(self) -> attributes.Attribute:
+        """Encode this membership as its row of ``system_attributes``."""
         return attributes.Attribute(NAME, msgspec.json.encode(self).decode())
 
 
@@ -192,51 +203,58 @@ ALONE = Membership()
 
 
 def digest(certificate: str) -> str:
+    """Return the short hash by which ``Membership.expelled`` identifies a certificate."""
     return hashlib.sha256(certificate.encode()).hexdigest()[:32]
 
 
 def read(reader: Reader) -> Membership:
+    """Read this zone's membership. Return ``ALONE`` if none is stored."""
     body = attributes.read(reader, NAME)
     return ALONE if body is None else _parse(body)
 
 
 @lru_cache(maxsize=8)
 def _parse(body: str) -> Membership:
+    """Decode a membership from JSON."""
     return msgspec.json.decode(body, type=Membership)
 
 
 def zone_id(reader: Reader) -> int:
-    """The ID of the zone whose tables these are."""
+    """Return the ID of the zone whose database ``reader`` reads."""
     return read(reader).zone_id
 
 
 def members(reader: Reader) -> list[MemberZone]:
-    """The zones of the federation, including this one; none if it stands alone."""
+    """Return the trusted member zones, including this one, each with its newest certificate.
+
+    The list is empty for a standalone zone.
+    """
     own = read(reader)
     if (epoch := own.epoch) is None:
         return []
-    known = {each.zone_id: own.followed(each) for each in MEMBERS.find(reader) if own.trusts(each)}
+    known = {zone.zone_id: own.followed(zone) for zone in MEMBERS.find(reader) if own.trusts(zone)}
     stored = known.get(epoch.master.zone_id)
     master = own.followed(epoch.master)
     if own.trusts(master) and not (stored and stored.certificate == master.certificate):
-        known[master.zone_id] = master  # Its row has yet to arrive.
+        known[master.zone_id] = master  # The master's row has not been copied yet.
     return list(known.values())
 
 
 class Later(NamedTuple):
-    """What a copy of a zone knows that is later than the restored one."""
+    """The membership and member rows in a copy of the zone that is newer than the restored one."""
 
     own: Membership
     rows: list[MemberZone]
 
     @classmethod
     def read(cls, reader: Reader) -> Later | None:
+        """Read the membership and member rows. Return None if the zone is in no federation."""
         own = read(reader)
         return cls(own, MEMBERS.find(reader)) if own.epoch else None
 
 
 def supported(reader: Reader) -> int:
-    """The newest federation level that all servers of this zone know."""
+    """Return the newest federation level that all servers of this zone support."""
     return RECOVERY if levels.of(reader) >= Level.FITNESS else FIRST_LEVEL
 
 

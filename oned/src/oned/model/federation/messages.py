@@ -1,4 +1,8 @@
-"""What zones say to each other. Each request and reply carries its sender's epoch."""
+"""Defines the requests and replies between zones, and the interface that sends them.
+
+Each message between members carries its sender's *epoch*, which names the master. A *succession* is
+a zone's new certificate, signed with its former key.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +30,7 @@ Secrets: TypeAlias = dict[str, str]
 
 
 class Past(StrEnum):
-    """What an applicant knows of its time in a federation. A restore may have erased it."""
+    """An applicant's earlier membership in a federation. A restore may have erased the record."""
 
     NONE = "none"
     IMPORTED = "imported"
@@ -35,7 +39,7 @@ class Past(StrEnum):
 
 
 class FormerSlave(Struct, frozen=True, kw_only=True):
-    """What an applicant was. In release 0.4, only an imported slave of OpenNebula tells that.
+    """An applicant's identity so far. In release 0.4, only an imported OpenNebula slave sends it.
 
     Attributes:
         origin: hashes that all zones of one federation have.
@@ -294,7 +298,7 @@ class Link(Protocol):
     """The connection to the leader of one other zone."""
 
     async def call(self, request: Request) -> Reply:
-        """Send a request once. Several calls may be under way.
+        """Send a request once, and return the reply. Calls may run concurrently.
 
         Raises:
             LinkError: there is no reply.
@@ -302,7 +306,10 @@ class Link(Protocol):
         ...
 
     async def introduce(self, known: Successions) -> list[Successions]:
-        """Exchange successions with any server at the zone's addresses. This never fails."""
+        """Send ``known`` to the servers at the zone's addresses, and return their successions.
+
+        This never fails.
+        """
         ...
 
 

@@ -1,4 +1,4 @@
-"""Which objects the zones of a federation share, and what the ID of a local object means."""
+"""Defines which types of objects a federation shares, and which ACL rules refer to an object."""
 
 from __future__ import annotations
 

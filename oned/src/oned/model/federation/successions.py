@@ -1,4 +1,8 @@
-"""How a zone's certificate passes its place to the next one."""
+"""Tracks the replacements of zones' certificates.
+
+A *succession* is a zone's new certificate, signed with its former key. The successions of one zone
+form a chain.
+"""
 
 from __future__ import annotations
 
@@ -30,23 +34,32 @@ Successions: TypeAlias = tuple[Succession, ...]
 
 def lineage(known: Successions, certificate: str) -> list[str]:
     """Return all certificates of the zone that had this one, the newest last."""
-    before = {it.certificate: it.former for it in known}
-    after = {it.former: it.certificate for it in known}
-    found = [certificate]
-    while found[0] in before:
-        found.insert(0, before.pop(found[0]))
-    while found[-1] in after:
-        found.append(after.pop(found[-1]))
-    return found
+    before = {link.certificate: link.former for link in known}
+    after = {link.former: link.certificate for link in known}
+    chain = [certificate]
+    while chain[0] in before:
+        chain.insert(0, before.pop(chain[0]))
+    while chain[-1] in after:
+        chain.append(after.pop(chain[-1]))
+    return chain
 
 
 def fits(known: Successions, new: Succession) -> bool:
-    """Whether ``new`` extends a chain. So the first succession of a certificate wins."""
-    is_taken = any(new.former == it.former or new.certificate == it.certificate for it in known)
+    """Return True if adding ``new`` would not fork, merge or loop the ``known`` chains.
+
+    So the first succession of a certificate wins.
+    """
+    is_taken = any(
+        new.former == link.former or new.certificate == link.certificate for link in known
+    )
     return not is_taken and new.certificate not in lineage(known, new.former)
 
 
 def kept(known: Successions, certificates: Iterable[str]) -> Successions:
-    """Return the last successions of the zones that have, or had, these certificates."""
-    wanted = {it for each in certificates for it in lineage(known, each)[-KEPT_MAX:]}
-    return tuple(it for it in known if it.certificate in wanted)
+    """Return the last ``KEPT_MAX`` successions of each zone that has or had these certificates."""
+    wanted = {
+        related
+        for certificate in certificates
+        for related in lineage(known, certificate)[-KEPT_MAX:]
+    }
+    return tuple(link for link in known if link.certificate in wanted)

@@ -18,6 +18,7 @@ from oned.template import Template
 
 
 def _encrypt(model: type[PoolObject], draft: Draft, oid: int) -> None:
+    """Encrypt the secret attributes of one object in ``draft``, if it has any."""
     paths = sealing.encrypted_paths(draft.call, model.KIND)
     if paths and encryption.values(draft.call.load(model, oid).template, paths):
         # Without former values, a missing or wrong key fails the batch instead of skipping the row.
@@ -26,7 +27,7 @@ def _encrypt(model: type[PoolObject], draft: Draft, oid: int) -> None:
 
 MIGRATIONS = [
     DataMigration(
-        f"{each.KIND.word}-secrets", Level.OPERATIONS, each.KIND.rows, partial(_encrypt, each)
+        f"{model.KIND.word}-secrets", Level.OPERATIONS, model.KIND.rows, partial(_encrypt, model)
     )
-    for each in (User, Group, Document, Zone)
+    for model in (User, Group, Document, Zone)
 ]

@@ -1,4 +1,8 @@
-"""The data migrations that move parts of bodies, as release 0.2 stored them, to rows of level 4."""
+"""The data migrations that move lists out of the XML bodies of release 0.2, into table rows.
+
+They run when the zone reaches level 4 of the stored formats. *References* are the IDs that an
+object lists, such as the hosts of a cluster.
+"""
 
 from __future__ import annotations
 
@@ -25,11 +29,13 @@ BATCH = 1000
 
 
 def references(model: type[PoolObject]) -> DataMigration:
+    """Declare and return the data migration that moves the references of a pool's objects."""
     name = f"{model.KIND.root.lower()}-references"
     return DataMigration(name, Level.OPERATIONS, model.KIND.rows, partial(_move_references, model))
 
 
 def _move_references(model: type[PoolObject], draft: Draft, oid: int) -> bool:
+    """Move a batch of references from an object's body to rows. Return True if more remain."""
     sets = draft.edit(model, oid).reference_sets().values()
     inline = [(each, member) for each in sets for member in sorted(each.inline)]
     for each, member in inline[:BATCH]:
@@ -39,6 +45,7 @@ def _move_references(model: type[PoolObject], draft: Draft, oid: int) -> bool:
 
 
 def _move_usage(holder: Holder, draft: Draft, oid: int) -> bool:
+    """Move a batch of a user's or group's quota usage to rows. Return True if more remains."""
     used = usage_rows.edit(draft, holder, oid, ()).used
     inline = [metric for metric in used if metric[0] in usage_rows.METRICS]
     usage_rows.edit(draft, holder, oid, inline[:BATCH])
@@ -46,6 +53,7 @@ def _move_usage(holder: Holder, draft: Draft, oid: int) -> bool:
 
 
 def _move_leases(draft: Draft, oid: int) -> bool:
+    """Move a batch of leases from a network's body to rows. Return True if more remain."""
     network = draft.edit(Network, oid)
     inline = [Lease(each, index) for each in network.ranges for index in sorted(each.inline)]
     for each, index in inline[:BATCH]:
@@ -54,6 +62,7 @@ def _move_leases(draft: Draft, oid: int) -> bool:
 
 
 def _add_placements(draft: Draft, oid: int) -> None:
+    """Load and save a VM's placements and operation, which writes them as rows in ``draft``."""
     with store.editing(draft, draft.call.load(Vm, oid)):
         pass
 
@@ -62,8 +71,8 @@ GROUP = references(Group)
 CLUSTER = references(Cluster)
 IMAGES = references(Image), references(Datastore)
 USAGE = [
-    DataMigration(name, Level.OPERATIONS, each.table, partial(_move_usage, each))
-    for name, each in (("user-usage", USERS), ("group-usage", GROUPS))
+    DataMigration(name, Level.OPERATIONS, holder.table, partial(_move_usage, holder))
+    for name, holder in (("user-usage", USERS), ("group-usage", GROUPS))
 ]
 LEASES = DataMigration("leases", Level.OPERATIONS, Network.KIND.rows, _move_leases)
 PLACEMENTS = DataMigration("vm-placements", Level.OPERATIONS, Vm.KIND.rows, _add_placements)

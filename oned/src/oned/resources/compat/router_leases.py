@@ -15,6 +15,7 @@ _FLOATING = BodyPath(Vm.KIND, "TEMPLATE/NIC/FLOATING_ONLY")
 
 
 def _refund_unleased(draft: Draft, oid: int) -> None:
+    """Stop counting a VM's FLOATING_ONLY NICs as leases, and update the quotas in ``draft``."""
     stored = objects.read_body(draft.call.reader, Vm.KIND, oid)
     if stored and _FLOATING.first(stored[1]):
         vm = draft.edit(Vm, oid)

@@ -1,4 +1,9 @@
-"""Both ends of a join: the new zone's application, and the master's checks of it."""
+"""Implements the handshake by which a zone joins a federation, on both sides.
+
+The master creates a token. With it, the new zone sends an *inquiry*, which is a dry run, and then
+its *application*. This module checks the certificate and the password. ``welcoming`` checks the
+token, and stores the new member.
+"""
 
 from __future__ import annotations
 
@@ -32,14 +37,17 @@ _INQUIRY = b"OneZone inquiry"
 
 
 def invite(call: Call, name: str, seconds: int) -> Token:
-    """Make a token. A zone that stands alone becomes a master."""
+    """Store an invitation for the zone ``name``, and return its token, valid for ``seconds``.
+
+    A standalone zone becomes the master of a new federation.
+    """
     cipher = sealing.zones_key(call)
     own = call.membership
     addresses = _addresses(call)
     # The random digits themselves become public, as the federation's UUID.
     secret = cipher.sign(f"token {call.fresh}")[:32]
-    new = certificates.create(cipher.sign(f"certificate {call.fresh}"), cipher)
-    credentials = own.credentials if own.epoch and own.credentials else new
+    new_credentials = certificates.create(cipher.sign(f"certificate {call.fresh}"), cipher)
+    credentials = own.credentials if own.epoch and own.credentials else new_credentials
     roles.invite(call, name, secret, call.now + seconds, first=(credentials, addresses))
     return Token(secret, certificates.fingerprint(credentials.certificate), addresses)
 
@@ -52,10 +60,20 @@ def apply(
     *,
     new_id: bool = False,
 ) -> JoinFederation | None:
-    """Return what to ask the master; None if this token has made the zone a member already."""
+    """In the joining zone: build the request to join with ``token``. Nothing is stored yet.
+
+    Returns:
+        The effect that makes the server contact the master, or None if the zone has already joined
+        with this token.
+
+    Raises:
+        Failure: the zone cannot join now, the token is its own, or it has lost the membership that
+            the token gave it.
+    """
     cipher = sealing.zones_key(call)
     own = call.membership
-    # Two zones may have one key, but they began differently. A restore adds to the history.
+    # Two zones may share a one_key, but the first part of their history differs. A restore only
+    # appends to the history, so it does not change the certificate.
     beginning = zone_history.read(call.reader).partition(".")[0]
     credentials = certificates.create(cipher.sign(f"federation {beginning} {token.secret}"), cipher)
     if own.epoch and own.credentials:
@@ -85,16 +103,23 @@ def apply(
 
 
 def inquire(call: Call, inquiry: Inquiry) -> Overview | Referral:
-    """Check an application, which anyone can send, and tell its zone what the master has."""
+    """Validate an application as a dry run, and return an overview of the master's state.
+
+    Anyone can send an inquiry. If this zone has become a slave, an applicant that is already a
+    member gets a referral to the current master.
+
+    Raises:
+        Failure: the signature or password is wrong, or the application would be refused.
+    """
     applicant = inquiry.application.applicant
     own = call.membership
     _check_certificate(applicant)
     # A member needs no token, so this alone keeps others from testing passwords here.
     if not certificates.has_signed(applicant.certificate, _INQUIRY, inquiry.proof):
         raise action_error("The application is not signed with its certificate's key")
-    members = sorted(membership.members(call.reader), key=lambda it: it.zone_id != own.zone_id)
+    members = sorted(membership.members(call.reader), key=lambda zone: zone.zone_id != own.zone_id)
     if own.epoch and own.is_slave and welcoming.member_with(call, applicant.certificate):
-        known = {it.zone_id: it for it in members}
+        known = {zone.zone_id: zone for zone in members}
         return Referral(known.get(own.epoch.master.zone_id, own.epoch.master))
     welcoming.prepare(Draft(call), applicant)
     call.ids.clear()  # Nothing is written.
@@ -108,7 +133,10 @@ def inquire(call: Call, inquiry: Inquiry) -> Overview | Referral:
 
 
 def admit(call: Call, application: Application) -> Admission:
-    """On the master: validate an application, which anyone can send, and admit its zone."""
+    """In the master: validate an application, store its zone as a member, and return the reply.
+
+    Anyone can send an application. An invalid one raises ``Failure``.
+    """
     applicant = application.applicant
     _check_certificate(applicant)
     is_member = welcoming.member_with(call, applicant.certificate) is not None
@@ -121,11 +149,13 @@ def admit(call: Call, application: Application) -> Admission:
 
 
 def _check_certificate(applicant: Applicant) -> None:
+    """Raise ``Failure`` unless the applicant has a valid self-signed zone certificate."""
     if not certificates.is_valid(applicant.certificate):
         raise action_error("The application has no zone's certificate")
 
 
 def _check_password(call: Call, application: Application) -> None:
+    """Raise ``Failure`` unless the application has the password hash of this zone's oneadmin."""
     stored = call.view(User, ONEADMIN).password
     if not hmac.compare_digest(stored.encode(), application.password.encode()):
         raise action_error(
@@ -135,8 +165,9 @@ def _check_password(call: Call, application: Application) -> None:
 
 
 def _addresses(call: Call) -> tuple[str, ...]:
-    if not (found := settings.addresses(call)):
+    """Return each ``host:port`` where other zones reach this one. Raise ``Failure`` if none."""
+    if not (addresses := settings.addresses(call)):
         raise action_error(
             "The zone's ENDPOINT names no host: set FEDERATION/ADDRESSES in oned.conf"
         )
-    return found
+    return addresses

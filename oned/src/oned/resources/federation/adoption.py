@@ -1,7 +1,9 @@
-"""On the master: takes over the users and groups of a zone that has joined with its own.
+"""In the master: creates ("adopts") the users and groups that a newly joined zone offers.
 
-An adopted account gets no right that the master has not given: no login token, no ACL rule, no
-role in a group, and no place in the group oneadmin. It carries a mark, so a repetition finds it.
+Each offered account is a *candidate*, whose *fate* says what to do with it. An adopted account gets
+no right that the master has not given: no login token, no ACL rule, no role in a group, and no
+membership in the group oneadmin. Its attribute ADOPTED holds a *mark* that identifies the original
+account, so that a repeated offer creates no duplicate.
 """
 
 from __future__ import annotations
@@ -24,14 +26,18 @@ from oned.resources.federation.inventories import ADOPTED
 
 CANDIDATES_MAX = 64
 CHARACTERS_MAX = 256 * 1024
-"""An offer has no more, unless its last account is large."""
+"""The size limits of one offer. Only its last account may exceed the limit on characters."""
 
 NAMES_MAX = 100
 """Names that are tried for one account."""
 
 
 def adopt(call: Call, zone_id: int, offer: Adopt) -> Adopted:
-    """Return the ID and name that each account has here."""
+    """Create or amend the offered accounts, or reserve IDs, and return each one's ID and name.
+
+    Raises:
+        Failure: the offer is too long or invalid, or no name or ID is free.
+    """
     if len(offer.candidates) > CANDIDATES_MAX:
         raise wrong_parameter(f"An offer has {CANDIDATES_MAX} accounts at most")
     batch = _Batch(Draft(call), call.view(Zone, zone_id).name, offer)
@@ -41,111 +47,153 @@ def adopt(call: Call, zone_id: int, offer: Adopt) -> Adopted:
 
 
 class _Batch:
+    """Applies the candidates of one offer to a draft."""
+
     def __init__(self, draft: Draft, zone: str, offer: Adopt) -> None:
         self.draft = draft
         self._call = draft.call
         self._offer = offer
-        self._suffix = "".join(it for it in zone[:32] if not it.isspace())
+        self._suffix = "".join(char for char in zone[:32] if not char.isspace())
         self._reseal: Callable[[str], str] = secrets.resealing(draft.call, offer.secrets)
         self._new_names: set[tuple[bool, str]] = set()
 
-    def place(self, it: Candidate) -> tuple[int, str]:
-        given = self._parsed(it)
-        if given and it.fate is Fate.AMEND:
-            if isinstance(given, User):
-                self._amend(it.oid, given)
-            return it.oid, it.name
-        name, known = self._find(it, given) if given else (it.name, None)
+    def place(self, candidate: Candidate) -> tuple[int, str]:
+        """Apply a candidate's fate to the draft, and return its ID and name in the master.
+
+        AMEND updates an existing user. Otherwise an account that the master already has is reused.
+        RELEASE, or a candidate without a body, only reserves an ID. Any other account is created.
+        """
+        account = self._parsed(candidate)
+        if account and candidate.fate is Fate.AMEND:
+            if isinstance(account, User):
+                self._amend(candidate.oid, account)
+            return candidate.oid, candidate.name
+        name, known = self._find(candidate, account) if account else (candidate.name, None)
         if known:
             return known.oid, known.name
-        table = (User if it.is_user else Group).KIND.table
-        self._choose_id(table, it)
-        if given is None or it.fate is Fate.RELEASE:
-            return self.draft.new_id(table), it.name
-        self._new_names.add((it.is_user, name))
-        given.template.set(ADOPTED, it.mark)
-        if isinstance(given, User):
-            return self._add_user(given, name, is_deleted=it.fate is Fate.DISABLE), name
-        group = self.draft.insert(Group(name=name, gname=name, template=given.template))
+        table = (User if candidate.is_user else Group).KIND.table
+        self._choose_id(table, candidate)
+        if account is None or candidate.fate is Fate.RELEASE:
+            return self.draft.new_id(table), candidate.name
+        self._new_names.add((candidate.is_user, name))
+        account.template.set(ADOPTED, candidate.mark)
+        if isinstance(account, User):
+            return self._add_user(account, name, is_deleted=candidate.fate is Fate.DISABLE), name
+        group = self.draft.insert(Group(name=name, gname=name, template=account.template))
         group.gid = group.oid
         return group.oid, name
 
-    def _parsed(self, it: Candidate) -> User | Group | None:
-        if flaw := names.check_length(it.name):
+    def _parsed(self, candidate: Candidate) -> User | Group | None:
+        """Parse a candidate's account, with its secrets re-encrypted.
+
+        Return None if it has no body.
+
+        Raises:
+            Failure: the name's length or the body is invalid.
+        """
+        if flaw := names.check_length(candidate.name):
             raise wrong_parameter(flaw)
         try:
-            return (User if it.is_user else Group).parse(self._reseal(it.body)) if it.body else None
+            return (
+                (User if candidate.is_user else Group).parse(self._reseal(candidate.body))
+                if candidate.body
+                else None
+            )
         except (ValueError, KeyError):
-            raise wrong_parameter(f"The account {it.name} cannot be read") from None
+            raise wrong_parameter(f"The account {candidate.name} cannot be read") from None
 
-    def _find(self, it: Candidate, given: User | Group) -> tuple[str, User | Group | None]:
-        """Return a free name, and the account if the master has it already."""
-        model = type(given)
+    def _find(self, candidate: Candidate, offered: User | Group) -> tuple[str, User | Group | None]:
+        """Return the name and account of the master's match, or else a free name and None.
+
+        A match has the candidate's mark, or is the same LDAP or OIDC user.
+
+        Raises:
+            Failure: there is no match, and no name is free.
+        """
+        model = type(offered)
         free = list[str]()
-        for name in self._names(it.name):
+        for name in self._names(candidate.name):
             if (oid := objects.named(self._call.reader, model.KIND, name)) is None:
-                free += [name] * ((it.is_user, name) not in self._new_names)
+                if (candidate.is_user, name) not in self._new_names:
+                    free.append(name)
                 if len(free) > 1:  # One may have become free since the account was adopted.
                     break
                 continue
-            found = self._call.view(model, oid)
-            drivers = {getattr(each, "driver", "") for each in (found, given)}
-            passwords = {getattr(each, "password", "") for each in (found, given)}
-            is_same_person = name == it.name and (
+            existing = self._call.view(model, oid)
+            drivers = {getattr(account, "driver", "") for account in (existing, offered)}
+            passwords = {getattr(account, "password", "") for account in (existing, offered)}
+            is_same_person = name == candidate.name and (
                 drivers == {LDAP_DRIVER} or (drivers == {OIDC_DRIVER} and len(passwords) == 1)
             )
-            if is_same_person or (it.mark and found.template.get(ADOPTED) == it.mark):
-                return name, found
+            if is_same_person or (
+                candidate.mark and existing.template.get(ADOPTED) == candidate.mark
+            ):
+                return name, existing
         if not free:
-            raise action_error(f"No name is free for {model.KIND.word} {it.name}")
+            raise action_error(f"No name is free for {model.KIND.word} {candidate.name}")
         return free[0], None
 
     def _names(self, name: str) -> Iterator[str]:
+        """Yield the names to try for an account: ``name``, ``name-ZONE``, ``name-ZONE-2`` and so
+        on.
+        """
         yield name
         for number in range(1, NAMES_MAX):
             suffix = f"-{self._suffix}" + (f"-{number}" if number > 1 else "")
             yield name[: names.NAME_LENGTH_MAX - len(suffix)] + suffix
 
-    def _choose_id(self, table: str, it: Candidate) -> None:
-        """Make the next ID the account's own if that was never used here, else one above all."""
+    def _choose_id(self, table: str, candidate: Candidate) -> None:
+        """Set the call's ID counter for ``table``, so that the next new ID suits the candidate.
+
+        That is its own ID if the master has never assigned it, and else one above all IDs of both
+        zones. Raises ``Failure`` if no ID is left.
+        """
         unused = self.draft.new_id(table)
-        above = self._offer.last_ids[not it.is_user] + 1
-        oid = it.oid if it.oid >= unused else max(unused, above)
+        above = self._offer.last_ids[not candidate.is_user] + 1
+        oid = candidate.oid if candidate.oid >= unused else max(unused, above)
         if oid > counters.OID_MAX:
-            raise action_error(f"No ID is left for {it.name}")
+            raise action_error(f"No ID is left for {candidate.name}")
         self._call.ids[table] = oid - 1
 
-    def _groups(self, given: User) -> list[Group]:
-        """Return those of a user's groups that it may be in, the primary one first."""
-        gids = sorted(given.groups - {ONEADMIN}, key=lambda gid: (gid != given.gid, gid))
+    def _groups(self, user: User) -> list[Group]:
+        """Open a user's existing groups, except oneadmin, for editing. Return the primary first."""
+        gids = sorted(user.groups - {ONEADMIN}, key=lambda gid: (gid != user.gid, gid))
         return [self.draft.edit(Group, gid) for gid in gids if self._call.peek(Group, gid)]
 
-    def _add_user(self, given: User, name: str, *, is_deleted: bool) -> int:
-        groups = self._groups(given) or [self.draft.edit(Group, USERS_GROUP)]
-        acts_for_others = given.driver.startswith(SERVICE_DRIVERS)
+    def _add_user(self, offered: User, name: str, *, is_deleted: bool) -> int:
+        """Insert a copy of an offered user under ``name``, add it to its groups, and return its ID.
+
+        The copy is disabled if the master may have deleted the user (``is_deleted``), or if its
+        driver can act for other users.
+        """
+        groups = self._groups(offered) or [self.draft.edit(Group, USERS_GROUP)]
+        acts_for_others = offered.driver.startswith(SERVICE_DRIVERS)
         user = User(
             gid=groups[0].oid,
             gname=groups[0].name,
             name=name,
-            groups={it.oid for it in groups},
-            password=given.password,
-            driver=given.driver,
-            enabled=given.enabled and not (is_deleted or acts_for_others),
-            template=given.template,
-            factor=given.factor,
+            groups={group.oid for group in groups},
+            password=offered.password,
+            driver=offered.driver,
+            enabled=offered.enabled and not (is_deleted or acts_for_others),
+            template=offered.template,
+            factor=offered.factor,
         )
         user.uid = self.draft.insert(user).oid
         for group in groups:
             group.users.add(user.oid)
         return user.oid
 
-    def _amend(self, oid: int, given: User) -> None:
-        """Add one of the master's users to adopted groups, and keep it locked out."""
+    def _amend(self, oid: int, offered: User) -> None:
+        """Add the master's user ``oid`` to the offered user's groups, and copy a disabled state.
+
+        Nothing changes if the master has no user with this ID and name.
+        """
         known = self._call.peek(User, oid)
-        if known is None or known.name != given.name:
+        if known is None or known.name != offered.name:
             return
         user = self.draft.edit(User, oid)
-        user.enabled = user.enabled and given.enabled
-        for group in self._groups(given):
+        user.enabled = user.enabled and offered.enabled
+        for group in self._groups(offered):
             user.groups.add(group.oid)
             group.users.add(oid)

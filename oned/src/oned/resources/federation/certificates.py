@@ -1,8 +1,9 @@
-"""A zone's self-signed certificate.
+"""Creates and verifies the self-signed certificates that identify zones.
 
-There is no CA: a peer is the zone whose certificate it shows. A certificate does not expire, and is
-revoked by an expulsion or a succession. Ed25519 signs without randomness, so a certificate follows
-from its seed, and a join that is repeated shows the same one.
+There is no CA: a peer is the zone whose certificate it presents. A certificate does not expire. It
+is revoked by an expulsion, or by a *succession*: a new certificate that the former key has signed.
+Ed25519 signs without randomness, so a seed always yields the same certificate, also when a join is
+repeated. A zone's *credentials* are its certificate and its encrypted private key.
 """
 
 from __future__ import annotations
@@ -24,7 +25,9 @@ _PEM = serialization.Encoding.PEM
 
 
 def create(seed: str, cipher: AttributeCipher) -> Credentials:
-    """Derive a zone's credentials from a secret."""
+    """Derive a key and certificate from the secret ``seed``, and encrypt the key with
+    ``cipher``.
+    """
     secret = hashlib.sha256(seed.encode()).digest()
     key = Ed25519PrivateKey.from_private_bytes(secret)
     name = _name(key.public_key())
@@ -35,13 +38,18 @@ def create(seed: str, cipher: AttributeCipher) -> Credentials:
 
 
 def resealed(credentials: Credentials, cipher: AttributeCipher) -> Credentials:
-    """Encrypt the key with the newest of ``cipher``'s keys, if one of them opens it."""
+    """Return the credentials re-encrypted with the newest of ``cipher``'s keys.
+
+    They are returned unchanged if ``cipher`` cannot decrypt them.
+    """
     secret = cipher.open(credentials.sealed_key)
     return Credentials(credentials.certificate, cipher.seal(secret)) if secret else credentials
 
 
 def chain(credentials: Credentials, cipher: AttributeCipher | None) -> bytes | None:
-    """The certificate and its key as PEM; None if ``cipher`` is not the zone's."""
+    """Return the certificate and private key as PEM, or None if ``cipher`` cannot decrypt the
+    key.
+    """
     if (key := _private_key(credentials, cipher)) is None:
         return None
     text = key.private_bytes(_PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption())
@@ -49,26 +57,30 @@ def chain(credentials: Credentials, cipher: AttributeCipher | None) -> bytes | N
 
 
 def _private_key(own: Credentials, cipher: AttributeCipher | None) -> Ed25519PrivateKey | None:
+    """Decrypt the private key. Return None if ``cipher`` is missing or wrong."""
     if cipher is None or (secret := cipher.open(own.sealed_key)) is None:
         return None
     return Ed25519PrivateKey.from_private_bytes(bytes.fromhex(secret))
 
 
 def succession(former: Credentials, certificate: str, cipher: AttributeCipher) -> Succession | None:
-    """Sign a zone's next certificate; None if ``cipher`` does not open the former key."""
+    """Sign a zone's next certificate with its former key. Return None if decrypting that fails."""
     if (key := _private_key(former, cipher)) is None:
         return None
     return Succession(former.certificate, certificate, key.sign(_signed(certificate)).hex())
 
 
 def is_genuine(given: Succession) -> bool:
-    """Whether the former key has signed a valid certificate."""
+    """Return True if both certificates are valid, and the former key has signed the new one."""
     are_valid = is_valid(given.former) and is_valid(given.certificate)
     return are_valid and has_signed(given.former, _signed(given.certificate), given.signature)
 
 
 def _signed(certificate: str) -> bytes:
-    """The prefix keeps it apart from what the key signs in a handshake or a certificate."""
+    """Return the bytes that a succession signs: a fixed prefix and the new certificate.
+
+    The prefix distinguishes them from what the key signs in a handshake or a certificate.
+    """
     return b"OneZone succession\n" + certificate.encode()
 
 
@@ -93,18 +105,22 @@ def is_valid(text: str) -> bool:
 
 
 def _name(key: Ed25519PublicKey) -> x509.Name:
+    """Return the subject of a key's certificate, whose common name is the key in hexadecimal."""
     return x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, key.public_bytes_raw().hex())])
 
 
 def sign(credentials: Credentials, cipher: AttributeCipher, text: bytes) -> str:
-    """Sign with credentials that ``cipher`` has made. The result is in hexadecimal digits."""
+    """Return the signature of ``text`` in hexadecimal.
+
+    ``cipher`` must be able to decrypt the key.
+    """
     key = _private_key(credentials, cipher)
     assert key is not None
     return key.sign(text).hex()
 
 
 def has_signed(certificate: str, text: bytes, signature: str) -> bool:
-    """Whether the key of a valid certificate has made a signature."""
+    """Return True if the certificate's key signed ``text``. The certificate must be valid."""
     key = x509.load_pem_x509_certificate(certificate.encode()).public_key()
     assert isinstance(key, Ed25519PublicKey)
     try:

@@ -1,4 +1,7 @@
-"""Removes the ACL rules and VDC members that name an object which a slave has deleted."""
+"""Removes the ACL rules and VDC members that refer to an object which a slave has deleted.
+
+Only the master can change those rows, so the slave queues a *cleanup* and sends it later.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,10 @@ from oned.resources.accounts.vdcs import methods as vdcs
 
 
 def carry_out(call: Call, zone_id: int, deleted: Deleted) -> None:
-    """Forget an object of a zone. A repetition changes nothing."""
+    """In the master: delete the ACL rules and VDC members that refer to a zone's deleted object.
+
+    This is idempotent. Raises ``Failure`` if the type is unknown or shared, or the ID is negative.
+    """
     kind = next((it for it in MODELS if it == deleted.object_type), None)
     if kind is None or kind in scopes.SHARED or deleted.oid < 0:
         raise wrong_parameter(f"{deleted.object_type:x}/{deleted.oid} is no local object")
@@ -30,9 +36,11 @@ def carry_out(call: Call, zone_id: int, deleted: Deleted) -> None:
 
 
 def first(call: Call) -> Deleted | None:
+    """Return this zone's first queued cleanup, or None if the queue is empty."""
     return next(iter(CLEANUPS.find(call.reader, limit=1)), None)
 
 
 def close(call: Call, deleted: Deleted) -> None:
+    """Remove a cleanup from this zone's queue."""
     with Draft(call) as draft:
         draft.delete(CLEANUPS, *deleted)

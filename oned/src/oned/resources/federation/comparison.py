@@ -1,4 +1,10 @@
-"""Compares a joining zone's shared objects with the master's, and plans what becomes of its own."""
+"""In a joining zone: compares its shared objects with the master's, and plans its accounts' fate.
+
+An *account* is a user or group. An *inventory* lists a zone's shared objects in short form. The
+plan names the accounts that the master must *adopt* (create), amend, or reserve an ID for. Two
+zones have a *common history* if they once had the same shared objects, so that equal IDs may mean
+the same account.
+"""
 
 from __future__ import annotations
 
@@ -42,50 +48,63 @@ The master's release can neither compare nor adopt accounts. Upgrade the master,
 join with --keep-accounts. With --replace-accounts, only the master's objects remain."""
 
 _Found = defaultdict[str, list[str]]
+"""Descriptions of differences, by the heading under which a refusal lists them."""
 
 
 def has_own(call: Call) -> bool:
-    """Whether the zone has, or has had, more shared objects than a new one."""
+    """Return True if the zone has ever created an account, or has other shared objects of its
+    own.
+    """
     first = (User.KIND.last_id, Group.KIND.last_id)
     return last_ids(call) != first or bool(_own_objects(inventories.take(call)))
 
 
 def last_ids(call: Call) -> tuple[int, int]:
+    """Return the last user ID and the last group ID that this zone has assigned."""
     reader = call.reader
     return counters.last_oid(reader, User.KIND.table), counters.last_oid(reader, Group.KIND.table)
 
 
 def _own_objects(own: Inventory) -> list[str]:
+    """Return a short description of each object in an inventory."""
     users = [_named(User, it) for it in own.users.entries]
     return [*users, *(_named(Group, it) for it in own.groups.entries), *own.others]
 
 
 def plan(call: Call, overview: Overview | None, accounts: Accounts) -> Plan:
-    """Decide what becomes of the zone's own accounts. A master of 0.4 gives no ``overview``.
+    """Return the plan for the zone's own accounts. A master of 0.4 gives no ``overview``.
 
     Raises:
-        Failure: the zones differ, and the caller has not said what to do about it.
+        Failure: the zones differ and ``accounts`` does not resolve that, the plan has too many
+            accounts, or the zone's level is too low for a plan.
     """
-    nothing = Plan(last_ids=last_ids(call))
+    empty_plan = Plan(last_ids=last_ids(call))
     if accounts is Accounts.UNDECIDED and imported.is_former_slave(call.reader):
-        return nothing  # The master's rows win, and its first snapshot reports the others.
+        return empty_plan  # The master's rows win, and its first snapshot reports the others.
     own = inventories.take(call)
     if overview is None:
         if accounts is not Accounts.REPLACE and (objects := _own_objects(own)):
             raise _refusal({"This zone's users, groups and other objects": objects}, _OLD_MASTER)
-        return nothing
-    found = _Found(list)
+        return empty_plan
+    differences = _Found(list)
     pending = list[Pending]()
     if (theirs := overview.inventory) and not _is_earlier_copy(call, own, overview):
         keeps = accounts is Accounts.KEEP
         groups = _Kind(call, Group, own.groups, theirs.groups, has_common_history=overview.is_kin)
         users = _Kind(call, User, own.users, theirs.users, has_common_history=overview.is_kin)
-        pending = [*groups.compare(found, keeps=keeps), *users.compare(found, keeps=keeps)]
-        found[_REPLACED] = [it for it, its in own.others.items() if theirs.others.get(it) != its]
+        pending = [
+            *groups.compare(differences, keeps=keeps),
+            *users.compare(differences, keeps=keeps),
+        ]
+        differences[_REPLACED] = [
+            name for name, digest in own.others.items() if theirs.others.get(name) != digest
+        ]
     trusts = call.membership.trusts
-    found[_EXPELLED] = [f"zone {it.zone_id}" for it in overview.members[1:] if not trusts(it)]
-    if accounts is Accounts.UNDECIDED and any(found.values()):
-        raise _refusal(found, _KEEP)
+    differences[_EXPELLED] = [
+        f"zone {zone.zone_id}" for zone in overview.members[1:] if not trusts(zone)
+    ]
+    if accounts is Accounts.UNDECIDED and any(differences.values()):
+        raise _refusal(differences, _KEEP)
     if pending:
         call.require(Level.FITNESS, "Joining with accounts that the master lacks")
     if len(pending) > ACCOUNTS_MAX:
@@ -97,17 +116,21 @@ def plan(call: Call, overview: Overview | None, accounts: Accounts) -> Plan:
 
 
 def _is_earlier_copy(call: Call, own: Inventory, overview: Overview) -> bool:
-    """Whether the zone has only what the master once had, like a slave that lags."""
-    had = departures.read(call)
-    if had is None or had.branch is None or overview.branch is None:
+    """Return True if the zone's shared objects are an earlier state of the master's."""
+    departure = departures.read(call)
+    if departure is None or departure.branch is None or overview.branch is None:
         return False
-    is_unchanged = had.digest in ("", inventories.digest(own))
-    return is_unchanged and had.branch.in_common(overview.branch, had.sequence) == had.sequence
+    is_unchanged = departure.digest in ("", inventories.digest(own))
+    return (
+        is_unchanged
+        and departure.branch.in_common(overview.branch, departure.sequence) == departure.sequence
+    )
 
 
-def _refusal(found: dict[str, list[str]], advice: str) -> Failure:
+def _refusal(differences: dict[str, list[str]], advice: str) -> Failure:
+    """Build the error that lists the differences under their headings, followed by ``advice``."""
     lines = ["Nothing was changed, because this zone's shared objects differ from the master's."]
-    for heading, items in found.items():
+    for heading, items in differences.items():
         more = [f"and {len(items) - LISTED_MAX} more"] if len(items) > LISTED_MAX else []
         if items:
             lines += [f"{heading}:", *(f"  {it}" for it in (*items[:LISTED_MAX], *more))]
@@ -115,11 +138,12 @@ def _refusal(found: dict[str, list[str]], advice: str) -> Failure:
 
 
 def _named(model: type[User | Group], entry: Entry) -> str:
+    """Describe an account, such as ``user 5 (alice)``."""
     return f"{model.KIND.word} {entry.oid} ({entry.name})"
 
 
 class _Kind:
-    """The users, or the groups, of both zones."""
+    """Compares either the users or the groups of this zone with the master's."""
 
     def __init__(
         self,
@@ -141,36 +165,45 @@ class _Kind:
         self._zone = zone_history.read(call.reader).partition(".")[0]
 
     def compare(self, found: _Found, *, keeps: bool) -> list[Pending]:
-        """Add the differences to ``found``, and return the accounts that need the master."""
+        """Add the differences to ``found``, and return the accounts to offer to the master, in
+        order.
+
+        With ``keeps``, the master is to adopt or amend them. Otherwise it only reserves IDs.
+        """
         is_user = self._model is User
         unused = list[Pending]()
         others = list[Pending]()
         amended = list[Pending]()
-        for it in self._own.entries:
-            if same := self._same(it):
-                if differences := ", ".join(_differences(it, same)):
-                    found[_DIFFERENT].append(f"{_named(self._model, it)}: {differences}")
-                    amended += [Pending(is_user, it.oid, it.name, "", Fate.AMEND)] * keeps
+        for account in self._own.entries:
+            if same := self._same(account):
+                if differences := ", ".join(_differences(account, same)):
+                    found[_DIFFERENT].append(f"{_named(self._model, account)}: {differences}")
+                    if keeps:
+                        amended.append(Pending(is_user, account.oid, account.name, "", Fate.AMEND))
                 continue
-            mark = self._mark(it)
-            is_deleted = self._is_deleted(it)
-            is_known = mark in self._marks or self._is_in_directory(it)
+            mark = self._mark(account)
+            is_deleted = self._is_deleted(account)
+            is_known = mark in self._marks or self._is_in_directory(account)
             if not is_known:
-                rivals = " and ".join(_named(self._model, each) for each in self._rivals(it))
+                rivals = " and ".join(_named(self._model, rival) for rival in self._rivals(account))
                 heading = _DELETED if is_deleted else _TAKEN if rivals else _ONLY_HERE
                 note = rivals and f": the master has {rivals}"
-                found[heading].append(_named(self._model, it) + note)
+                found[heading].append(_named(self._model, account) + note)
             if keeps or is_known or not is_deleted:
                 fate = Fate.RELEASE if not keeps else Fate.DISABLE if is_deleted else Fate.ADOPT
-                queue = unused if it.oid > self._last_id and not is_known else others
-                queue.append(Pending(is_user, it.oid, it.name, mark, fate))
-        found[_RETURNING] += [_named(self._model, it) for it in self._deleted_here()]
+                queue = unused if account.oid > self._last_id and not is_known else others
+                queue.append(Pending(is_user, account.oid, account.name, mark, fate))
+        found[_RETURNING] += [_named(self._model, deleted) for deleted in self._deleted_here()]
         # Those that can keep their IDs come first, since new IDs lie above all of them. The
         # objects of deleted accounts must be out of the way before others move.
         return [*unused, *self._former_owners(), *others, *amended]
 
     def _same(self, own: Entry) -> Entry | None:
-        """Return the master's version of an account. Both zones may have created namesakes."""
+        """Return the master's version of the same account, or None if it has none.
+
+        That needs a common history and an equal ID and name. If both TOKEN_PASSWORD and the
+        password differ, the zones have created two accounts independently.
+        """
         other = self._by_id.get(own.oid)
         if other is None or other.name != own.name or not self._has_common_history:
             return None
@@ -178,7 +211,7 @@ class _Kind:
         return None if has_other_origin and own.password != other.password else other
 
     def _is_in_directory(self, own: Entry) -> bool:
-        """Whether the master knows this person too: by name in LDAP, by subject at a provider."""
+        """Return True if the master's user of this name is the same LDAP user or OIDC subject."""
         other = self._by_name.get(own.name)
         if other is None or own.driver != other.driver:
             return False
@@ -186,11 +219,15 @@ class _Kind:
         return own.driver == LDAP_DRIVER or is_same_subject
 
     def _rivals(self, own: Entry) -> list[Entry]:
-        found = (self._by_id.get(own.oid), self._by_name.get(own.name))
-        return [it for it in dict.fromkeys(found) if it]
+        """Return the master's accounts that have this account's ID or name."""
+        matches = (self._by_id.get(own.oid), self._by_name.get(own.name))
+        return [it for it in dict.fromkeys(matches) if it]
 
     def _is_deleted(self, own: Entry) -> bool:
-        """Whether the master may have had the account. It keeps no list of deleted ones."""
+        """Return True if the master may have had this account, and deleted it.
+
+        This is inferred from the ID, because the master keeps no list of deleted accounts.
+        """
         if not self._has_common_history or own.oid in self._by_id or own.oid > self._last_id:
             return False
         block = self._call.membership.block if self._call.membership.epoch is None else 0
@@ -201,20 +238,35 @@ class _Kind:
         """Return the master's accounts that this zone has had, and deleted while it stood alone."""
         if self._call.membership.epoch or not self._has_common_history:
             return []
-        had = departures.read(self._call)
-        present = {it.oid for it in self._own.entries}
-        last = had.last_ids[self._model is Group] if had and had.last_ids else self._own.last_id
-        own = {self._mark(it) for it in self._own.entries}
-        absent = (it for it in self._by_id.values() if it.oid not in present and it.mark not in own)
-        return [it for it in absent if it.oid <= last]
+        departure = departures.read(self._call)
+        present = {entry.oid for entry in self._own.entries}
+        last = (
+            departure.last_ids[self._model is Group]
+            if departure and departure.last_ids
+            else self._own.last_id
+        )
+        own_marks = {self._mark(entry) for entry in self._own.entries}
+        absent = (
+            entry
+            for entry in self._by_id.values()
+            if entry.oid not in present and entry.mark not in own_marks
+        )
+        return [entry for entry in absent if entry.oid <= last]
 
     def _mark(self, own: Entry) -> str:
-        """Signed, so that no user of the master can claim an account's objects with it."""
+        """Return the signature by which the master recognizes an account that it has adopted.
+
+        It needs this zone's key, so no user of the master can forge it to claim the account's
+        objects.
+        """
         text = f"account {self._zone} {self._model.KIND.word} {own.oid} {own.name}"
         return sealing.zones_key(self._call).sign(text)[:32]
 
     def _former_owners(self) -> Iterator[Pending]:
-        """Yield deleted accounts that have left objects, under an ID that is another's."""
+        """Yield the deleted accounts that still own objects, under an ID that the master uses.
+
+        An ID that means the same account in the master is skipped.
+        """
         present = {it.oid for it in self._own.entries}
         for oid, name in renumbering.owners_of_objects(self._call.reader, self._model).items():
             other = self._by_id.get(oid)
@@ -227,6 +279,7 @@ class _Kind:
 
 
 def _differences(own: Entry, theirs: Entry) -> Iterator[str]:
+    """Yield a phrase for each difference in an account's password, groups or enabled state."""
     if (own.driver, own.password) != (theirs.driver, theirs.password):
         yield "password"
     if own.groups != theirs.groups:

@@ -1,4 +1,9 @@
-"""Stores what the master sends: rows, records and the snapshot's position in one log entry."""
+"""In a slave: stores the shared rows and log records that the master sends.
+
+The slave *pulls* the records after its *cursor*, which is its last record. During a *snapshot* it
+also pulls pages of all shared rows, and a ``Scan`` is its position in them. A ``Part`` is a shared
+table, or the shared subset of one. Rows, records and position are stored in one Raft entry.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +30,7 @@ from oned.resources.federation import expulsions, imported, owners, secrets, sha
 from oned.resources.federation.shared import PARTS, Part
 
 SURPLUS_MAX = 128
-"""Rows that one page deletes. The next page continues behind them."""
+"""The most rows that one page deletes. The next page continues after them."""
 
 REWOUND_MAX = 256
 _REWOUND_CHARACTERS = 512 * 1024
@@ -46,19 +51,27 @@ def next_pull(call: Call) -> Pull | None:
 
 
 def _is_current(call: Call, asked: Pull) -> bool:
-    """False if the answer was stored already, or the zone has changed its role since it asked."""
+    """Return True if the zone is still a slave with the epoch, cursor and scan of ``asked``.
+
+    Otherwise the answer was stored already, or the zone's role has changed since it asked.
+    """
     return next_pull(call) == Pull(epoch=asked.epoch, cursor=asked.cursor, scan=asked.scan)
 
 
 def _invalid(what: str) -> Failure:
+    """Build the error for an invalid message from the master."""
     return internal_error(f"the master sent {what}")
 
 
 def store(call: Call, asked: Pull, batch: Batch) -> None:
-    """Apply a batch.
+    """Store a batch's rows, records and expulsions, and the snapshot's new position.
+
+    Nothing happens if ``asked`` is out of date. An imported OpenNebula slave also records the rows
+    that it loses.
 
     Raises:
-        Failure: it is invalid, or has secrets and this server lacks the zone's key.
+        Failure: the batch is invalid, would give local objects to another account, or has secrets
+            while this server lacks the zone's key.
     """
     if not _is_current(call, asked):
         return
@@ -67,13 +80,13 @@ def store(call: Call, asked: Pull, batch: Batch) -> None:
     records = [_resealed(record, reseal) for record in batch.records]
     _check_order(asked, records)
     wanted: Rows = {}
-    for each in (each for record in records for each in record.rows):
-        part = shared.part_of(each.table, each.key[0]) if each.key else None
-        if part is None or not part.fits(each.key, len(part.table.key)):
-            raise _invalid(f"a row of {each.table[:64]} that is not shared")
-        if each.row is not None and _key(part, each.row) != each.key:
-            raise _invalid(f"a row of {each.table} under another key")
-        wanted[part, each.key] = each.row
+    for change in (change for record in records for change in record.rows):
+        part = shared.part_of(change.table, change.key[0]) if change.key else None
+        if part is None or not part.fits(change.key, len(part.table.key)):
+            raise _invalid(f"a row of {change.table[:64]} that is not shared")
+        if change.row is not None and _key(part, change.row) != change.key:
+            raise _invalid(f"a row of {change.table} under another key")
+        wanted[part, change.key] = change.row
     draft = Draft(call)
     if scan := asked.scan:
         paged, rest = unpack(call, scan, batch)
@@ -89,6 +102,7 @@ def store(call: Call, asked: Pull, batch: Batch) -> None:
 
 
 def _expelled(call: Call, wanted: Rows) -> Iterator[str]:
+    """Yield the digest of each member certificate that ``wanted`` clears, and thus expels."""
     for (part, key), row in wanted.items():
         if part.table is MEMBERS and row and not row[2]:
             if (before := MEMBERS.get(call.reader, *key)) and before.certificate:
@@ -96,30 +110,48 @@ def _expelled(call: Call, wanted: Rows) -> Iterator[str]:
 
 
 def _row(row: Row, reseal: Callable[[str], str]) -> Row:
+    """Return the row with its encrypted values re-encrypted by ``reseal``."""
     return tuple(reseal(value) if isinstance(value, str) else value for value in row)
 
 
 def _resealed(record: Record, reseal: Callable[[str], str]) -> Record:
-    new = [replace(each, row=each.row and _row(each.row, reseal)) for each in record.rows]
+    """Return the record with the encrypted values in its rows and event re-encrypted."""
+    new = [replace(change, row=change.row and _row(change.row, reseal)) for change in record.rows]
     return replace(record, rows=tuple(new), event=record.event and reseal(record.event))
 
 
 def _check_order(asked: Pull, records: list[Record]) -> None:
+    """Raise ``Failure`` unless the records follow the cursor without gaps.
+
+    Without a cursor, there must be exactly one record.
+    """
     if asked.cursor is None:
         if len(records) != 1:
             raise _invalid("a snapshot without its position")
-    elif any(it.sequence != asked.cursor.sequence + at for at, it in enumerate(records, 1)):
+    elif any(
+        record.sequence != asked.cursor.sequence + offset
+        for offset, record in enumerate(records, 1)
+    ):
         raise _invalid("records out of order")
 
 
 def _key(part: Part, row: Row) -> Row:
+    """Return a row's primary key. Raise ``Failure`` if the row does not fit its table."""
     if not part.fits(row, len(part.table.columns)):
         raise _invalid(f"a row that does not fit {part.table.name}")
     return row[: len(part.table.key)]
 
 
 def unpack(call: Call, scan: Scan, message: Batch | Surveyed) -> tuple[Rows, Scan | None]:
-    """Return the rows as a message's pages have them, and the next position; None at the end."""
+    """Turn a message's snapshot pages into new row values, re-encrypted for this zone.
+
+    Returns:
+        The rows, with None for each stored row that the pages lack, and the next position. The
+        position is None at the snapshot's end.
+
+    Raises:
+        Failure: the pages are invalid.
+    """
     reseal = secrets.resealing(call, message.secrets)
     pages = message.pages
     wanted: Rows = {}
@@ -146,11 +178,15 @@ def unpack(call: Call, scan: Scan, message: Batch | Surveyed) -> tuple[Rows, Sca
 
 
 def statements(call: Call, wanted: Rows) -> list[Statement]:
-    """Render the changes. Unique values are given up first, since rows may exchange them."""
+    """Return the statements that store the ``wanted`` rows, and update dependent local rows.
+
+    A stored row whose unique values a wanted row needs is deleted, and is added to ``wanted`` as
+    None. Deletions come first, because rows may swap their unique values.
+    """
     for displaced in list(_displaced(call, wanted)):
         wanted[displaced] = None
-    first = []
-    then = []
+    deletes = []
+    writes = []
     reactions = Draft(call)
     for (part, key), sent in wanted.items():
         table = part.table
@@ -163,27 +199,31 @@ def statements(call: Call, wanted: Rows) -> list[Statement]:
         if row and before and part.model is User:
             revocations.follow(reactions, str(before[2]), str(row[2]))
         if row and before and _unique(part, row) == _unique(part, before):
-            then.append(table.update(row, before))
+            writes.append(table.update(row, before))
             continue
         if before:
-            first.append(table.delete(key))
+            deletes.append(table.delete(key))
         if row:
-            then.append(table.insert(row))
+            writes.append(table.insert(row))
         is_another = part.model in _SIDE_TABLES and row and before and row[1] != before[1]
         if before and part.model and (row is None or (is_another and key[0] not in owners.FIRST)):
             _react(reactions, part, before)
-    local = [each for each in reactions.statements() if shared.part_written(each) is None]
-    return [*first, *then, *local]
+    local = [
+        statement for statement in reactions.statements() if shared.part_written(statement) is None
+    ]
+    return [*deletes, *writes, *local]
 
 
 def _unique(part: Part, row: Row) -> Row:
+    """Return a row's values in the columns of its table's unique constraint."""
     return tuple(row[part.table.columns.index(name)] for name in part.unique)
 
 
 def _displaced(call: Call, wanted: Rows) -> Iterator[tuple[Part, Row]]:
-    """Yield the rows that have the name of a wanted one.
+    """Yield the part and key of each row outside ``wanted`` that has a wanted row's unique values.
 
-    Only a snapshot leaves such rows, which it has yet to scan. It restores those that still exist.
+    Such rows exist only until a snapshot has scanned them. It restores those that the master still
+    has.
     """
     for (part, _), row in wanted.items():
         if row and part.unique:
@@ -196,7 +236,10 @@ def _displaced(call: Call, wanted: Rows) -> Iterator[tuple[Part, Row]]:
 
 
 def _own_zone(before: Row, sent: Row | None) -> Row:
-    """Keep this zone's servers and STATE. Its row is never deleted, and only gives up its name."""
+    """Return the master's version of this zone's own row, with the local servers and STATE.
+
+    If the master has deleted the row (``sent`` is None), it is kept under a placeholder name.
+    """
     own = Zone.parse(str(before[2]))
     if sent is None:
         own.name = f"zone/{own.oid}"  # No other zone can have a slash in its name.
@@ -212,18 +255,22 @@ def _own_zone(before: Row, sent: Row | None) -> Row:
 
 
 def _react(draft: Draft, part: Part, deleted: Row) -> None:
-    """Delete the local rows of a shared object. Its owner's objects stay."""
+    """Delete the local rows, such as quotas, of a deleted user or group in ``draft``.
+
+    The objects that the account owns stay. Other shared objects need no cleanup.
+    """
     assert part.model is not None
     if side_table := _SIDE_TABLES.get(part.model):
-        found = part.model.parse(str(deleted[2]))
-        side_table.cascade(draft, found.oid)
-        DELETED.run(draft, found)
+        account = part.model.parse(str(deleted[2]))
+        side_table.cascade(draft, account.oid)
+        DELETED.run(draft, account)
 
 
 def rewind(call: Call, asked: Pull, answer: UnknownCursor) -> None:
-    """Drop the newest records, and report those that the master's branch lacks.
+    """Drop the newest log records and request a snapshot, because the master lacks the cursor.
 
-    This is repeated until the master knows the cursor, or the log is empty.
+    Records that the master's branch lacks are stored as lost writes. Nothing happens if ``asked``
+    is out of date. This is repeated until the master has the cursor, or the log is empty.
     """
     if not _is_current(call, asked) or asked.cursor is None:
         return

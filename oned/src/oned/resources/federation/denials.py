@@ -1,4 +1,8 @@
-"""Applies a zone's denials in the master, and drops them once the zone's copy has their effect."""
+"""Applies a zone's denials in the master, and deletes them once their effect is replicated.
+
+A *denial* is a user's lockout or a revoked login token. A zone stores and enforces it locally, so
+that it works without the master, and delivers it later.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +35,10 @@ def is_denial(method: str, arguments: Sequence[object]) -> bool:
 
 
 def overtaken_by(reader: Reader, method: str, arguments: Sequence[object]) -> int | None:
-    """Return the user whose denials must reach the master before this call, or would undo it."""
+    """Return the ID of the user whose denials must reach the master before this call, or None.
+
+    This concerns calls that enable a user or create a token, which a late denial would undo.
+    """
     match method, arguments:
         case "one.user.enable", [int(uid), True]:
             return uid if DENIALS.count(reader, uid) else None
@@ -43,25 +50,34 @@ def overtaken_by(reader: Reader, method: str, arguments: Sequence[object]) -> in
 
 
 def next_user(reader: Reader) -> int | None:
-    """Return a user with denials. Lockouts go first."""
-    found = DENIALS.find(reader, subject=ACCOUNT, limit=1) or DENIALS.find(reader, limit=1)
-    return found[0].uid if found else None
+    """Return the ID of a user with stored denials, preferring lockouts. None if there are none."""
+    pending = DENIALS.find(reader, subject=ACCOUNT, limit=1) or DENIALS.find(reader, limit=1)
+    return pending[0].uid if pending else None
 
 
 def carry_out(call: Call, sent: Sequence[Denial]) -> None:
-    """Apply denials of one user. A repetition changes nothing, nor does one for another account."""
-    if not 0 < len(sent) <= SENT_MAX or not all(re.fullmatch(denials.ID, it.id) for it in sent):
+    """In the master: apply the denials of one user to that user's row.
+
+    This is idempotent, and ignores denials that were made for another account with the same ID.
+
+    Raises:
+        Failure: the denials are invalid or would disable oneadmin, or the master cannot take any
+            yet.
+    """
+    if not 0 < len(sent) <= SENT_MAX or not all(
+        re.fullmatch(denials.ID, denial.id) for denial in sent
+    ):
         raise wrong_parameter("These are no denials")
-    if any(it[:2] == (ONEADMIN, ACCOUNT) for it in sent):
+    if any(denial[:2] == (ONEADMIN, ACCOUNT) for denial in sent):
         raise wrong_parameter("oneadmin cannot be disabled")
     if call.membership.recovery or not revocations.are_recorded(call.reader):
         raise transient("the master zone cannot take denials yet")
     call.audit_event = describing.by_leader("federation.denial")
     user = User.load(call.reader, sent[0].uid)
-    if user and any(it.is_due(user) for it in sent):
+    if user and any(denial.is_due(user) for denial in sent):
         with Draft(call) as draft:
-            for each in sent:
-                each.apply(draft.update(user))
+            for denial in sent:
+                denial.apply(draft.update(user))
 
 
 def close(call: Call, uid: int) -> None:
@@ -74,12 +90,12 @@ def close(call: Call, uid: int) -> None:
         return
     user = User.load(call.reader, uid)
     with Draft(call) as draft:
-        for each in draft.find(DENIALS, uid=uid):
-            if user is None or not each.is_due(user):
-                draft.delete(DENIALS, *each[:2])
+        for denial in draft.find(DENIALS, uid=uid):
+            if user is None or not denial.is_due(user):
+                draft.delete(DENIALS, *denial[:2])
 
 
 def is_settled(reader: Reader) -> bool:
-    """Whether the shared rows are complete, and all zones know denials."""
+    """Return True if no snapshot or recovery is pending, and all zones support denials."""
     is_copying = log.replica(reader).scan is not None
     return not (is_copying or membership.read(reader).recovery) and revocations.are_recorded(reader)

@@ -1,4 +1,7 @@
-"""What a zone had when it left, so that a later join knows what it has changed since."""
+"""Stores a zone's state when it leaves a federation, so that a later join can detect changes.
+
+A *denial* is a revocation that a zone enforces locally until the master has applied it.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +27,7 @@ NAME = "ONED_FEDERATION_PARTING"
 """The row of ``system_attributes``."""
 
 TOKENS_MAX = 4096
-"""Login tokens whose revocation is noticed. Those that last longest come first."""
+"""The most login tokens that are tracked for revocation. The longest-lived are preferred."""
 
 
 class Token(Struct, frozen=True, array_like=True):
@@ -37,12 +40,16 @@ class Token(Struct, frozen=True, array_like=True):
 
 
 class Departure(Struct, frozen=True, kw_only=True):
-    """Of a zone that has left. A member has only the first three.
+    """A zone's state when it left. For a present member, only the first three fields are set.
 
     Attributes:
-        branch: None if the rows were not those of the record ``sequence``.
-        digest: of its inventory.
+        federation: the federation's UUID.
+        branch: the history of its shared rows. None if they were not those of the record
+            ``sequence``.
+        sequence: the number of its last record in the federation's log.
+        digest: the hash of its inventory.
         last_ids: its counters of users and groups.
+        tokens: the login tokens that were valid.
     """
 
     federation: str
@@ -54,7 +61,10 @@ class Departure(Struct, frozen=True, kw_only=True):
 
 
 def read(call: Call) -> Departure | None:
-    """Return what the zone had when it left, or has as a member. Release 0.4 stored nothing."""
+    """Return the state stored when the zone left, or the present position if it is a member.
+
+    The result is None if the zone never left, or left under release 0.4, which stored nothing.
+    """
     if (epoch := call.membership.epoch) is None:
         stored = attributes.read(call.reader, NAME)
         return msgspec.json.decode(stored, type=Departure) if stored else None
@@ -67,38 +77,53 @@ def read(call: Call) -> Departure | None:
 
 
 def store(draft: Draft) -> None:
-    """Note what a member has as it leaves."""
+    """Store a leaving zone's log position, inventory hash, ID counters and tokens in ``draft``.
+
+    Nothing is stored if the zone's level is too low.
+    """
     call = draft.call
-    if call.has(Level.FITNESS) and (now := read(call)):
-        own = inventories.take(call)
-        now = replace(
-            now,
-            digest=inventories.digest(own),
-            last_ids=(own.users.last_id, own.groups.last_id),
+    if call.has(Level.FITNESS) and (departure := read(call)):
+        inventory = inventories.take(call)
+        departure = replace(
+            departure,
+            digest=inventories.digest(inventory),
+            last_ids=(inventory.users.last_id, inventory.groups.last_id),
             tokens=call.sliced("tokens", _tokens),
         )
-        draft.put(attributes.ROWS, attributes.Attribute(NAME, msgspec.json.encode(now).decode()))
+        draft.put(
+            attributes.ROWS, attributes.Attribute(NAME, msgspec.json.encode(departure).decode())
+        )
 
 
 def _tokens(call: Call) -> Steps[tuple[Token, ...]]:
-    found = []
+    """Return the valid login tokens, longest-lived first and at most ``TOKENS_MAX``.
+
+    The generator yields the cost of each step, so that the caller can pause.
+    """
+    tokens = []
     for user in inventories.objects_after(call.reader, User, -1):
-        valid = (it for it in user.tokens if it.is_valid(call.now))
-        found += [
-            Token(user.oid, user.name, denials.of_token(it.token), it.expires) for it in valid
+        valid = (login for login in user.tokens if login.is_valid(call.now))
+        tokens += [
+            Token(user.oid, user.name, denials.of_token(login.token), login.expires)
+            for login in valid
         ]
         yield OBJECT
-    found.sort(key=lambda it: (it.expires != NEVER, -it.expires))
-    return tuple(found[:TOKENS_MAX])
+    tokens.sort(key=lambda token: (token.expires != NEVER, -token.expires))
+    return tuple(tokens[:TOKENS_MAX])
 
 
 def end(draft: Draft) -> None:
-    """As the zone joins: deny the tokens that it has revoked, which the master may still have."""
+    """As the zone rejoins: delete its departure record, and deny the tokens revoked since it left.
+
+    The master may still have those tokens.
+    """
     call = draft.call
-    for it in had.tokens if (had := read(call)) else ():
-        user = call.peek(User, it.uid)
-        kept = {denials.of_token(each.token) for each in user.tokens} if user else set()
-        if it.subject not in kept and (it.expires == NEVER or call.now < it.expires):
-            digits = hashlib.sha256(f"{it.subject} {call.fresh}".encode()).hexdigest()[:16]
-            draft.put(DENIALS, Denial(it.uid, it.subject, it.name, f"t{digits}", call.caller.uid))
+    for token in departure.tokens if (departure := read(call)) else ():
+        user = call.peek(User, token.uid)
+        kept = {denials.of_token(login.token) for login in user.tokens} if user else set()
+        if token.subject not in kept and (token.expires == NEVER or call.now < token.expires):
+            digits = hashlib.sha256(f"{token.subject} {call.fresh}".encode()).hexdigest()[:16]
+            draft.put(
+                DENIALS, Denial(token.uid, token.subject, token.name, f"t{digits}", call.caller.uid)
+            )
     draft.delete(attributes.ROWS, NAME)

@@ -1,4 +1,8 @@
-"""Says what the change of a shared row means, and whether it gives anybody a right."""
+"""Describes the change of a shared row for an administrator, and tells whether it grants rights.
+
+A restored master uses this to review the rows that it takes from a slave. A ``Part`` is a shared
+table, or the shared subset of one.
+"""
 
 from __future__ import annotations
 
@@ -34,14 +38,14 @@ _NAMES = {
 
 
 class Meaning(NamedTuple):
-    """``text`` has no secret."""
+    """A change's description, which contains no secret, and whether the change grants rights."""
 
     text: str
     grants: bool
 
 
 def name_of(part: Part, row: Row) -> str:
-    """Name the object that a row stores."""
+    """Return a readable name for what a row stores, such as ``user 5 (alice)``."""
     if part.model:
         return f"{part.model.KIND.word} {row[0]} ({row[1]})"
     if part.table is rules.ROWS:
@@ -57,7 +61,10 @@ def name_of(part: Part, row: Row) -> str:
 
 
 def meaning(part: Part, before: Row | None, after: Row | None) -> Meaning:
-    """Describe a change. A row grants rights unless it is known not to."""
+    """Describe the change from ``before`` to ``after``, where None means that there is no row.
+
+    A change counts as granting rights unless it is known to be harmless.
+    """
     if after is None:
         return Meaning("deleted", grants=False)
     if part.table in (counters.ROWS, JOBS):
@@ -69,12 +76,13 @@ def meaning(part: Part, before: Row | None, after: Row | None) -> Meaning:
         return Meaning("another key" if is_new else "changed", grants=is_new)
     if part.model is None:
         return Meaning("changed", grants=True)
-    found = list(_of_object(part, before, after))
-    text = ", ".join(each.text for each in found) or "changed"
-    return Meaning(text, grants=any(each.grants for each in found))
+    changes = list(_of_object(part, before, after))
+    text = ", ".join(change.text for change in changes) or "changed"
+    return Meaning(text, grants=any(change.grants for change in changes))
 
 
 def _of_object(part: Part, before: Row, after: Row) -> Iterator[Meaning]:
+    """Yield the changes to a pool object's name, ownership, and user or group settings."""
     if before[1] != after[1]:
         yield Meaning(f"renamed to {after[1]}", grants=part.model in (User, Group))
     if part.model is User:
@@ -84,20 +92,24 @@ def _of_object(part: Part, before: Row, after: Row) -> Iterator[Meaning]:
     if part.model is Group:
         old, new = (Group.parse(str(row[2])) for row in (before, after))
         yield from _of_set("administrators", old.admins, new.admins)
-        was, now = (second_factors.is_required_by(it.template) for it in (old, new))
+        was, now = (second_factors.is_required_by(group.template) for group in (old, new))
         if was != now:
             yield Meaning(f"requires {'a' if now else 'no'} second factor", grants=was)
 
 
 def _of_user(old: User, new: User) -> Iterator[Meaning]:
+    """Yield the changes to a user's enabled state, credentials, groups and login tokens."""
     if old.enabled != new.enabled:
         yield Meaning("enabled" if new.enabled else "disabled", grants=new.enabled)
     if (old.driver, old.password) != (new.driver, new.password):
         yield Meaning("another password", grants=True)
     if old.template.get(TOKEN_PASSWORD) != new.template.get(TOKEN_PASSWORD):
         yield Meaning(f"another {TOKEN_PASSWORD}", grants=True)
-    was, now = ((second_factors.has_one(it), second_factors.secret_of(it)) for it in (old, new))
-    if was != now:  # Even a first one: in a group that requires it, it yields tokens.
+    was, now = (
+        (second_factors.has_one(user), second_factors.secret_of(user)) for user in (old, new)
+    )
+    # Even a first factor grants rights: it lets a user whose group requires one get tokens.
+    if was != now:
         yield Meaning(f"{'another' if now[0] else 'no'} second factor", grants=True)
     elif set(new.factor.recovery) - set(old.factor.recovery):
         yield Meaning("gains recovery codes", grants=True)
@@ -111,6 +123,7 @@ def _of_user(old: User, new: User) -> Iterator[Meaning]:
 
 
 def _of_set(noun: str, old: set[int], new: set[int]) -> Iterator[Meaning]:
+    """Describe the IDs added to a set, which grant rights, and those removed, which do not."""
     for verb, ids in (("gains", new - old), ("loses", old - new)):
         if ids:
             yield Meaning(f"{verb} {noun} {' '.join(map(str, sorted(ids)))}", verb == "gains")

@@ -1,7 +1,7 @@
-"""Keeps expelled zones out, whichever zone's rows go back in time.
+"""Keeps expelled zones out of the federation, even after any zone is restored from a backup.
 
-Each zone remembers the expelled certificates beside the shared rows, and adds those that others
-know. Nothing removes one.
+Each zone stores the digests of expelled certificates in its own ``Membership``, outside the shared
+rows, and adds those that other zones report. Nothing here removes one.
 """
 
 from __future__ import annotations
@@ -19,25 +19,35 @@ from oned.model.tables.levels import Level
 
 
 def merged(own: Membership, digests: Iterable[str]) -> Membership:
-    """Add expulsions, except for the zone's own. Beyond the limit, the oldest ones stay.
+    """Return a copy of ``own`` that also lists ``digests`` as expelled, except the zone's own.
 
-    An expulsion covers all certificates that its zone has had.
+    An expulsion covers all certificates that its zone has had. Beyond ``EXPELLED_MAX``, the oldest
+    expulsions are kept.
     """
 
     def related(certificate: str) -> list[str]:
-        return [membership.digest(it) for it in own.lineage(certificate)]
+        """Return the digests of all known certificates of the zone that had this one."""
+        return [membership.digest(pem) for pem in own.lineage(certificate)]
 
-    given = [*own.expelled, *digests]
-    for each in own.successions:
-        if not set(covered := related(each.former)).isdisjoint(given):
-            given += covered
-    itself = related(own.credentials.certificate if own.credentials else "")
-    new = (it for it in given if len(it) == len(itself[0]) and it not in itself)
+    candidates = [*own.expelled, *digests]
+    for succession in own.successions:
+        if not set(covered := related(succession.former)).isdisjoint(candidates):
+            candidates += covered
+    own_digests = related(own.credentials.certificate if own.credentials else "")
+    new = (
+        digest
+        for digest in candidates
+        if len(digest) == len(own_digests[0]) and digest not in own_digests
+    )
     return replace(own, expelled=tuple(dict.fromkeys((*own.expelled, *new)))[:EXPELLED_MAX])
 
 
 def remember(draft: Draft, digests: Iterable[str]) -> None:
-    """Store expulsions, unless this zone may still go back to a release that lacks them."""
+    """Add expelled certificates to this zone's membership in ``draft``.
+
+    Nothing is stored while the zone's level allows a rollback to a release without expulsions,
+    unless the zone is a recovering master.
+    """
     call = draft.call
     may_store = call.has(Level.FITNESS) or call.membership.recovery is not None
     if may_store and (new := merged(call.membership, digests)) != call.membership:
@@ -45,12 +55,13 @@ def remember(draft: Draft, digests: Iterable[str]) -> None:
 
 
 def learn(call: Call, digests: Iterable[str]) -> None:
-    """Store the expulsions that another zone knows."""
+    """Store the expulsions that another zone has reported, if ``remember`` allows that."""
     with Draft(call) as draft:
         remember(draft, digests)
 
 
 def expel(draft: Draft, zone: MemberZone) -> None:
+    """Record a zone's expulsion, and clear its member row if this zone may write shared rows."""
     remember(draft, [membership.digest(zone.certificate)])
     if draft.call.membership.writes_shared:
         draft.put(MEMBERS, MemberZone(zone.zone_id, -1, "", ""))
@@ -59,5 +70,7 @@ def expel(draft: Draft, zone: MemberZone) -> None:
 def unrecorded(call: Call) -> list[MemberZone]:
     """Return the expelled zones whose rows still have a certificate."""
     return [
-        it for it in MEMBERS.find(call.reader) if it.certificate and not call.membership.trusts(it)
+        zone
+        for zone in MEMBERS.find(call.reader)
+        if zone.certificate and not call.membership.trusts(zone)
     ]

@@ -1,4 +1,9 @@
-"""What a recovering master has learned from its slaves, and whether it may go on by itself."""
+"""Evaluates a *survey*, in which a restored master asks its slaves for their shared rows.
+
+The result says which slave to copy from, and whether an administrator must decide first. A zone's
+copy is *partial* while it has only some pages of a snapshot. An *epoch* is a period in which one
+zone is the master.
+"""
 
 from __future__ import annotations
 
@@ -36,43 +41,51 @@ class Findings:
     alone: frozenset[Place] = frozenset()
 
     def is_current(self, version: Version) -> bool:
-        """Whether a zone's rows are at least as new as this zone's."""
+        """Return True if ``version`` is at least as new as this zone's, or this zone's is
+        partial.
+        """
         return self.own.is_partial or version.rank(self.epoch) >= self.own.rank(self.epoch)
 
     @cached_property
     def current(self) -> list[int]:
-        """The slaves with such rows: first those with whole copies, and of them the newest."""
-        versions = {zone: it.version for zone, it in self.answers.items()}
-        found = [zone for zone, it in sorted(versions.items()) if self.is_current(it)]
+        """The IDs of the slaves that pass ``is_current``: complete copies first, newest first."""
+        versions = {zone: answer.version for zone, answer in self.answers.items()}
+        zone_ids = [zone for zone, version in sorted(versions.items()) if self.is_current(version)]
         return sorted(
-            found,
+            zone_ids,
             key=lambda zone: (not versions[zone].is_partial, versions[zone].rank(self.epoch)),
             reverse=True,
         )
 
     @cached_property
     def source(self) -> int | None:
-        """The slave whose rows this zone is to take; None if its own are the newest."""
-        return next((it for it in self.current if not self.answers[it].version.is_partial), None)
+        """The ID of the slave to copy from. None if no complete copy is as new as this zone's."""
+        return next(
+            (zone for zone in self.current if not self.answers[zone].version.is_partial), None
+        )
 
     @property
     def newest(self) -> Version:
+        """The version of the source slave's rows, or this zone's own if there is no source."""
         return self.own if self.source is None else self.answers[self.source].version
 
     @cached_property
     def missing(self) -> dict[int, str]:
-        """Why a zone may have rows that this one cannot get, by its ID."""
+        """The zones that may have newer rows which cannot be fetched: the reason, by zone ID."""
         best = self.newest.rank(self.epoch)
-        ahead = (zone for zone, it in self.answers.items() if it.version.rank(self.epoch) > best)
+        ahead = (
+            zone for zone, answer in self.answers.items() if answer.version.rank(self.epoch) > best
+        )
         return {**self.silent, **dict.fromkeys(ahead, "it has only a part of a newer snapshot")}
 
     @property
     def last_id(self) -> int:
-        return max((each.last_id for each in self.answers.values()), default=0)
+        """The highest ID of a shared object that any slave has reported, or 0."""
+        return max((answer.last_id for answer in self.answers.values()), default=0)
 
     @cached_property
     def mark(self) -> str:
-        """Identifies what an administrator is shown."""
+        """A hash of these findings, by which an administrator approves exactly what was shown."""
         facts = (self.epoch.rank, self.own.is_partial, sorted(self.missing), len(self.alone))
         digest = hashlib.sha256(repr(facts).encode())
         for (part, key), row in self.rows.items():
@@ -80,24 +93,32 @@ class Findings:
         return digest.hexdigest()[:16]
 
     def obstacles(self, state: Recovery) -> list[str]:
-        """Say why the master waits for an administrator; nothing if it need not."""
-        found = [
+        """Return the reasons why the master must wait for an administrator, if there are any."""
+        reasons = [
             f"zone {zone} may have newer accounts ({reason})"
             for zone, reason in sorted(self.missing.items())
             if zone not in state.without
         ]
         if state.is_held:
-            found.append("it was restored to roll the accounts back")
+            reasons.append("it was restored to roll the accounts back")
         if state.approved != self.mark:
             if self.alone:
-                found.append(f"only zone {self.source} has changes that grant rights")
+                reasons.append(f"only zone {self.source} has changes that grant rights")
             if self.newest.is_partial:
-                found.append("no zone has more than a part of a snapshot")
-        return found
+                reasons.append("no zone has more than a part of a snapshot")
+        return reasons
 
 
 def newest_epoch(own: Membership, heard: list[Epoch]) -> Epoch:
-    """Of equal ranks, a slave's wins: an earlier restore from the same backup has begun it."""
+    """Return the highest-ranking of this zone's epoch and those that the slaves have reported.
+
+    Reported epochs of another federation or an expelled master are ignored. In a tie a slave's
+    epoch wins, because an earlier restore from the same backup has begun it.
+    """
     assert own.epoch is not None
-    valid = [it for it in heard if it.federation == own.epoch.federation and own.trusts(it.master)]
-    return max((*valid, own.epoch), key=lambda each: (each.rank, each.level))
+    valid = [
+        epoch
+        for epoch in heard
+        if epoch.federation == own.epoch.federation and own.trusts(epoch.master)
+    ]
+    return max((*valid, own.epoch), key=lambda epoch: (epoch.rank, epoch.level))

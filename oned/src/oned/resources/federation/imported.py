@@ -26,11 +26,15 @@ _Wanted: TypeAlias = Mapping[tuple[Part, Row], Row | None]
 
 
 def is_former_slave(reader: Reader) -> bool:
+    """Return True if the zone is an imported OpenNebula slave that has yet to finish a snapshot."""
     return attributes.read(reader, MARK.name) is not None
 
 
 def review(draft: Draft, wanted: _Wanted, *, is_last: bool) -> None:
-    """Report the rows that a batch of the first snapshot replaces."""
+    """In an imported slave: record a lost write for each object or rule that ``wanted`` replaces.
+
+    The snapshot's last batch (``is_last``) also deletes ``MARK``. Other zones do nothing.
+    """
     call = draft.call
     if not is_former_slave(call.reader):
         return

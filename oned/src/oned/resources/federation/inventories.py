@@ -1,4 +1,7 @@
-"""Lists a zone's shared objects in the short form in which a join compares them."""
+"""Builds a zone's *inventory*: its shared objects in the short form in which a join compares them.
+
+The built-in objects that every zone starts with, such as oneadmin, are left out.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +29,7 @@ from oned.resources.markets.model import App, Marketplace
 T = TypeVar("T", bound=PoolObject)
 
 ADOPTED = "ADOPTED"
-"""The attribute of an adopted account that has its mark."""
+"""The attribute that identifies the original of an account which the master took from a zone."""
 
 _LAST_OF_FIRST: dict[type[PoolObject], int] = {
     User: 1,
@@ -39,19 +42,22 @@ _LAST_OF_FIRST: dict[type[PoolObject], int] = {
 
 
 def take(call: Call) -> Inventory:
-    """List the shared objects. They may change while that pauses."""
+    """Return the zone's inventory. The work may pause, and the objects may change meanwhile."""
     return call.sliced("inventory", _take)
 
 
 def _take(call: Call) -> Steps[Inventory]:
+    """Build and return the inventory, yielding each step's cost so that the caller can pause."""
     reader = call.reader
     groups = yield from _listing(reader, Group)
     users = yield from _listing(reader, User)
     others = dict[str, str]()
-    first = {it.with_id(-1) for it in FIRST_RULES}
-    first |= {it.rule() for it in GRANTS.find(reader, group_id=USERS_GROUP, vdc_id=DEFAULT)}
+    built_in = {rule.with_id(-1) for rule in FIRST_RULES}
+    built_in |= {
+        grant.rule() for grant in GRANTS.find(reader, group_id=USERS_GROUP, vdc_id=DEFAULT)
+    }
     for rule in call.rules.rules:
-        if rule.with_id(-1) not in first:
+        if rule.with_id(-1) not in built_in:
             others[f"ACL rule '{rule}'"] = ""
         yield QUERY
     for vdc in _own(reader, Vdc):
@@ -69,46 +75,52 @@ def _take(call: Call) -> Steps[Inventory]:
 
 
 def _own(reader: Reader, model: type[T]) -> Iterator[T]:
+    """Iterate over a pool's objects, except the built-in ones."""
     return objects_after(reader, model, _LAST_OF_FIRST[model])
 
 
 def objects_after(reader: Reader, model: type[T], last: int) -> Iterator[T]:
-    """Load the objects with higher IDs, one at a time."""
+    """Yield a pool's objects with IDs above ``last`` in order, loading one at a time."""
     table = model.KIND.table
     later = rows.loose(table, f"SELECT oid FROM {table} WHERE oid > ? ORDER BY oid")  # noqa: S608
     for (oid,) in reader.rows(*later(last)):
-        if found := model.load(reader, int(oid or 0)):
-            yield found
+        if pool_object := model.load(reader, int(oid or 0)):
+            yield pool_object
 
 
-def _described(found: PoolObject) -> str:
-    return f"{found.KIND.word} {found.oid} ({found.name})"
+def _described(pool_object: PoolObject) -> str:
+    """Return an object's type, ID and name as one phrase."""
+    return f"{pool_object.KIND.word} {pool_object.oid} ({pool_object.name})"
 
 
 def _listing(reader: Reader, model: type[User | Group]) -> Steps[Listing]:
+    """Return the listing of the users or groups, yielding the cost of loading each."""
     last_id = counters.last_oid(reader, model.KIND.table)
     entries = []
-    for found in _own(reader, model):
-        entries.append(_entry(found))
+    for account in _own(reader, model):
+        entries.append(_entry(account))
         yield OBJECT
     return Listing(tuple(entries), last_id)
 
 
-def _entry(found: User | Group) -> Entry:
-    mark = found.template.get(ADOPTED)[:64]
-    if isinstance(found, Group):
-        return Entry(found.oid, found.name, mark)
-    origin = found.template.get(TOKEN_PASSWORD)
+def _entry(account: User | Group) -> Entry:
+    """Return an account's inventory entry, in which a user's secrets are hashed."""
+    mark = account.template.get(ADOPTED)[:64]
+    if isinstance(account, Group):
+        return Entry(account.oid, account.name, mark)
+    origin = account.template.get(TOKEN_PASSWORD)
     return Entry(
-        *(found.oid, found.name, mark, origin and _hash(origin)),
-        *(found.driver, _hash(found.password), found.enabled),
-        (found.gid, *sorted(found.groups - {found.gid})),
+        *(account.oid, account.name, mark, origin and _hash(origin)),
+        *(account.driver, _hash(account.password), account.enabled),
+        (account.gid, *sorted(account.groups - {account.gid})),
     )
 
 
 def _hash(*values: object) -> str:
+    """Return 16 hexadecimal digits of the SHA-256 of the values as JSON."""
     return hashlib.sha256(msgspec.json.encode(values)).hexdigest()[:16]
 
 
 def digest(inventory: Inventory) -> str:
+    """Return a short hash of an inventory's objects, without its ID counters."""
     return _hash(inventory.groups.entries, inventory.users.entries, inventory.others)

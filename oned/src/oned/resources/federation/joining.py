@@ -1,4 +1,8 @@
-"""On the zone that joins, whatever it was before. These decisions check no rights."""
+"""In a joining zone: describes the zone to the master, and makes it a slave once it is admitted.
+
+The zone may be new, imported from OpenNebula, or a present or former member. These functions do not
+check the caller's rights.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +23,7 @@ from oned.resources.federation import comparison, departures, imported, roles, s
 from oned.resources.federation.settling import Plan
 
 TEMPLATE_BYTES_MAX = 8192
-"""Of the zone's own attributes, which are a part of its application."""
+"""The size limit for the zone's own attributes, which are sent in its application."""
 
 _RECORDS = rows.search(log.LOG.name, "SELECT sequence FROM federation_log")
 
@@ -32,7 +36,11 @@ def check_joinable(call: Call) -> None:
 
 
 def claim(call: Call) -> FormerSlave:
-    """Return what this zone tells the master about itself."""
+    """Return this zone's ID, name, attributes and former federation, for its application.
+
+    Raises:
+        Failure: the attributes exceed ``TEMPLATE_BYTES_MAX``.
+    """
     zone = call.view(Zone, call.zone_id)
     departure = departures.read(call)
     text = zone.template.to_text()
@@ -52,6 +60,7 @@ def claim(call: Call) -> FormerSlave:
 
 
 def _past(call: Call) -> Past:
+    """Classify this zone as a member, an imported slave, a former member, or none of these."""
     own = call.membership
     if own.epoch:
         return Past.MEMBER
@@ -63,7 +72,17 @@ def _past(call: Call) -> Past:
 def join(
     call: Call, admission: Admission, credentials: Credentials, plan: Plan | None = None
 ) -> None:
-    """Become a slave with the admitted ID. The leader then follows the plan, and copies rows."""
+    """Make this zone a slave, with the ID and name that the master has assigned.
+
+    This clears the former members and federation log, stores ``plan`` and requests a snapshot. The
+    leader then carries out the plan for the zone's own accounts, and copies the master's rows.
+    Tokens that were revoked since the zone left stay revoked, and tenants lose access to earlier
+    audit records. A repetition with the same credentials does nothing.
+
+    Raises:
+        Failure: the zone cannot join now, its level is too low, the ID is unusable, or an account
+            was created after the plan.
+    """
     own = call.membership
     epoch = admission.epoch
     if own.epoch and own.credentials == credentials:
@@ -102,7 +121,10 @@ def join(
 
 
 def _own_row(call: Call, admission: Admission) -> list[Statement]:
-    """Give the zone's row its ID and name. Stale copies of other zones' rows may have them."""
+    """Return the statements that give the zone's row its assigned ID, name and endpoint.
+
+    They also delete stale rows of other zones that have this ID or name.
+    """
     zone = call.load(Zone, call.zone_id)
     kind = Zone.KIND
     taken = {zone.oid, admission.zone_id, objects.named(call.reader, kind, admission.name)}

@@ -1,4 +1,8 @@
-"""Replaces a zone's key, and follows the replacements of other zones."""
+"""Replaces a zone's federation key, and tracks the replacements of other zones' keys.
+
+A *succession* is a zone's new certificate, signed with its former key. The private key is stored in
+the zone's ``Membership``, encrypted with the zone's ``one_key``.
+"""
 
 from __future__ import annotations
 
@@ -24,13 +28,13 @@ _REJOIN = "join again with a new token. A master first needs another zone to be 
 
 
 def chain(call: Call) -> bytes | None:
-    """Return the zone's certificate and key, if this server can decrypt it."""
+    """Return the zone's certificate and key as PEM. None if they are missing or undecryptable."""
     own = call.membership.credentials
     return certificates.chain(own, sealing.find_key(call)) if own else None
 
 
 def why_unusable(call: Call) -> str:
-    """Say why there is no ``chain``, and what to do."""
+    """Return a message that says why the federation key cannot be decrypted, and what to do."""
     if sealing.find_key(call):
         return f"the zone's federation key was lost with its former one_key: {_REJOIN}"
     return (
@@ -41,6 +45,7 @@ def why_unusable(call: Call) -> str:
 
 
 def require_unreplaced(call: Call) -> None:
+    """Raise ``Failure`` if another copy of this zone has replaced its federation key."""
     if call.membership.is_replaced:
         raise action_error(f"Nothing was changed: {REPLACED}")
 
@@ -52,7 +57,12 @@ def drafted(draft: Draft) -> Membership:
 
 
 def replace(draft: Draft) -> str:
-    """Give a federated zone a new key. Return why it keeps the old one; empty if it does not."""
+    """Give the zone a new federation key in ``draft``, and delete its unused invitations.
+
+    Returns:
+        The reason why the key cannot be replaced. Empty on success, and for a zone that is in no
+        federation.
+    """
     call = draft.call
     own = drafted(draft)
     if own.epoch is None or own.credentials is None:
@@ -75,7 +85,11 @@ def replace(draft: Draft) -> str:
 
 
 def replace_on_request(call: Call) -> int:
-    """``one.federation.replacekey``."""
+    """Handle ``one.federation.replacekey``: replace the zone's key, and return the zone's ID.
+
+    Raises:
+        Failure: the zone is in no federation, is inactive, or cannot replace its key now.
+    """
     if call.membership.epoch is None:
         raise action_error("This zone is in no federation")
     activation.require_active(call.reader)
@@ -86,58 +100,74 @@ def replace_on_request(call: Call) -> int:
 
 
 def learn(call: Call, heard: Iterable[Succession], *, is_from_member: bool) -> None:
-    """Store the successions that continue a member's certificates.
+    """Store those of the received successions that extend a member's chain of certificates.
 
-    Only a member is believed about earlier certificates: anyone can sign a zone's present one.
+    A predecessor of a known certificate is accepted only from a member, because anyone can sign a
+    zone's present certificate. A standalone zone, or one whose level is too low, stores nothing.
 
     Raises:
-        Failure: one of them is forged.
+        Failure: one of those successions is forged.
     """
     own = call.membership
-    left = list(heard)
+    received = list(heard)
     if own.epoch is None or not call.has(Level.FITNESS):
         return
-    found = own.successions
-    known = {it for each in _certificates(call.reader, own) for it in own.lineage(each)}
+    accepted = own.successions
+    known = {
+        related
+        for certificate in _certificates(call.reader, own)
+        for related in own.lineage(certificate)
+    }
 
     def continues(new: Succession) -> bool:
+        """Return True if ``new`` extends a known chain: forwards, or backwards if a member sent
+        it.
+        """
         is_later = new.former in known
         is_earlier = new.certificate in known
         is_wanted = is_later != is_earlier and (is_later or is_from_member)
-        return is_wanted and successions.fits(found, new)
+        return is_wanted and successions.fits(accepted, new)
 
-    while new := next(filter(continues, left), None):
+    while new := next(filter(continues, received), None):
         if not certificates.is_genuine(new):
             raise action_error("A new certificate is not signed by the zone's former key")
-        found = (*found, new)
+        accepted = (*accepted, new)
         known = known | {new.former, new.certificate}
-    if found != own.successions:
+    if accepted != own.successions:
         with Draft(call) as draft:
-            draft.put(attributes.ROWS, _with(call.reader, own, found).row())
+            draft.put(attributes.ROWS, _with(call.reader, own, accepted).row())
 
 
 def _certificates(reader: Reader, own: Membership) -> list[str]:
-    found = [it.certificate for it in membership.members(reader)]
-    return [*found, own.credentials.certificate] if own.credentials else found
+    """Return the certificates of all trusted members, and the one in ``own``."""
+    of_members = [it.certificate for it in membership.members(reader)]
+    return [*of_members, own.credentials.certificate] if own.credentials else of_members
 
 
-def _with(reader: Reader, own: Membership, found: Successions) -> Membership:
-    """Expulsions are extended first, so that those of a zone whose successions go stay whole."""
-    own = expulsions.merged(structs.replace(own, successions=found), ())
+def _with(reader: Reader, own: Membership, accepted: Successions) -> Membership:
+    """Return a copy of ``own`` with those of the ``accepted`` successions that are worth keeping.
+
+    Expulsions are first extended to all certificates of their zones, so that they stay complete
+    when an expelled zone's successions are dropped.
+    """
+    own = expulsions.merged(structs.replace(own, successions=accepted), ())
     wanted = _certificates(reader, own)
     if log.replica(reader).scan:  # The rows of some members have yet to arrive.
-        wanted += [each.certificate for each in found]
-    return structs.replace(own, successions=successions.kept(found, wanted))
+        wanted += [succession.certificate for succession in accepted]
+    return structs.replace(own, successions=successions.kept(accepted, wanted))
 
 
 def carried(own: Membership, later: Membership) -> Membership:
-    """Add to a restored zone's membership the keys that a later copy of the zone knew."""
-    found = later.successions
-    for each in own.successions:
-        found += (each,) if successions.fits(found, each) else ()
+    """Return a restored zone's membership with the successions of a ``later`` copy of the zone.
+
+    The later credentials are taken too, if they succeed the restored ones.
+    """
+    merged = later.successions
+    for succession in own.successions:
+        merged += (succession,) if successions.fits(merged, succession) else ()
     before = own.credentials
     after = later.credentials
-    own = structs.replace(own, successions=found)
+    own = structs.replace(own, successions=merged)
     if before and after and before.certificate in own.lineage(after.certificate)[:-1]:
         return structs.replace(own, credentials=after)
     return own

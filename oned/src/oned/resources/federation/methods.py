@@ -99,7 +99,10 @@ def register(registry: Registry) -> None:
 
 
 def _for_admins(handler: Callable[..., Any]) -> Callable[..., Any]:
+    """Wrap a handler so that it refuses callers outside the group oneadmin."""
+
     def checked(call: Call, *arguments: object) -> Any:
+        """Run the handler if the caller is an administrator. Otherwise raise ``Failure``."""
         if not call.caller.is_admin:
             raise unauthorized(call.caller.uid, f"Only the {_RIGHTS[0]} may manage the federation")
         return handler(call, *arguments)
@@ -108,6 +111,10 @@ def _for_admins(handler: Callable[..., Any]) -> Callable[..., Any]:
 
 
 def _invite(call: Call, name: str, seconds: int) -> str:
+    """Store an invitation for the zone ``name``, and return its token, valid for ``seconds``.
+
+    A standalone zone becomes a master.
+    """
     if not 0 < seconds <= TOKEN_SECONDS_MAX:
         raise action_error(f"A token is valid for 1 to {TOKEN_SECONDS_MAX} seconds")
     keys.require_unreplaced(call)
@@ -115,6 +122,11 @@ def _invite(call: Call, name: str, seconds: int) -> str:
 
 
 def _join(call: Call, text: str, password: str, *choices: bool) -> int:
+    """Validate a request to join, and set ``call.effect`` so that the server carries it out.
+
+    ``text`` is the token, and ``password`` is oneadmin's in the master. ``choices`` are
+    keep_accounts, replace_accounts and new_id. Returns the zone's present ID.
+    """
     keep, replace, new_id = choices
     if keep and replace:
         raise action_error("A join can keep this zone's accounts or replace them, not both")
@@ -130,17 +142,23 @@ def _join(call: Call, text: str, password: str, *choices: bool) -> int:
 
 
 def _leave(call: Call) -> int:
+    """Make this zone standalone, and return its ID. Refuse if oned.conf contradicts that role."""
     roles.leave(call)
     _check_settings(call, Role.STANDALONE)
     return call.zone_id
 
 
 def _expel(call: Call, zone_id: int) -> int:
+    """In the master: remove a zone from the federation, and return that zone's ID."""
     roles.expel(call, zone_id)
     return zone_id
 
 
 def _promote(call: Call, force: bool) -> int:
+    """Request the master's role for this zone, or take it with ``force``. Return the zone's ID.
+
+    Nothing changes if the zone is the master already.
+    """
     keys.require_unreplaced(call)
     if call.membership.role is not Role.MASTER:  # The call may be a repetition.
         promotion.promote(call, force=force)
@@ -149,12 +167,15 @@ def _promote(call: Call, force: bool) -> int:
 
 
 def _check_settings(call: Call, role: Role) -> None:
-    """Refuse a role with which this server would not start again."""
+    """Raise ``Failure`` if oned.conf contradicts ``role``, so that this server could not
+    restart.
+    """
     if problem := settings.contradiction(call.config, call.zone_id, role):
         raise action_error(f"Edit oned.conf on all servers, and restart them first. {problem}")
 
 
 def _status(call: Call) -> str:
+    """Return the zone's role and replication state, and each member's lag, as XML."""
     own = status.read(call.reader, call.now)
     live = call.reader.observed.federation() or {}
     fields = {
@@ -189,6 +210,7 @@ def _status(call: Call) -> str:
 
 
 def _why_inactive(call: Call) -> str:
+    """Return the reason why this zone is not active, or "" if it is."""
     if standby.read(call.reader):
         return "it is a standby"
     if standby.has_handed_over(call.reader):
@@ -198,6 +220,7 @@ def _why_inactive(call: Call) -> str:
 
 
 def _report(call: Call) -> str:
-    lost = (xml.record("LOST_WRITE", it._asdict()) for it in status.lost_writes(call.reader))
-    orphans = (xml.record("ORPHAN", it._asdict()) for it in status.orphans(call.reader))
+    """Return as XML the lost shared writes, and the objects whose owner or group is gone."""
+    lost = (xml.record("LOST_WRITE", write._asdict()) for write in status.lost_writes(call.reader))
+    orphans = (xml.record("ORPHAN", orphan._asdict()) for orphan in status.orphans(call.reader))
     return f"<REPORT>{''.join(lost)}{''.join(orphans)}</REPORT>"

@@ -9,10 +9,10 @@ from oned.model.federation.membership import Role
 
 
 class ZoneLag(NamedTuple):
-    """A member. Only the master's leader, and a slave's own, know the last two.
+    """A member zone. Only the master's leader and the member's own have its lag and contact.
 
     Attributes:
-        lag: the master's changes that it lacks.
+        lag: the number of the master's changes that it lacks.
         contact: seconds since its last contact with the master.
     """
 
@@ -24,13 +24,13 @@ class ZoneLag(NamedTuple):
 
 def zones(report: Mapping[str, Any]) -> list[ZoneLag]:
     """List the members from a server's section ``federation`` of ``/status``."""
-    known = {each["zone_id"]: each for each in (report, *report.get("slaves", ()))}
-    found = []
+    known = {zone["zone_id"]: zone for zone in (report, *report.get("slaves", ()))}
+    members = []
     for zone_id in sorted(report["members"]):
-        told = known.get(zone_id, {})
+        progress = known.get(zone_id, {})
         role = Role.MASTER if zone_id == report["master_id"] else Role.SLAVE
-        seconds = told.get("contact_seconds_ago")
-        found.append(
-            ZoneLag(zone_id, role, told.get("lag"), None if seconds is None else int(seconds))
+        seconds = progress.get("contact_seconds_ago")
+        members.append(
+            ZoneLag(zone_id, role, progress.get("lag"), None if seconds is None else int(seconds))
         )
-    return found
+    return members

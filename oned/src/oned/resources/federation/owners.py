@@ -1,4 +1,8 @@
-"""Keeps a zone's objects from passing to another account that has their owner's ID."""
+"""Prevents copied users and groups from taking over local objects through a reused ID.
+
+An ID may mean one account in this zone, and another in the master. *Local* objects, such as VMs,
+are those that the federation does not share.
+"""
 
 from __future__ import annotations
 
@@ -29,13 +33,18 @@ def _local_models() -> list[type[PoolObject]]:
 
 
 def highest(reader: Reader) -> tuple[int, int]:
-    """Return the highest user ID and group ID that own a local object, or can."""
-    found = []
+    """Return the highest user ID and group ID among all accounts and the owners of local
+    objects.
+    """
+    highest_ids = []
     for owner, column, _ in _OWNERS:
-        places = [(owner.KIND.table, "oid"), *((it.KIND.table, column) for it in _local_models())]
-        queries = (rows.loose(table, f"SELECT max({it}) FROM {table}") for table, it in places)  # noqa: S608
-        found.append(max(int(reader.rows(*query())[0][0] or 0) for query in queries))
-    return found[0], found[1]
+        places = [
+            (owner.KIND.table, "oid"),
+            *((model.KIND.table, column) for model in _local_models()),
+        ]
+        queries = (rows.loose(table, f"SELECT max({name}) FROM {table}") for table, name in places)  # noqa: S608
+        highest_ids.append(max(int(reader.rows(*query())[0][0] or 0) for query in queries))
+    return highest_ids[0], highest_ids[1]
 
 
 def check(reader: Reader, wanted: _Wanted) -> None:
@@ -44,18 +53,20 @@ def check(reader: Reader, wanted: _Wanted) -> None:
     Raises:
         Failure: a local object would get another owner, now or with the master's next ID.
     """
-    if found := list(islice(_misowned(reader, wanted), _NAMED_MAX + 1)):
-        more = " and more" if len(found) > _NAMED_MAX else ""
+    if misowned := list(islice(_misowned(reader, wanted), _NAMED_MAX + 1)):
+        more = " and more" if len(misowned) > _NAMED_MAX else ""
         raise action_error(
             "The copy waits, because the master has other users or groups for these IDs, or will"
-            f" have: {', '.join(found[:_NAMED_MAX])}{more}."
+            f" have: {', '.join(misowned[:_NAMED_MAX])}{more}."
             " Give these objects to oneadmin with chown, or remove VMs that are DONE with"
             " 'onedb purge-done'"
         )
 
 
 def _misowned(reader: Reader, wanted: _Wanted) -> Iterator[str]:
-    """Name the local objects whose owner's ID means someone else in the master, or is unused."""
+    """Describe each local object whose owner's ID is another account's, or unused, in
+    ``wanted``.
+    """
     for owner, column, name_in in _OWNERS:
         arriving: dict[int, str] = {}
         unused = range(0)

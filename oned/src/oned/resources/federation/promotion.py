@@ -1,4 +1,9 @@
-"""Moves the master's role: by a handover, by force, or after a restore."""
+"""Changes which zone is the master: by a planned handover, by force, or after a restore.
+
+Each change begins an *epoch*, and zones follow the master of the highest-ranking one. A master that
+may lack records also begins a *branch*, a new history of the shared rows, and assigns IDs from a
+new *block*. Each member's *slot* number decides which blocks it may use.
+"""
 
 from __future__ import annotations
 
@@ -42,6 +47,7 @@ _ANCESTORS_MAX = 32
 
 
 def require_slave(call: Call) -> Epoch:
+    """Return the current epoch. Raise ``Failure`` unless this zone is a slave."""
     if (epoch := call.membership.epoch) is None:
         raise action_error("This zone is in no federation")
     if not call.membership.is_slave:
@@ -50,13 +56,20 @@ def require_slave(call: Call) -> Epoch:
 
 
 def _store(call: Call, new: Membership) -> None:
+    """Store the zone's membership, without a record in the federation's log."""
     call.replicates = True
     with Draft(call) as draft:
         draft.put(attributes.ROWS, new.row())
 
 
 def promote(call: Call, *, force: bool = False) -> None:
-    """Ask the master for its role, which the leader's loop carries out, or take it at once."""
+    """Store a request for the master's role, or with ``force`` become the master immediately.
+
+    The leader's loop carries out a request.
+
+    Raises:
+        Failure: this zone is not an active slave, or is forced while its copy is incomplete.
+    """
     epoch = require_slave(call)
     activation.require_active(call.reader)
     if not force:
@@ -74,13 +87,18 @@ def promote(call: Call, *, force: bool = False) -> None:
 
 
 def give_up(call: Call, asked_until: int, reason: str) -> None:
-    """End a request for the master's role."""
+    """Cancel the request for the master's role that ends at ``asked_until``, and store the
+    reason.
+    """
     if call.membership.promote_until == asked_until:
         _store(call, replace(call.membership, promote_until=0, promotion_error=reason))
 
 
 def hand_over(call: Call, epoch: Epoch, zone_id: int, cursor: Position | None) -> None:
-    """Make the slave the master and this zone its slave, if it has every record."""
+    """Make the slave ``zone_id`` the master, if its ``cursor`` is at this zone's last record.
+
+    Nothing happens unless this zone is still the master of ``epoch``.
+    """
     if call.membership.epoch != epoch or call.membership.role is not Role.MASTER:
         return
     head = log.head(call.reader)
@@ -97,12 +115,16 @@ def hand_over(call: Call, epoch: Epoch, zone_id: int, cursor: Position | None) -
 
 
 def observe(call: Call, heard: Epoch) -> None:
-    """Follow the epoch that another zone knows, if it outranks this zone's.
+    """Switch to an epoch that another zone has reported, if it outranks this zone's.
 
-    An epoch whose master was expelled counts for nothing, whatever its rank.
+    An epoch whose master was expelled never wins, whatever its rank. If the reported epoch names
+    this zone as the master, a master begins a new branch above it. A slave accepts the handover if
+    it has every record, hands the role back if its snapshot is incomplete, and otherwise becomes a
+    recovering master.
 
     Raises:
-        Failure: this zone cannot be in that epoch.
+        Failure: the epoch belongs to another federation, needs a higher level, or names a master
+            whose member row was cleared.
     """
     own = call.membership
     known = call.membership.epoch
@@ -125,7 +147,7 @@ def observe(call: Call, heard: Epoch) -> None:
         return
     copy = log.replica(call.reader)
     head = log.head(call.reader)
-    if not own.is_slave:  # It has gone on without the zone that knew this epoch.
+    if not own.is_slave:  # This master has resumed without the zone that reported the epoch.
         call.replicates = True
         Draft(call).commit(*branch_off(call.reader, heard, call.fresh))
     elif copy.scan is None and head and head.hash == heard.handed_over_at:
@@ -149,7 +171,7 @@ def after_restore(
     hold: bool = False,
     own: Membership | None = None,
 ) -> list[Statement]:
-    """Return what a zone must store if its tables may have gone back in time.
+    """Return the statements that make a restored zone resynchronize with its federation, if any.
 
     A slave then compares all its shared rows with the master's, and a master with its slaves'.
 
@@ -165,16 +187,26 @@ def after_restore(
     own = own or membership.read(reader)
     if own.epoch is None:
         return []
-    raised = [counters.raise_to(it, used_ids[it]) for it in shared.COUNTERS if it in used_ids]
+    raised = [
+        counters.raise_to(counter, used_ids[counter])
+        for counter in shared.COUNTERS
+        if counter in used_ids
+    ]
     joined: list[Statement] = []
     if later and later.own.epoch and later.own.epoch.federation == own.epoch.federation:
-        known = {it.zone_id: it for it in membership.members(reader)}
-        out = [known[it.zone_id] for it in later.rows if it.zone_id in known and not it.certificate]
-        digests = (*later.own.expelled, *(membership.digest(it.certificate) for it in out))
+        known = {member.zone_id: member for member in membership.members(reader)}
+        expelled = [
+            known[row.zone_id] for row in later.rows if row.zone_id in known and not row.certificate
+        ]
+        digests = (
+            *later.own.expelled,
+            *(membership.digest(member.certificate) for member in expelled),
+        )
         own = expulsions.merged(keys.carried(own, later.own), digests)
         if own.epoch and own.is_slave and own.credentials == later.own.credentials:
-            # Its master may be gone, and the role with this zone, or with one that it never saw.
-            own = replace(own, epoch=max(own.epoch, later.own.epoch, key=lambda it: it.rank))
+            # The backup's master may be gone. The master may now be this zone, or one that joined
+            # after the backup.
+            own = replace(own, epoch=max(own.epoch, later.own.epoch, key=lambda epoch: epoch.rank))
         for zone in later.rows:
             is_known = zone.zone_id in known and own.trusts(known[zone.zone_id])
             if own.trusts(zone) and not is_known and not own.is_slave:
@@ -184,7 +216,11 @@ def after_restore(
 
 
 def _gone_back(reader: Reader, own: Membership, recovery: Recovery) -> list[Statement]:
-    """The invitations go too: they may have been used since, by a zone that is now expelled."""
+    """Return the statements that store ``own`` for a restored zone, and request a snapshot.
+
+    A master enters ``recovery``. A pending promotion is cancelled. The invitations are deleted,
+    because a zone that is now expelled may have used them since the backup.
+    """
     new = replace(own, recovery=None if own.is_slave else recovery, promote_until=0)
     return [
         *attributes.put(*new.row()),
@@ -194,7 +230,7 @@ def _gone_back(reader: Reader, own: Membership, recovery: Recovery) -> list[Stat
 
 
 def _can_lead(reader: Reader) -> bool:
-    """Whether the shared rows are those of one moment."""
+    """Return True if this zone is a member with a complete, consistent copy of the shared rows."""
     copy = log.replica(reader)
     own = MEMBERS.get(reader, membership.zone_id(reader))
     is_member = own is not None and bool(own.certificate)
@@ -202,9 +238,13 @@ def _can_lead(reader: Reader) -> bool:
 
 
 def branch_off(reader: Reader, above: Epoch, fresh: str, used: int = 0) -> list[Statement]:
-    """Become the master after ``above``, with IDs above ``used``.
+    """Return the statements that make this zone the master of a new branch and epoch.
 
-    Other zones may have records that this one lacks.
+    The epoch outranks ``above``, and new IDs lie above ``used``. The random digits ``fresh`` name
+    the branch. A branch is needed because other zones may have records that this one lacks.
+
+    Raises:
+        Failure: this zone's federation rows are incomplete, or no block of IDs is left.
     """
     own = membership.read(reader)
     version = log.version(reader)
@@ -214,7 +254,7 @@ def branch_off(reader: Reader, above: Epoch, fresh: str, used: int = 0) -> list[
     if not (member and former):
         raise action_error("The federation's rows in this zone are incomplete")
     raised, block = next_block(reader, member.slot, max(used, (above.block - 1) * BLOCK))
-    ends = [(it, min(last, head.sequence)) for it, last in former.ancestors]
+    ends = [(branch_id, min(last, head.sequence)) for branch_id, last in former.ancestors]
     branch = Branch(fresh[:16], (*ends, (former.id, head.sequence))[-_ANCESTORS_MAX:])
     number = max(above.number, own.epoch.number if own.epoch else 0) + 1
     epoch = replace(
@@ -236,10 +276,14 @@ def branch_off(reader: Reader, above: Epoch, fresh: str, used: int = 0) -> list[
 
 
 def next_block(reader: Reader, slot: int, used: int = 0) -> tuple[list[Statement], int]:
-    """Move the shared counters to an unused block of a slot, above the ID ``used``.
+    """Choose an unused block of a slot, above the ID ``used`` and all shared counters.
 
     Returns:
-        The change, and the block, which the caller stores in ``Membership.block``.
+        The statements that move the counters there, and the block's number, which the caller stores
+        in ``Membership.block``.
+
+    Raises:
+        Failure: no block is left.
     """
     last_id = max(used, *(counters.last_oid(reader, name) for name in shared.COUNTERS))
     block = max(last_id // BLOCK + 2, membership.read(reader).block + 1)
@@ -250,7 +294,11 @@ def next_block(reader: Reader, slot: int, used: int = 0) -> tuple[list[Statement
 
 
 def skip_ids(call: Call, seen: tuple[int, int]) -> None:
-    """Never give out a user or group ID that a slave has seen on another branch."""
+    """In the master: raise the counters past the user ID and group ID that a slave has ``seen``.
+
+    So an ID from another branch is never assigned again. If it lies in another block, all shared
+    counters move to a new block.
+    """
     own = call.membership
     reader = call.reader
     lasts = {name: counters.last_oid(reader, name) for name in (User.KIND.table, Group.KIND.table)}
@@ -258,7 +306,7 @@ def skip_ids(call: Call, seen: tuple[int, int]) -> None:
     if not (ahead and own.epoch and own.writes_shared):
         return
     draft = Draft(call)
-    raised = [counters.raise_to(*each) for each in ahead.items()]
+    raised = [counters.raise_to(*counter) for counter in ahead.items()]
     if any(oid // BLOCK != lasts[name] // BLOCK for name, oid in ahead.items()):
         raised, block = next_block(reader, own.epoch.master.slot, max(seen))
         draft.put(attributes.ROWS, replace(own, block=block).row())

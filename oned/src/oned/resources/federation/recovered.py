@@ -24,7 +24,10 @@ _TEXT_MAX = 4 * describing.TEXT_MAX
 
 
 def audit_records(call: Call, rows: Rows, source: int | None) -> Iterator[Statement]:
-    """Yield the insert of a record for each row that is taken from the zone ``source``."""
+    """Yield an audit record's INSERT for each row, except counters, taken from the zone ``source``.
+
+    Nothing is yielded if auditing is off or the zone's level is too low.
+    """
     if not (call.has(RECORDS.level) and call.config.audit.enabled):
         return
     for (part, key), row in rows.items():
@@ -48,6 +51,9 @@ def audit_records(call: Call, rows: Rows, source: int | None) -> Iterator[Statem
 
 
 def _subjects(part: Part, key: Row) -> Iterator[Subject]:
+    """Yield the type, ID and owner (always ``NOBODY``) of each object that a shared row
+    concerns.
+    """
     if part.model:
         yield describing.type_of(part.model.KIND), int(key[0] or 0), NOBODY
     elif part.table is rules.ROWS:

@@ -1,4 +1,10 @@
-"""The decisions of a recovering master: it merges expulsions, takes rows, and begins an epoch."""
+"""Brings a master that was restored from a backup up to date from its slaves.
+
+The master *surveys* the slaves, which yields ``Findings``. It merges their lists of expelled zones,
+takes the shared rows of the most advanced slave, and begins a new *epoch* as the master. An
+administrator may instead *roll back* to the backup's rows. ``Rows`` maps a shared table (``Part``)
+and key to the new row, or to None for a deletion.
+"""
 
 from __future__ import annotations
 
@@ -36,31 +42,43 @@ from oned.resources.federation.shared import Part
 
 ROWS_EACH = 256
 CHARACTERS_EACH = 256 * 1024
-"""One entry takes so much, unless a single row is larger."""
+"""The limits for one Raft entry. Only its last row may exceed the limit on characters."""
 
 LISTED_MAX = 1000
 
 
 def merge_expulsions(call: Call, found: Findings, heard: Sequence[str]) -> None:
-    """Add what other zones know. Below level 2, only their rows tell of an expulsion."""
-    out = {zone for each in found.current for zone in found.answers[each].former_members}
-    certificates = [it.certificate for it in membership.members(call.reader) if it.zone_id in out]
+    """Store as expelled the digests in ``heard``, and the members that current slaves list as gone.
+
+    Below federation level 2, only the slaves' member rows show an expulsion.
+    """
+    gone = {zone for slave in found.current for zone in found.answers[slave].former_members}
+    certificates = [
+        member.certificate for member in membership.members(call.reader) if member.zone_id in gone
+    ]
     expulsions.learn(call, [*heard, *map(membership.digest, certificates)])
 
 
 def compare(call: Call, scan: Scan, answer: Surveyed) -> tuple[Rows, Scan | None]:
-    """Return the rows of a slave's pages that this zone may want, and where they end."""
+    """Return the changes that a slave's pages would make here, and the next scan position.
+
+    The position is None after the last page.
+    """
     sent, rest = copying.unpack(call, scan, answer)
-    found: Rows = {}
+    changes: Rows = {}
     for (part, key), row in sent.items():
         own = shared.without_local(part, part.table.read(call.reader, key))
         if (wanted := _wanted(call, part, own, row)) != own:
-            found[part, key] = wanted
-    return found, rest
+            changes[part, key] = wanted
+    return changes, rest
 
 
 def _wanted(call: Call, part: Part, own: Row | None, sent: Row | None) -> Row | None:
-    """Keep what this zone knows better: its own ENDPOINT and key, used IDs, and later members."""
+    """Merge this zone's version of a row with a slave's. Return the row to store, or None for none.
+
+    The slave's version wins, except for this zone's own ENDPOINT and member row, higher ID
+    counters, and members that joined later or were expelled.
+    """
     if part.table is counters.ROWS:
         return max(own or (), sent or ()) or None
     is_own = own is not None and own[0] == call.zone_id
@@ -87,21 +105,24 @@ def _is_member(call: Call, zone_id: object) -> bool:
 
 
 def granting(call: Call, rows: Rows) -> set[Place]:
-    """Select the rows that grant rights. Undoing the password of a rebuild grants none."""
-    found = {
+    """Return the part and key of each row that would grant rights if it were stored.
+
+    Undoing the password that a rebuild gave oneadmin grants none.
+    """
+    places = {
         (part, key)
         for (part, key), row in rows.items()
         if differences.meaning(part, part.table.read(call.reader, key), row).grants
     }
     place = rebuilds.ADMIN_PLACE
-    if place in found and (admin := rebuilds.shared_admin(call.reader)):
+    if place in places and (admin := rebuilds.shared_admin(call.reader)):
         if not differences.meaning(place[0], admin, rows[place]).grants:
-            found.remove(place)
-    return found
+            places.remove(place)
+    return places
 
 
 def in_entries(rows: Rows) -> list[Rows]:
-    """Divide rows into at least one entry's worth."""
+    """Split rows into batches that each fit one Raft entry. No rows give one empty batch."""
     entries: list[Rows] = [{}]
     size = 0
     for place, row in rows.items():
@@ -114,16 +135,30 @@ def in_entries(rows: Rows) -> list[Rows]:
 
 
 def surplus_records(call: Call, version: Version) -> list[Record]:
-    """Return the last records, as far as they are in the way of a slave's ``version``."""
-    found = log.newest(call.reader, most=ROWS_EACH, characters=CHARACTERS_EACH)
-    is_same = bool(found) and found[-1].position == version.head
-    return [] if is_same else [it for it in found if it.sequence >= version.head.sequence]
+    """Return the next batch of log records to delete before the log can end at ``version.head``.
+
+    Those are the newest records from its sequence number on, unless the log ends there already.
+    """
+    records = log.newest(call.reader, most=ROWS_EACH, characters=CHARACTERS_EACH)
+    is_same = bool(records) and records[-1].position == version.head
+    return (
+        []
+        if is_same
+        else [record for record in records if record.sequence >= version.head.sequence]
+    )
 
 
 def take(
     call: Call, rows: Rows, version: Version, *, is_last: bool, source: int | None = None
 ) -> None:
-    """Store a slave's rows, and with the last of them its position, if the log has room for it."""
+    """Store a batch of the slave ``source``'s rows with audit records, if the zone is recovering.
+
+    Log records that conflict with ``version`` are deleted in batches. The copy is marked as partial
+    until a call with ``is_last`` finds none left, and stores ``version`` as this zone's.
+
+    Raises:
+        Failure: a local object would pass to another account.
+    """
     if call.membership.recovery is None:
         return
     owners.check(call.reader, rows)
@@ -145,7 +180,15 @@ def take(
 
 
 def finish(call: Call, found: Findings, kept: Rows | None = None) -> None:
-    """Begin an epoch with this zone's rows, and those that are ``kept``."""
+    """End the recovery: store the ``kept`` rows of a rollback, and begin an epoch as the master.
+
+    Members without a zone row get one. If all slaves lag and this is no rollback, oneadmin's row
+    from before a rebuild is restored. Nothing happens if the zone is not recovering, or ``found``
+    is out of date.
+
+    Raises:
+        Failure: the federation's level is too high for this zone, or no epoch can be begun.
+    """
     if call.membership.recovery is None or log.version(call.reader) != found.own:
         return
     if found.epoch.level > membership.supported(call.reader):
@@ -167,51 +210,71 @@ def finish(call: Call, found: Findings, kept: Rows | None = None) -> None:
 
 
 def _missing_zones(call: Call, kept: Rows) -> list[Statement]:
-    """List the members of which only a later copy of this zone knows."""
+    """Return an INSERT of a placeholder zone for each member without a row here or in ``kept``.
+
+    Only a later copy of this zone had such members. One whose placeholder name is taken is skipped.
+    """
     listed = {key[0] for part, key in kept if part.model is Zone}
     zones = [
-        Zone(oid=it.zone_id, name=f"zone-{it.zone_id}")
-        for it in membership.members(call.reader)
-        if it.zone_id not in listed and Zone.load(call.reader, it.zone_id) is None
+        Zone(oid=member.zone_id, name=f"zone-{member.zone_id}")
+        for member in membership.members(call.reader)
+        if member.zone_id not in listed and Zone.load(call.reader, member.zone_id) is None
     ]
-    return [it.insert() for it in zones if objects.named(call.reader, Zone.KIND, it.name) is None]
+    return [
+        zone.insert() for zone in zones if objects.named(call.reader, Zone.KIND, zone.name) is None
+    ]
 
 
 def _survey(call: Call) -> Findings:
+    """Return the findings of the leader's latest survey.
+
+    Raises:
+        Failure: this zone is not an active, recovering master, or has no current findings yet.
+    """
     if call.membership.recovery is None:
         raise action_error("This zone is not a master that waits after a restore")
     activation.require_active(call.reader)
-    found = call.reader.observed.recovery()
-    if not isinstance(found, Findings) or log.version(call.reader) != found.own:
+    findings = call.reader.observed.recovery()
+    if not isinstance(findings, Findings) or log.version(call.reader) != findings.own:
         raise transient("The master is asking its slaves, try again", Code.ACTION)
-    return found
+    return findings
 
 
 def resume(call: Call, roll_back: bool, mark: str) -> int:
-    """Go on as an administrator says, who has seen the differences with this mark."""
-    found = _survey(call)
-    if mark != found.mark:
+    """Handle ``one.federation.resume``: let a waiting master continue, and return its ID.
+
+    With ``roll_back``, the recovery ends now with the backup's accounts. Otherwise this stores the
+    approval to take the slave's rows, without waiting for missing zones.
+
+    Raises:
+        Failure: ``mark`` is not the hash of the current findings, or a rollback is impossible.
+    """
+    findings = _survey(call)
+    if mark != findings.mark:
         raise action_error(
             "Nothing was changed: the differences are not those that were shown. Look again",
             attribute="mark",
         )
     if not roll_back:
-        state = Recovery(approved=mark, without=tuple(sorted(found.missing)))
+        state = Recovery(approved=mark, without=tuple(sorted(findings.missing)))
         with Draft(call) as draft:
             draft.put(attributes.ROWS, replace(call.membership, recovery=state).row())
-    elif (master := found.epoch.master.zone_id) != call.zone_id:
+    elif (master := findings.epoch.master.zone_id) != call.zone_id:
         raise action_error(f"Nothing was changed: zone {master} has been promoted since the backup")
-    elif found.own.is_partial and found.source is not None:
+    elif findings.own.is_partial and findings.source is not None:
         raise action_error(
             "Nothing was changed: this zone has only a part of the backup's accounts. Restore again"
         )
     else:
-        finish(call, found, _of_members(call, found.rows))
+        finish(call, findings, _of_members(call, findings.rows))
     return call.zone_id
 
 
 def _of_members(call: Call, rows: Rows) -> Rows:
-    """Select what a rollback keeps: the zones that have joined since."""
+    """Return the rows that even a rollback takes: member rows, and the members' zone rows.
+
+    So the zones that have joined since the backup stay members.
+    """
     new = {key: row for (part, key), row in rows.items() if part.table is MEMBERS}
     return {
         (part, key): row
@@ -223,33 +286,40 @@ def _of_members(call: Call, rows: Rows) -> Rows:
 
 def report(call: Call) -> str:
     """Describe the survey as XML. Changes that grant rights come first."""
-    found = _survey(call)
-    master = found.epoch.master.zone_id
-    listed = sorted(_differences(call, found), key=lambda it: (not it["alone"], not it["grants"]))
+    findings = _survey(call)
+    master = findings.epoch.master.zone_id
+    listed = sorted(
+        _differences(call, findings), key=lambda change: (not change["alone"], not change["grants"])
+    )
     fields = {
-        "mark": found.mark,
+        "mark": findings.mark,
         "zone_id": call.zone_id,
         "master_id": master,
-        "source_id": -1 if found.source is None else found.source,
-        "partial": int(found.newest.is_partial),
+        "source_id": -1 if findings.source is None else findings.source,
+        "partial": int(findings.newest.is_partial),
         "held": int(bool(call.membership.recovery and call.membership.recovery.is_held)),
         "count": len(listed),
         "new_accounts": sum(
             part.model in (User, Group) and part.table.read(call.reader, key) is None
-            for part, key in found.rows
+            for part, key in findings.rows
         ),
     }
     missing = (
         xml.record("MISSING", {"zone_id": zone, "reason": xml.printable(reason)})
-        for zone, reason in sorted(found.missing.items())
+        for zone, reason in sorted(findings.missing.items())
     )
-    shown = (xml.record("DIFFERENCE", each) for each in listed[:LISTED_MAX])
+    shown = (xml.record("DIFFERENCE", change) for change in listed[:LISTED_MAX])
     return xml.record("DIFFERENCES", fields, "".join((*missing, *shown)))
 
 
-def _differences(call: Call, found: Findings) -> Iterator[dict[str, object]]:
-    kept = _of_members(call, found.rows)
-    for (part, key), row in found.rows.items():
+def _differences(call: Call, findings: Findings) -> Iterator[dict[str, object]]:
+    """Yield the report's fields for each differing row, except ID counters.
+
+    They describe the effects of taking the row and of rolling it back, and whether it grants
+    rights.
+    """
+    kept = _of_members(call, findings.rows)
+    for (part, key), row in findings.rows.items():
         own = part.table.read(call.reader, key)
         if part.table is not counters.ROWS and (either := row or own):
             taken = differences.meaning(part, own, row)
@@ -259,5 +329,5 @@ def _differences(call: Call, found: Findings) -> Iterator[dict[str, object]]:
                 "taken": xml.printable(taken.text),
                 "rolled_back": "kept" if (part, key) in kept else xml.printable(undone.text),
                 "grants": int(taken.grants),
-                "alone": int((part, key) in found.alone),
+                "alone": int((part, key) in findings.alone),
             }

@@ -1,7 +1,8 @@
 """Gives a user or group of a joining zone the ID and name that it has in the master.
 
-Its objects, quotas and usage follow in batches. That ends before the first snapshot begins, so the
-master's account with the former ID never owns them.
+This is a *move*. The account's objects, quotas and usage are rewritten in batches. That ends before
+the zone copies the master's accounts, so the master's account with the former ID never owns them.
+*Local* objects and tables are those that the federation does not share.
 """
 
 # ruff: noqa: S608  # names of tables and columns are constants
@@ -37,7 +38,7 @@ from oned.resources.vms.model import Vm
 
 ROWS_MAX = 64
 CHARACTERS_MAX = 256 * 1024
-"""One log entry rewrites no more, unless a single row is larger."""
+"""The limits for one Raft entry. Only its last row may exceed the limit on characters."""
 
 COLUMNS: dict[type[PoolObject], tuple[str, ...]] = {
     User: ("uid", "user_oid"),
@@ -55,12 +56,13 @@ _PATHS = {tag: BodyPath(None, tag) for tag in ("ID", "UID", "UNAME", "GID", "GNA
 
 
 class Move(Struct, frozen=True, kw_only=True):
-    """An account's way to its ID and name in the master.
+    """The progress of changing one account's ID and name.
 
     Attributes:
-        source: its ID in this zone; None until the move begins. Until then it may be moved aside.
-        place: the number of the tables that are done.
-        after: the last object that is done in the next one.
+        source: its former ID in this zone. None until the move begins, because the account may
+            first get a temporary ID.
+        place: the number of tables that are done.
+        after: the ID of the last object that is done in the next table.
     """
 
     is_user: bool
@@ -86,7 +88,8 @@ def _local_models() -> list[type[PoolObject]]:
 
 def owners_of_objects(reader: Reader, model: type[User | Group]) -> dict[int, str]:
     """Return the IDs that own local objects and have no account, each with its former name."""
-    (column, name_in), found = _IN_OBJECTS[model], {}
+    column, name_in = _IN_OBJECTS[model]
+    names = {}
     for pool in _local_models():
         table = pool.KIND.table
         sql = (
@@ -94,28 +97,36 @@ def owners_of_objects(reader: Reader, model: type[User | Group]) -> dict[int, st
             f" (SELECT oid FROM {model.KIND.table}) GROUP BY {column}"
         )
         for owner, oid in reader.rows(*rows.loose(table, sql)()):
-            found[int(owner or 0)] = getattr(pool.load(reader, int(oid or 0)), name_in)
-    return found
+            names[int(owner or 0)] = getattr(pool.load(reader, int(oid or 0)), name_in)
+    return names
 
 
 def begin(draft: Draft, move: Move) -> Move | None:
-    """Move the account's own row; the new ID must be free. None if there is nothing to do."""
+    """Give the account's own row its new ID, which must be free, and its new name if that is free.
+
+    If the ID changes, the account's ACL rules are deleted, and earlier audit records are hidden
+    from tenants.
+
+    Returns:
+        The move with ``source`` set, or None if the account is gone or needs no change.
+    """
     call = draft.call
     kind = move.model.KIND
     source = objects.named(call.reader, kind, move.name)
     if source is None or (source, move.name) == (move.new_id, move.new_name):
         return None
-    found = call.load(move.model, source)
-    found.oid = move.new_id
-    # Otherwise the snapshot brings the name, after the account that has it here got another.
+    account = call.load(move.model, source)
+    account.oid = move.new_id
+    # If the name is taken, the snapshot sets it later, once its holder has been renamed.
     if objects.named(call.reader, kind, move.new_name) is None:
-        found.name = move.new_name
+        account.name = move.new_name
     table: Any = kind.rows
     draft.delete(table, source)
-    draft.put(table, found.row())
+    draft.put(table, account.row())
     if source != move.new_id:
         records.hide_from_tenants(draft)
-        for rule in call.rules.rules:  # They would count for the master's account, for a moment.
+        # The rules would briefly apply to the master's account with this ID.
+        for rule in call.rules.rules:
             if rule.names(kind.type, source):
                 draft.delete(rules.ROWS, rule.oid)
     return replace(move, source=source)
@@ -135,20 +146,27 @@ def advance(draft: Draft, move: Move) -> Move | None:
 
 
 def _places(move: Move) -> list[_Place]:
-    """Members come before objects, which they create with their group. Quotas come early too."""
-    found: list[_Place] = [] if move.is_user else [_members]
+    """Return the steps of a move in order. Each is a function that rewrites one table.
+
+    A group's members come before its objects, because they create new objects in their group.
+    Quotas come early too.
+    """
+    steps: list[_Place] = [] if move.is_user else [_members]
     if move.source != move.new_id:
-        found.append(partial(_rows, USAGE, "owner_id"))
-        found += [
+        steps.append(partial(_rows, USAGE, "owner_id"))
+        steps += [
             partial(_rows, table, column)
-            for _, table in sorted(DECLARED.items(), key=lambda it: (it[0] in _WITH_OWNER, it[0]))
+            for _, table in sorted(
+                DECLARED.items(), key=lambda item: (item[0] in _WITH_OWNER, item[0])
+            )
             for column in COLUMNS[move.model]
             if column in table.columns and not table.shared
         ]
-    return [*found, *(partial(_objects, each) for each in _local_models())]
+    return [*steps, *(partial(_objects, model) for model in _local_models())]
 
 
 def _members(draft: Draft, move: Move) -> Iterator[tuple[int, int]]:
+    """Update a group's users to its new ID and name. Yield each user's body length and ID."""
     reader = draft.call.reader
     assert move.source is not None
     for row in REFERENCES.find(reader, relation=_MEMBERS, owner_id=move.source):
@@ -163,6 +181,10 @@ def _members(draft: Draft, move: Move) -> Iterator[tuple[int, int]]:
 
 
 def _rows(table: Table[Any], column: str, draft: Draft, move: Move) -> Iterator[tuple[int, int]]:
+    """Rewrite up to ``ROWS_MAX`` rows whose ``column`` has the old ID. Yield each size, and -1.
+
+    No cursor is needed, because a rewritten row no longer matches.
+    """
     holder = f" AND holder = '{_QUOTAS[move.model]}'" if table is USAGE else ""
     sql = f"SELECT {', '.join(table.columns)} FROM {table.name} WHERE {column} = ?{holder} LIMIT ?"
     for row in draft.call.reader.rows(*rows.search(table.name, sql)(move.source, ROWS_MAX)):
@@ -177,28 +199,37 @@ def _rows(table: Table[Any], column: str, draft: Draft, move: Move) -> Iterator[
         new: Row = tuple(values.values())
         draft.delete(table, *row[: len(table.key)])
         draft.put(table, table.row(*new))
-        yield sum(len(str(each)) for each in new), -1
+        yield sum(len(str(value)) for value in new), -1
 
 
 def _with(body: object, name: str, value: object) -> str:
+    """Return the XML ``body`` with the element ``name`` set to ``value``.
+
+    An empty body stays so.
+    """
     tag = name.upper()
     text = str(body)
     return text and _PATHS[tag].replace(text, f"<{tag}>{xml.escape(str(value))}</{tag}>")
 
 
 def _objects(model: type[PoolObject], draft: Draft, move: Move) -> Iterator[tuple[int, int]]:
-    (column, name_in), table = _IN_OBJECTS[move.model], model.KIND.table
+    """Set the new ID and name in the account's next ``ROWS_MAX`` objects of a pool.
+
+    Yields the body length and ID of each object.
+    """
+    column, name_in = _IN_OBJECTS[move.model]
+    table = model.KIND.table
     sql = f"SELECT oid FROM {table} WHERE {column} = ? AND oid > ? ORDER BY oid LIMIT ?"
     owned = rows.search(table, sql)(move.source, move.after, ROWS_MAX)
     for (oid,) in draft.call.reader.rows(*owned):
-        found: Any = draft.edit(model, int(oid or 0))
-        setattr(found, column, move.new_id)
-        setattr(found, name_in, move.new_name)
+        pool_object: Any = draft.edit(model, int(oid or 0))
+        setattr(pool_object, column, move.new_id)
+        setattr(pool_object, name_in, move.new_name)
         if not move.is_user:
-            if getattr(found, "egid", None) == move.source:
-                found.egid = move.new_id
-        elif found.lock and found.lock.owner == move.source:
-            found.lock = dataclasses.replace(found.lock, owner=move.new_id)
-        if move.is_user and model is Vm and found.spec.get("CREATED_BY") == str(move.source):
-            found.spec.set("CREATED_BY", str(move.new_id))  # The signer of its OneGate token.
-        yield len(found.body()), found.oid
+            if getattr(pool_object, "egid", None) == move.source:
+                pool_object.egid = move.new_id
+        elif pool_object.lock and pool_object.lock.owner == move.source:
+            pool_object.lock = dataclasses.replace(pool_object.lock, owner=move.new_id)
+        if move.is_user and model is Vm and pool_object.spec.get("CREATED_BY") == str(move.source):
+            pool_object.spec.set("CREATED_BY", str(move.new_id))  # The signer of its OneGate token.
+        yield len(pool_object.body()), pool_object.oid

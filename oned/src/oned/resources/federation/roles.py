@@ -1,4 +1,8 @@
-"""Becoming a master, inviting, leaving and expelling. These decisions check no rights."""
+"""Founds a federation, invites and expels zones, and leaves a federation.
+
+An *epoch* is a period in which one zone is the master. These functions do not check the caller's
+rights.
+"""
 
 from __future__ import annotations
 
@@ -39,11 +43,11 @@ INVITATIONS_MAX = 64
 ADDRESSES_MAX = 16
 
 SILENCE_SECONDS = 6.0
-"""A slave that runs and reaches its master pulls more often."""
+"""A slave is out of contact after this long without a pull. A healthy one pulls more often."""
 
 
 def _begin(draft: Draft, credentials: Credentials, addresses: Sequence[str]) -> None:
-    """Commit ``draft`` with the first epoch."""
+    """Make this zone the master and only member of a new federation, and commit ``draft``."""
     call = draft.call
     require_ready(call)
     level = membership.supported(call.reader)
@@ -61,12 +65,19 @@ def _begin(draft: Draft, credentials: Credentials, addresses: Sequence[str]) -> 
 
 
 def store(draft: Draft, new: Membership) -> None:
+    """Put the zone's membership, and the check value of its ``one_key``, into ``draft``.
+
+    The call is marked so that the federation's log gets no record of it.
+    """
     draft.call.replicates = True
     draft.put(attributes.ROWS, new.row())
     draft.put(attributes.ROWS, sealing.key_mark(sealing.zones_key(draft.call)))
 
 
 def require_ready(call: Call) -> None:
+    """Raise ``Failure`` unless the zone supports federation, is active, and runs no data
+    migration.
+    """
     call.require(membership.LEVEL, "Federation")
     activation.require_active(call.reader)
     if unfinished := PROGRESS.find(call.reader, limit=1):
@@ -76,6 +87,7 @@ def require_ready(call: Call) -> None:
 
 
 def require_master(call: Call) -> Epoch:
+    """Return the current epoch. Raise ``Failure`` unless this zone is the master."""
     if (epoch := call.membership.epoch) is None:
         raise action_error("This zone is in no federation")
     if call.membership.is_slave:
@@ -84,7 +96,7 @@ def require_master(call: Call) -> Epoch:
 
 
 def joined_addresses(addresses: Sequence[str]) -> str:
-    """Check a zone's addresses, and return them as they are stored."""
+    """Join a zone's ``host:port`` addresses with spaces. Raise ``Failure`` if they are invalid."""
     if not 0 < len(addresses) <= ADDRESSES_MAX:
         raise action_error(f"A zone has 1 to {ADDRESSES_MAX} addresses")
     for address in addresses:
@@ -96,6 +108,7 @@ def joined_addresses(addresses: Sequence[str]) -> str:
 
 
 def hashed(secret: str) -> str:
+    """Return the SHA-256 of ``secret`` in hexadecimal."""
     return hashlib.sha256(secret.encode(errors="replace")).hexdigest()
 
 
@@ -107,7 +120,7 @@ def invite(
     *,
     first: tuple[Credentials, Sequence[str]] | None = None,
 ) -> None:
-    """Let one zone join under ``name``. An earlier invitation for that name becomes invalid.
+    """Store an invitation for one zone to join as ``name``, replacing any earlier one for it.
 
     Args:
         call: on the master.
@@ -143,17 +156,23 @@ def invite(
 
 
 def is_in_contact(call: Call, zone_id: int | None) -> bool:
-    """Whether that is this zone, or a slave that has just pulled.
+    """Return True if ``zone_id`` is this zone, or a slave that pulled within ``SILENCE_SECONDS``.
 
-    Only this leader knows. It guards against mistakes: no other decision may rest on it.
+    The times are only in this leader's memory. Use the result only to guard against an
+    administrator's mistakes.
     """
     slaves = (call.reader.observed.federation() or {}).get("slaves", ())
-    seconds = next((it["contact_seconds_ago"] for it in slaves if it["zone_id"] == zone_id), None)
+    seconds = next(
+        (slave["contact_seconds_ago"] for slave in slaves if slave["zone_id"] == zone_id), None
+    )
     return zone_id == call.zone_id or (seconds is not None and seconds < SILENCE_SECONDS)
 
 
 def require_vacant(call: Call, zone_id: int | None, name: str) -> None:
-    """Refuse to give away a working zone's place. A silent one may have lost its admission."""
+    """Raise ``Failure`` if ``zone_id`` is this zone, or a slave that is in contact with it.
+
+    A silent zone may be replaced, because it may have lost its admission.
+    """
     if is_in_contact(call, zone_id):
         raise action_error(
             f"Zone {zone_id} is called {name}, and is in the federation. Choose another name, or"
@@ -162,6 +181,7 @@ def require_vacant(call: Call, zone_id: int | None, name: str) -> None:
 
 
 def forget_members(draft: Draft) -> None:
+    """Delete all member rows and invitations in ``draft``."""
     for member in MEMBERS.find(draft.call.reader):
         draft.delete(MEMBERS, member.zone_id)
     for invitation in INVITATIONS.find(draft.call.reader):
@@ -169,10 +189,20 @@ def forget_members(draft: Draft) -> None:
 
 
 def leave(call: Call) -> None:
-    """Stand alone, with the same ID and a copy of the shared objects. This needs no other zone."""
+    """Make this zone standalone, with the same ID and its copy of the shared objects.
+
+    No other zone is contacted. The zone's state is recorded for a later join, and a slave moves its
+    ID counters to a block of its own.
+
+    Raises:
+        Failure: the zone is in no federation, is a master with slaves, or is still renumbering an
+            account.
+    """
     own = call.membership
     if own.role is Role.MASTER:
-        others = [it.zone_id for it in membership.members(call.reader) if it.zone_id != own.zone_id]
+        others = [
+            zone.zone_id for zone in membership.members(call.reader) if zone.zone_id != own.zone_id
+        ]
         if others:
             raise action_error(
                 f"The master cannot leave zones {', '.join(map(str, others))} behind. Promote one"
@@ -206,7 +236,7 @@ def leave(call: Call) -> None:
 
 
 def forget_master(call: Call) -> None:
-    """Stop telling the former master that this zone has left."""
+    """Clear ``Membership.left``, so that the zone stops telling its former master that it left."""
     if call.membership.left:
         call.replicates = True
         with Draft(call) as draft:
@@ -214,7 +244,11 @@ def forget_master(call: Call) -> None:
 
 
 def expel(call: Call, zone_id: int) -> None:
-    """Stop trusting a zone's certificate. Its row in the list of zones stays."""
+    """In the master: revoke a member's certificate. Its row in the zone pool stays.
+
+    Raises:
+        Failure: this zone is not the master, or ``zone_id`` is not another member.
+    """
     require_master(call)
     if zone_id == call.zone_id:
         raise action_error("The master cannot expel itself")
@@ -226,7 +260,10 @@ def expel(call: Call, zone_id: int) -> None:
 
 
 def note_addresses(call: Call, zone_id: int, addresses: Sequence[str]) -> None:
-    """Store where a member zone is reached now."""
+    """In the master: validate a member's addresses, and store them if they have changed.
+
+    Nothing is stored while the master may not write shared rows.
+    """
     require_master(call)
     member = MEMBERS.get(call.reader, zone_id)
     joined = joined_addresses(addresses)

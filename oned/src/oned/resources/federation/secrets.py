@@ -24,7 +24,7 @@ _SEALED = re.compile(r"[A-Za-z0-9+/]{22,}={0,2}")
 
 
 def in_rows(call: Call, rows: Iterable[tuple[Part, Row]]) -> Secrets:
-    """Decrypt the encrypted attributes of shared objects.
+    """Map each encrypted attribute value in these shared rows to its clear text.
 
     Raises:
         Failure: there are some, and this server does not have the zone's key.
@@ -39,18 +39,26 @@ def in_rows(call: Call, rows: Iterable[tuple[Part, Row]]) -> Secrets:
 
 
 def in_texts(call: Call, texts: Iterable[str]) -> Secrets:
-    """Decrypt the values that a client sends back as it was shown them."""
+    """Map each encrypted attribute value in a forwarded call's texts to its clear text.
+
+    A client may send such values back as they were shown. More than ``SENT_BACK_MAX`` raise
+    ``Failure``.
+    """
     if len(values := _named_in(call, texts)) > SENT_BACK_MAX:
         raise internal_error(f"A template has {SENT_BACK_MAX} encrypted attributes at most")
     return _opened(call, values)
 
 
 def in_events(call: Call, records: Iterable[Record]) -> Secrets:
-    """Decrypt the values that records carry for hooks, such as those of a deleted object."""
+    """Map each encrypted value in the records' hook events to its clear text.
+
+    An event may contain an object that the rows lack, such as a deleted one.
+    """
     return _opened(call, _named_in(call, [it.event for it in records if it.event]))
 
 
 def _named_in(call: Call, texts: Iterable[str]) -> list[str]:
+    """Return the encrypted-looking values of secret attributes in template or XML texts."""
     kinds = [part.model.KIND for part in PARTS if part.model]
     paths = [path for kind in kinds for path in sealing.encrypted_paths(call, kind)]
     names = "|".join(re.escape(path.rpartition("/")[2]) for path in paths)
@@ -59,6 +67,11 @@ def _named_in(call: Call, texts: Iterable[str]) -> list[str]:
 
 
 def _opened(call: Call, values: list[str]) -> Secrets:
+    """Map each value that the zone's key can decrypt to its clear text.
+
+    Raises:
+        Failure: there are values, and this server lacks the zone's key.
+    """
     if not values:
         return {}
     cipher = sealing.zones_key(call)
@@ -73,4 +86,4 @@ def resealing(call: Call, secrets: Secrets) -> Callable[[str], str]:
         return lambda text: text
     cipher = sealing.zones_key(call)
     own = {value: cipher.seal(clear) for value, clear in secrets.items()}
-    return lambda text: _SEALED.sub(lambda found: own.get(found[0], found[0]), text)
+    return lambda text: _SEALED.sub(lambda match: own.get(match[0], match[0]), text)

@@ -1,4 +1,8 @@
-"""What a zone reads for another: records, the pages of a snapshot, and its users' identity."""
+"""Answers other zones' requests for log records and snapshots, and checks forwarded callers.
+
+A slave *pulls* the records after its *cursor*. A *snapshot* is a copy of all shared rows in pages,
+and a ``Scan`` is a position in it. A ``Part`` is a shared table, or the shared subset of one.
+"""
 
 from __future__ import annotations
 
@@ -26,14 +30,15 @@ from oned.resources.federation.shared import PARTS, Part
 RECORDS_MAX = 128
 PAGE_ROWS = 512
 CHARACTERS = 256 * 1024
-"""A batch has so much in records, and as much in pages, unless a single one is larger."""
+"""The size limit of a batch's records, and again of its pages. One record or row may exceed it."""
 
 
 def batch(call: Call, asked: Pull) -> Batch | UnknownCursor:
-    """Answer a pull. If it asks for pages, no shared change may be in flight.
+    """Return the records and pages for a pull, or ``UnknownCursor`` if the log cannot continue it.
 
-    Pages come only with all records up to the last. So the rows that a slave has scanned are always
-    the master's as of its cursor, however long the snapshot takes.
+    If the pull asks for pages, no shared change may be in flight. Pages are sent only with all
+    records up to the last. So the rows that a slave has scanned are always the master's as of its
+    cursor, however long the snapshot takes.
     """
     reader = call.reader
     epoch = call.membership.epoch
@@ -49,10 +54,10 @@ def batch(call: Call, asked: Pull) -> Batch | UnknownCursor:
     if records is None:
         return UnknownCursor(epoch=epoch, branch=branch)
     sent = [
-        (part, each.row)
+        (part, change.row)
         for record in records
-        for each in record.rows
-        if each.row and (part := shared.part_of(each.table, each.key[0]))
+        for change in record.rows
+        if change.row and (part := shared.part_of(change.table, change.key[0]))
     ]
     pages = []
     if asked.scan and (records[-1].position if records else asked.cursor) == head:
@@ -69,7 +74,7 @@ def batch(call: Call, asked: Pull) -> Batch | UnknownCursor:
 
 
 def surveyed(call: Call, asked: Survey) -> Surveyed:
-    """On a slave: answer a recovering master."""
+    """In a slave: return its version, expulsions and any requested pages to a recovering master."""
     reader = call.reader
     own = call.membership
     assert own.epoch is not None
@@ -86,11 +91,17 @@ def surveyed(call: Call, asked: Survey) -> Surveyed:
 
 
 def _rows(scan: Scan, pages: list[Page]) -> list[tuple[Part, Row]]:
+    """Return each row of the pages that begin at ``scan``, paired with its part."""
     parts = PARTS[scan.part :]
     return [(part, row) for part, page in zip(parts, pages, strict=False) for row in page.rows]
 
 
 def _pages(reader: Reader, scan: Scan) -> list[Page]:
+    """Read the next pages from ``scan`` on, one for each part, until the size limits are reached.
+
+    Raises:
+        Failure: ``scan`` is invalid.
+    """
     if not 0 <= scan.part < len(PARTS) or (
         scan.after and not PARTS[scan.part].fits(scan.after, len(PARTS[scan.part].table.key))
     ):
@@ -105,8 +116,8 @@ def _pages(reader: Reader, scan: Scan) -> list[Page]:
         while count < min(len(sizes), rows_left) and room > 0:
             room -= sizes[count]
             count += 1
-        found = part.select(reader, ", ".join(part.table.columns), after, count)
-        page = tuple(row for each in found if (row := shared.without_local(part, each)))
+        stored_rows = part.select(reader, ", ".join(part.table.columns), after, count)
+        page = tuple(row for stored in stored_rows if (row := shared.without_local(part, stored)))
         pages.append(Page(page, is_last=count == len(sizes)))
         after = ()
         rows_left = rows_left - count
@@ -116,8 +127,9 @@ def _pages(reader: Reader, scan: Scan) -> list[Page]:
 
 
 def _sizes(reader: Reader, part: Part, after: Row, limit: int) -> list[int]:
+    """Return the body size in bytes, or 0, of up to ``limit`` rows after the key ``after``."""
     size = "length(CAST(body AS BLOB))" if "body" in part.table.columns else "0"
-    return [int(found or 0) for (found,) in part.select(reader, size, after, limit)]
+    return [int(length or 0) for (length,) in part.select(reader, size, after, limit)]
 
 
 def caller_now(reader: Reader, sent: Caller, zone_id: int) -> Caller:

@@ -12,18 +12,22 @@ from oned.model.zones import LOCAL_ZONE, Zone
 
 
 def addresses(call: Call) -> tuple[str, ...]:
-    """Where other zones reach this one: as configured, or else at the hosts of its servers."""
+    """Return each ``host:port`` at which other zones reach this one.
+
+    Unless they are configured, they use the hosts of the zone's servers, or else of its ENDPOINT.
+    """
     settings = call.config.federation
     zone = call.view(Zone, call.zone_id)
     if settings.addresses:
         return settings.addresses
     urls = [server["ENDPOINT"] for server in zone.servers.values()]
     hosts = filter(is_host, map(_host, urls or [zone.template.get("ENDPOINT")]))
-    found = (f"[{host}]" if ":" in host else host for host in dict.fromkeys(hosts))
-    return tuple(f"{host}:{settings.port}" for host in found)[: HostPorts.MOST]
+    bracketed = (f"[{host}]" if ":" in host else host for host in dict.fromkeys(hosts))
+    return tuple(f"{host}:{settings.port}" for host in bracketed)[: HostPorts.MOST]
 
 
 def _host(url: str) -> str:
+    """Return a URL's host name, or "" if it has none or is invalid."""
     try:
         return urlsplit(url).hostname or ""
     except ValueError:

@@ -1,7 +1,9 @@
-"""Settles the accounts of a zone that has just joined, before its first snapshot.
+"""In a zone that has just joined: aligns the IDs and names of its own accounts with the master.
 
-The zone offers them to the master in batches, and moves each to the ID and name that it is told.
-The plan is stored, so the next leader, or a restored backup, goes on with it.
+The *plan* lists the users and groups that the zone has yet to *offer* to the master, in batches.
+The master answers with an ID and name for each, and the zone queues a *move* that renumbers the
+account and its objects. All this ends before the zone copies its first snapshot. The plan and the
+moves are stored, so the next leader, or a restored backup, continues with them.
 """
 
 from __future__ import annotations
@@ -54,15 +56,18 @@ class Plan(Struct, frozen=True, kw_only=True):
 
 
 def _plan(reader: Reader) -> Plan | None:
+    """Read the stored plan. Return None if there is none."""
     stored = attributes.read(reader, _PLAN)
     return msgspec.json.decode(stored, type=Plan) if stored else None
 
 
 def moves(call: Call) -> list[Move]:
+    """Return the stored queue of unfinished moves."""
     return msgspec.json.decode(attributes.read(call.reader, _MOVES) or "[]", type=list[Move])
 
 
 def _put(draft: Draft, name: str, value: object) -> None:
+    """Store ``value`` as JSON in the system attribute ``name``, or delete that if it is empty."""
     if value:
         draft.put(attributes.ROWS, attributes.Attribute(name, msgspec.json.encode(value).decode()))
     else:
@@ -70,7 +75,10 @@ def _put(draft: Draft, name: str, value: object) -> None:
 
 
 def require_rest(call: Call) -> None:
-    """Refuse to change the zone's role while an account is parted from some of its objects."""
+    """Raise a transient ``Failure`` if a move has begun and is not finished.
+
+    The zone's role must not change while some of an account's objects still have its old ID.
+    """
     if any(it.source is not None for it in moves(call)):
         raise transient(
             "The last join is still moving an account's objects, try again", Code.ACTION
@@ -78,14 +86,14 @@ def require_rest(call: Call) -> None:
 
 
 def replace_plan(draft: Draft, plan: Plan | None) -> None:
-    """Store a plan, and drop what is left of an earlier one."""
+    """Replace or delete the stored plan, and clear the queued moves. Refuse if a move has begun."""
     require_rest(draft.call)
     _put(draft, _PLAN, plan if plan and plan.pending else None)
     _put(draft, _MOVES, None)
 
 
 def next_offer(call: Call) -> Adopt | None:
-    """Return the request for the next accounts; None if all are settled."""
+    """Build the request that offers the plan's next accounts. Return None if none are left."""
     plan = _plan(call.reader)
     epoch = call.membership.epoch
     if plan is None or epoch is None:
@@ -93,21 +101,23 @@ def next_offer(call: Call) -> Adopt | None:
     candidates = list[Candidate]()
     sent = []
     room = CHARACTERS_MAX
-    for it in plan.pending[:CANDIDATES_MAX]:
-        if room <= 0 or it.is_user != plan.pending[0].is_user:
+    for pending in plan.pending[:CANDIDATES_MAX]:
+        if room <= 0 or pending.is_user != plan.pending[0].is_user:
             break
-        candidate = Candidate(it.is_user, it.oid, it.name, it.mark, it.fate)
-        model = User if it.is_user else Group
-        oid = None if it.is_deleted else objects.named(call.reader, model.KIND, it.name)
+        candidate = Candidate(
+            pending.is_user, pending.oid, pending.name, pending.mark, pending.fate
+        )
+        model = User if pending.is_user else Group
+        oid = None if pending.is_deleted else objects.named(call.reader, model.KIND, pending.name)
         if oid is not None:
-            found = call.load(model, oid)
-            if isinstance(found, User):
-                denials.add_to(call.reader, found).tokens = []
-                if it.fate is Fate.AMEND:
-                    found.groups &= set(plan.new_groups)
-            candidate = replace(candidate, body=found.body())
+            account = call.load(model, oid)
+            if isinstance(account, User):
+                denials.add_to(call.reader, account).tokens = []
+                if pending.fate is Fate.AMEND:
+                    account.groups &= set(plan.new_groups)
+            candidate = replace(candidate, body=account.body())
             part = shared.part_of(model.KIND.table, None)
-            sent += [(part, found.row())] if part else []
+            sent += [(part, account.row())] if part else []
         candidates.append(candidate)
         room -= len(candidate.body)
     users, groups = map(max, zip(owners.highest(call.reader), plan.last_ids, strict=True))
@@ -120,32 +130,47 @@ def next_offer(call: Call) -> Adopt | None:
 
 
 def note_places(call: Call, asked: Adopt, answer: Adopted) -> None:
-    """Store the master's answer as moves."""
+    """Queue moves to the IDs and names in ``answer``, and remove those accounts from the plan.
+
+    This is idempotent. Raises ``Failure`` if the answer has the wrong number of accounts.
+    """
     plan = _plan(call.reader)
     count = len(asked.candidates)
-    offered = [(it.is_user, it.oid, it.name) for it in asked.candidates]
-    if plan is None or offered != [(it.is_user, it.oid, it.name) for it in plan.pending[:count]]:
+    offered = [(candidate.is_user, candidate.oid, candidate.name) for candidate in asked.candidates]
+    if plan is None or offered != [
+        (pending.is_user, pending.oid, pending.name) for pending in plan.pending[:count]
+    ]:
         return  # It was stored already.
     if len(answer.places) != count:
         raise internal_error("the master's reply does not answer the offer of accounts")
-    new = moves(call)
+    queue = moves(call)
     groups = list(plan.new_groups)
-    for it, (oid, name) in zip(plan.pending, answer.places, strict=False):
-        source = it.oid if it.is_deleted else None
-        if source is not None or it.fate is not Fate.AMEND:
-            new.append(
-                Move(is_user=it.is_user, name=it.name, new_id=oid, new_name=name, source=source)
+    for account, (oid, name) in zip(plan.pending, answer.places, strict=False):
+        source = account.oid if account.is_deleted else None
+        if source is not None or account.fate is not Fate.AMEND:
+            queue.append(
+                Move(
+                    is_user=account.is_user,
+                    name=account.name,
+                    new_id=oid,
+                    new_name=name,
+                    source=source,
+                )
             )
-        if not it.is_user and it.fate is Fate.ADOPT:
+        if not account.is_user and account.fate is Fate.ADOPT:
             groups.append(oid)
     rest = replace(plan, pending=plan.pending[count:], new_groups=tuple(groups))
     with Draft(call) as draft:
         _put(draft, _PLAN, rest if rest.pending else None)
-        _put(draft, _MOVES, new)
+        _put(draft, _MOVES, queue)
 
 
 def move(call: Call) -> None:
-    """Decide the next batch of the moves. This needs no master."""
+    """Rewrite the next batch of rows for the first queued move, and store the remaining queue.
+
+    If another account has the new ID, that account first moves to a temporary one. The master is
+    not needed.
+    """
     call.replicates = True
     queue = moves(call)
     draft = Draft(call)
@@ -154,9 +179,9 @@ def move(call: Call) -> None:
         assert first is not None
         if first.source is None:
             holder = call.peek(first.model, first.new_id)
-            if holder and holder.name != first.name:  # Its own turn is still to come.
-                aside = max(owners.highest(call.reader)[not first.is_user], first.new_id) + 1
-                first = replace(first, name=holder.name, new_id=aside, new_name=holder.name)
+            if holder and holder.name != first.name:  # The holder gets its final ID later.
+                temporary_id = max(owners.highest(call.reader)[not first.is_user], first.new_id) + 1
+                first = replace(first, name=holder.name, new_id=temporary_id, new_name=holder.name)
                 queue.insert(0, first)
             first = renumbering.begin(draft, first)
         if first is None:

@@ -1,4 +1,8 @@
-"""Lists the rows that a federation shares, and finds those that a change writes."""
+"""Defines which rows a federation shares, and adds their changes to the federation's log.
+
+A *part* is a shared table, or the shared subset of one. All other rows are *local*. Only the master
+zone may change shared rows.
+"""
 
 # ruff: noqa: S608  # names of tables and columns are constants
 
@@ -36,7 +40,7 @@ from oned.resources.federation import keys
 from oned.resources.markets.model import App, Marketplace
 
 RECORD_MAX = 6 * 2**20
-"""Bytes of a record's rows. A slave stores them twice in one log entry."""
+"""The most bytes in a record's rows. A slave stores them twice in one Raft entry."""
 
 
 @dataclass(frozen=True)
@@ -55,6 +59,7 @@ class Part:
 
     @cached_property
     def _types(self) -> tuple[type, ...]:
+        """The Python type of each column."""
         if isinstance(self.table, Table):
             return tuple(get_type_hints(self.table.row).values())
         texts = ("name", "body", "tablename")
@@ -81,6 +86,7 @@ class Part:
 
 
 def _pool(model: type[PoolObject]) -> Iterator[Part]:
+    """Yield the parts of a shared pool: its table, and the reference rows of each relation."""
     kind: Kind = model.KIND
     yield Part(kind.rows, model=model, unique=("name", "uid") if kind.per_owner else ("name",))
     yield from (Part(REFERENCES, relation) for relation in kind.relations)
@@ -118,11 +124,12 @@ def part_of(table: str, first: Value) -> Part | None:
 
 
 def part_written(statement: Statement) -> Part | None:
-    found = subject(statement.sql)
-    assert found is not None, statement.sql
-    if found.table not in _BY_TABLE:
+    """Return the part that a statement writes to, or None if it writes a local row."""
+    target = subject(statement.sql)
+    assert target is not None, statement.sql
+    if target.table not in _BY_TABLE:
         return None
-    return part_of(found.table, statement.parameters[found.parameter])
+    return part_of(target.table, statement.parameters[target.parameter])
 
 
 def is_repaired_by(fix: repairs.Fix) -> bool:
@@ -139,7 +146,7 @@ def is_repaired_by(fix: repairs.Fix) -> bool:
 
 
 def without_local(part: Part, row: Row | None) -> Row | None:
-    """Leave out a zone's servers and STATE, which only that zone knows."""
+    """Return a zone's row with its local servers and STATE reset. Other rows are returned as is."""
     if row is None or part.model is not Zone:
         return row
     zone = Zone.parse(str(row[2]))
@@ -165,8 +172,8 @@ def written(reader: Reader, statements: Iterable[Statement]) -> list[SharedRow]:
             after[part, key] = row
         else:
             assert isinstance(table, Table)
-            found = table.find(reader, limit=None, **dict(zip(table.key, key, strict=False)))
-            after |= {(part, tuple(each[: len(table.key)])): None for each in found}
+            deleted_rows = table.find(reader, limit=None, **dict(zip(table.key, key, strict=False)))
+            after |= {(part, tuple(deleted[: len(table.key)])): None for deleted in deleted_rows}
     return [
         SharedRow(part.table.name, key, new)
         for (part, key), row in after.items()
@@ -175,6 +182,7 @@ def written(reader: Reader, statements: Iterable[Statement]) -> list[SharedRow]:
 
 
 def recovering(zone_id: int) -> Failure:
+    """Build the transient error for a shared write while the restored master is catching up."""
     return transient(
         f"Nothing was changed: the master, zone {zone_id}, was restored, and has yet to catch up"
         " with its slaves. Run 'onezone federation status' there"
@@ -182,26 +190,30 @@ def recovering(zone_id: int) -> Failure:
 
 
 def record(call: Call, event: str = "") -> list[Statement]:
-    """Return what adds the shared rows of a call's change, and its event, to the federation's log.
+    """Return the statements that log a call's shared changes, and its hook ``event``.
+
+    There are none in a standalone zone, for a call that only replicates, or if there is nothing to
+    log.
 
     Raises:
-        Failure: there are some, and this zone is a slave.
+        Failure: there is something to log, but this zone is a slave, is recovering or was replaced,
+            or the change exceeds ``RECORD_MAX``.
     """
     epoch = call.membership.epoch
     if epoch is None or call.replicates:
         return []
-    found = written(call.reader, call.changes)
-    if not found and (not event or call.membership.is_slave):
+    changed = written(call.reader, call.changes)
+    if not changed and (not event or call.membership.is_slave):
         return []
     keys.require_unreplaced(call)
     if call.membership.is_slave:
         raise action_error(
-            f"Nothing was changed: {found[0].table} is shared by the federation, and only its"
+            f"Nothing was changed: {changed[0].table} is shared by the federation, and only its"
             f" master, zone {epoch.master.zone_id}, can change it"
         )
     if call.membership.recovery:
         raise recovering(call.zone_id)
-    if len(msgspec.json.encode(found)) > RECORD_MAX:
+    if len(msgspec.json.encode(changed)) > RECORD_MAX:
         raise internal_error(
             f"Nothing was changed: a change of shared objects has {RECORD_MAX >> 20} MiB at most"
         )
@@ -212,7 +224,7 @@ def record(call: Call, event: str = "") -> list[Statement]:
         time=call.now,
         uid=call.author.uid,
         method=call.method,
-        rows=tuple(found),
+        rows=tuple(changed),
         event=event or msgspec.UNSET,
     )
     return log.append(call.reader, [log.following(log.head(call.reader), new)])

@@ -1,4 +1,8 @@
-"""What an administrator sees: the zone's role and position, lost writes, and orphaned objects."""
+"""Reports a zone's federation status, lost writes and orphaned objects to administrators.
+
+A *lost write* is a change of shared rows that this zone had and its new master lacks, as after a
+forced promotion. An *orphan* is a local object whose owner or group no longer exists.
+"""
 
 from __future__ import annotations
 
@@ -52,11 +56,13 @@ class Status(Struct, frozen=True, kw_only=True):
 
 
 def sequence(reader: Reader) -> int:
+    """Return the number of the last federation log record; -1 if standalone or the log is empty."""
     head = log.head(reader) if membership.read(reader).epoch else None
     return head.sequence if head else -1
 
 
 def read(reader: Reader, now: int) -> Status:
+    """Return the zone's federation status from its stored rows."""
     own = membership.read(reader)
     if (epoch := own.epoch) is None:
         return Status(role=own.role, zone_id=own.zone_id)
@@ -102,14 +108,28 @@ LOST_WRITES = Table(
 
 
 def report(draft: Draft, branch: Branch, dropped: Sequence[Record], in_common: int) -> None:
-    """Report those of the dropped records that follow the last one in common with the master."""
-    for it in dropped:
+    """Store the ``dropped`` records after the sequence number ``in_common`` as lost writes.
+
+    Records that change only member rows, or no rows, are skipped. One further row covers the lost
+    records that this zone's log no longer has.
+    """
+    for record in dropped:
         # Expulsions and keys are kept beside the rows, and each zone tells its addresses again.
-        if it.sequence > in_common and any(each.table != MEMBERS.name for each in it.rows):
-            objects = [_named(each) for each in it.rows if each.table != "pool_control"]
+        if record.sequence > in_common and any(
+            change.table != MEMBERS.name for change in record.rows
+        ):
+            objects = [_named(change) for change in record.rows if change.table != "pool_control"]
             more = len(objects) - _ROWS_NAMED
             text = ", ".join(objects[:_ROWS_NAMED]) + (f" and {more} more" if more > 0 else "")
-            lost = LostWrite(branch.id, it.sequence, it.epoch, it.time, it.uid, it.method, text)
+            lost = LostWrite(
+                branch.id,
+                record.sequence,
+                record.epoch,
+                record.time,
+                record.uid,
+                record.method,
+                text,
+            )
             draft.put(LOST_WRITES, lost)
     oldest = dropped[0]
     last_unknown = oldest.sequence - bool(oldest.rows)
@@ -119,6 +139,7 @@ def report(draft: Draft, branch: Branch, dropped: Sequence[Record], in_common: i
 
 
 def _named(written: SharedRow) -> str:
+    """Describe a written row by its table and key, with its object's name or "(deleted)"."""
     name = f"{written.table} {'/'.join(map(str, written.key))}"
     if written.row is None:
         return f"{name} (deleted)"
@@ -149,13 +170,15 @@ class Orphan(NamedTuple):
 
 
 def orphans(reader: Reader) -> list[Orphan]:
-    """The first ``LISTED_MAX`` orphans. For a call that only reads."""
-    found: list[Orphan] = []
-    for kind in (MODELS[each].KIND for each in sorted(MODELS) if each not in SHARED):
+    """Return the first ``LISTED_MAX`` orphans. Use this only in a call that does not write."""
+    orphaned: list[Orphan] = []
+    for kind in (
+        MODELS[object_type].KIND for object_type in sorted(MODELS) if object_type not in SHARED
+    ):
         sql = (
             f"SELECT oid, uid, gid FROM {kind.live_rows} AND (uid NOT IN (SELECT oid FROM"  # noqa: S608
             " user_pool) OR gid NOT IN (SELECT oid FROM group_pool)) ORDER BY oid LIMIT ?"
         )
-        listed = reader.rows(sql, (LISTED_MAX - len(found),))
-        found += [Orphan(kind.word, *(int(each or 0) for each in row)) for row in listed]
-    return found
+        listed = reader.rows(sql, (LISTED_MAX - len(orphaned),))
+        orphaned += [Orphan(kind.word, *(int(value or 0) for value in row)) for row in listed]
+    return orphaned

@@ -1,4 +1,7 @@
-"""What the master keeps up to date: the members' rows, and the federation's level."""
+"""In the master: keeps the member rows and the federation's level up to date.
+
+The *level* is the version of the shared rows and messages. It is stored in the current epoch.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,7 @@ from oned.resources.federation import expulsions
 
 
 def leveled(draft: Draft, members: Iterable[MemberZone]) -> Epoch:
-    """Raise the level to what all ``members`` know, and return the epoch.
+    """Raise the level in ``draft`` to the highest that all ``members`` support. Return the epoch.
 
     A master without slaves keeps its level, so that a zone of an older release can still join.
     """
@@ -31,7 +34,10 @@ def leveled(draft: Draft, members: Iterable[MemberZone]) -> Epoch:
 
 
 def keep_up(call: Call, zone_id: int, level: int) -> None:
-    """Store the level that a member knows, and whatever else is due."""
+    """Record pending expulsions and a member's supported level, then raise the federation's if due.
+
+    Nothing happens unless this zone is a master that may write shared rows.
+    """
     if call.membership.epoch is None or not call.membership.writes_shared:
         return
     with Draft(call) as draft:

@@ -1,4 +1,8 @@
-"""On the master: which ID an applicant gets, and its admission. These decisions check no rights."""
+"""In the master: redeems an applicant's token, chooses its zone ID, and stores it as a member.
+
+An *applicant* is a zone that asks to join, and an ``Admission`` is the reply to it. These functions
+do not check the caller's rights: the module ``admission`` checks the password.
+"""
 
 from __future__ import annotations
 
@@ -36,14 +40,17 @@ _FIRST_USERS = (0, 1)
 
 
 def origin(reader: Reader) -> tuple[str, ...]:
-    """Hash the random values of the first users. All zones of a federation have the same."""
+    """Return hashes of the random TOKEN_PASSWORD of oneadmin and serveradmin.
+
+    All zones of a federation have the same, so they show that two zones have a common history.
+    """
     users = (user for oid in _FIRST_USERS if (user := User.load(reader, oid)))
     values = (user.template.get(TOKEN_PASSWORD) for user in users)
     return tuple(hashlib.sha256(f"origin {it}".encode()).hexdigest() for it in values if it)
 
 
 def member_with(call: Call, certificate: str) -> MemberZone | None:
-    """Return the other member that has this certificate."""
+    """Return the member, other than this zone, that has this certificate, or None."""
     others = (it for it in membership.members(call.reader) if it.zone_id != call.zone_id)
     return next((it for it in others if it.certificate == certificate), None)
 
@@ -57,7 +64,15 @@ def admit(call: Call, applicant: Applicant) -> Admission:
 
 
 def prepare(draft: Draft, applicant: Applicant) -> Admission:
-    """Write an admission into ``draft``."""
+    """Validate an applicant, add it as a member in ``draft``, and return the reply to it.
+
+    This deletes its invitation. A former member with the same ID is expelled; otherwise the
+    federation's level may rise. Nothing changes if the applicant is a member already.
+
+    Raises:
+        Failure: this zone cannot admit now, the token or applicant is invalid, or the federation is
+            full.
+    """
     call = draft.call
     epoch = roles.require_master(call)
     activation.require_active(call.reader)
@@ -84,17 +99,19 @@ def prepare(draft: Draft, applicant: Applicant) -> Admission:
 
 
 def _invitation(call: Call, secret: str) -> Invitation:
-    given = roles.hashed(secret)
-    for each in INVITATIONS.find(call.reader):
-        if hmac.compare_digest(each.secret_hash, given):
+    """Return the invitation for a token's secret. Raise ``Failure`` if it is unknown or expired."""
+    secret_hash = roles.hashed(secret)
+    for invitation in INVITATIONS.find(call.reader):
+        if hmac.compare_digest(invitation.secret_hash, secret_hash):
             longest = roles.TOKEN_SECONDS_MAX
-            if each.expires <= call.now or is_future(each.expires - longest, call.now):
+            if invitation.expires <= call.now or is_future(invitation.expires - longest, call.now):
                 raise action_error("The token has expired. Create another one in the master zone")
-            return each
+            return invitation
     raise action_error("The master does not know this token: it is wrong, used or replaced")
 
 
 def _check_applicant(call: Call, applicant: Applicant, epoch: Epoch) -> None:
+    """Raise ``Failure`` if the applicant's level, certificate or endpoint is unacceptable."""
     if not epoch.level <= applicant.level < 2**31:
         raise action_error(
             f"The federation has level {epoch.level}, and the new zone knows {applicant.level}."
@@ -113,7 +130,7 @@ def _check_applicant(call: Call, applicant: Applicant, epoch: Epoch) -> None:
 
 
 def has_common_history(call: Call, former: FormerSlave | None) -> bool:
-    """Whether the applicant has had this federation's shared objects."""
+    """Return True if the applicant once had a copy of this federation's shared objects."""
     epoch = call.membership.epoch
     if former is None or epoch is None:
         return False
@@ -125,7 +142,11 @@ def has_common_history(call: Call, former: FormerSlave | None) -> bool:
 
 
 def _zone(draft: Draft, applicant: Applicant, invited: str) -> Zone:
-    """Return the applicant's row, with the attributes that it has now."""
+    """Create or edit the zone ``invited`` in ``draft`` with the applicant's attributes. Return it.
+
+    Raises:
+        Failure: the name or the claimed ID is another zone's, or the attributes are invalid.
+    """
     call = draft.call
     former = applicant.former
     oid = objects.named(call.reader, Zone.KIND, invited)
@@ -145,7 +166,12 @@ def _zone(draft: Draft, applicant: Applicant, invited: str) -> Zone:
 
 
 def _claimed_id(call: Call, applicant: Applicant) -> int | None:
-    """Return the ID that an applicant had in this federation, and wants again."""
+    """Return the ID that an applicant had in this federation and wants again, or None.
+
+    Raises:
+        Failure: it is in another federation, or was imported from one and has not asked for a new
+            ID.
+    """
     if (former := applicant.former) is None:
         return None
     if not has_common_history(call, former):
@@ -166,6 +192,10 @@ def _claimed_id(call: Call, applicant: Applicant) -> int | None:
 
 
 def _check_unused(call: Call, claimed: int, invited: str, named: int | None) -> None:
+    """Raise ``Failure`` unless the ID ``claimed`` is valid and free, and the name ``invited`` too.
+
+    ``named`` is the ID of the zone that has this name, if any.
+    """
     if not 0 <= claimed < counters.OID_MAX:
         raise action_error(f"No zone can have the ID {claimed}")
     if known := call.peek(Zone, claimed):
@@ -183,7 +213,7 @@ def _check_unused(call: Call, claimed: int, invited: str, named: int | None) -> 
 
 
 def _new_zone(draft: Draft, name: str, oid: int | None) -> Zone:
-    """Add a zone under the next ID, or under one of which the master has no row any more."""
+    """Insert and return a zone with the free ID ``oid``, or with the next ID if that is None."""
     call = draft.call
     table = Zone.KIND.table
     if oid is None:
@@ -196,6 +226,7 @@ def _new_zone(draft: Draft, name: str, oid: int | None) -> Zone:
 
 
 def _admission(call: Call, zone: Zone, epoch: Epoch) -> Admission:
+    """Build the reply that tells an admitted zone its ID, name and endpoint, and the epoch."""
     return Admission(
         zone_id=zone.oid,
         name=zone.name,

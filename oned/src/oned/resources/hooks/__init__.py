@@ -1,7 +1,15 @@
-"""Hooks, and the events that trigger them.
+"""Implements hooks: commands that run after an API call, or when an object changes its state.
 
-``state_events`` and ``call_events`` describe what happened. ``queue`` stores an event for each hook
-that subscribes to it, and ``log`` replaces it with the result once the leader has run the command.
+A hook's *trigger* names the method or the state. For each matching *event*, a *job* is queued in
+the same Raft entry as the change. The leader runs the command, and replaces the job with its
+result. The same events are published to *subscribers*, such as OneFlow.
+
+Begin with ``model``, then read ``queue``.
+
+- ``model``, ``attributes`` and ``methods``: the hook object, its validation and its API
+- ``state_events`` and ``call_events`` build the events, and ``bodies`` renders their objects
+- ``shared_calls`` passes the events of a federation's master on to the other zones
+- ``queue`` stores jobs, ``invocation`` builds their command lines, and ``log`` stores results
 """
 
 from oned.resources.hooks.methods import register

@@ -42,7 +42,7 @@ SCHEMA = Schema(
 
 
 def normalize(hook: Hook, methods: Registry, config: Config) -> None:
-    """Complete the template of a new or updated hook, or fail the call."""
+    """Validate and normalize a hook's template in place. Raise ``Failure`` if it is invalid."""
     template = hook.template
     if not template.get("COMMAND").strip():
         raise internal_error("No COMMAND in template for Hook.")
@@ -63,6 +63,10 @@ def normalize(hook: Hook, methods: Registry, config: Config) -> None:
 
 
 def _normalize_state(template: Template) -> None:
+    """Validate a state hook's RESOURCE and states, and replace ON with STATE and LCM_STATE.
+
+    The template is changed in place. Invalid values raise ``Failure``.
+    """
     if not template.get("RESOURCE"):
         raise internal_error("RESOURCE attribute is required for STATE hooks.")
     source = _SOURCES[checks.required(template, "RESOURCE", _RESOURCE)]
@@ -72,7 +76,7 @@ def _normalize_state(template: Template) -> None:
     else:
         known = source.states.values()
         state = checks.required(template, "STATE", types.Choice(*dict(known)))
-        lcm_states = [lcm for each, lcm in known if each == state]
+        lcm_states = [lcm for name, lcm in known if name == state]
         lcm_state = lcm_states[0]
         if source is VM and (len(lcm_states) > 1 or template.get("LCM_STATE")):
             lcm_state = checks.required(template, "LCM_STATE", types.Choice(*lcm_states))

@@ -1,4 +1,8 @@
-"""Renders the objects in events. Subscribers do not log in, so secrets are encrypted or removed."""
+"""Renders the XML of the objects in hook events.
+
+A *body* is an object's stored XML. Subscribers to events do not log in, so secrets are encrypted or
+removed.
+"""
 
 from __future__ import annotations
 
@@ -25,14 +29,16 @@ from oned.resources.vms.model import Vm
 SUBSCRIBER = replace(SERVER, uid=NO_OID)
 """The caller for whom events are rendered: it sees every object, and owns none."""
 
-_CREDENTIALS = {it: BodyPath(None, f"**/{it}") for it in ("PASSWORD", "TOKEN", "TOKEN_PASSWORD")}
+_CREDENTIALS = {tag: BodyPath(None, f"**/{tag}") for tag in ("PASSWORD", "TOKEN", "TOKEN_PASSWORD")}
 
 
 def _vm(call: Call, oid: int, body: str) -> str:
+    """Return a VM's full XML for an event, with the parts that are stored in other tables."""
     return display.joined(call, oid, display.full(call, oid, body))
 
 
 def _user(_call: Call, _oid: int, body: str) -> str:
+    """Return a user's XML without its passwords, tokens, second factors and internal records."""
     for name, path in _CREDENTIALS.items():
         body = path.rewrite(body, f"<{name}/>")
     return disclosure.without_factors(disclosure.without_records(body))
@@ -57,7 +63,10 @@ def render(view: Call, model: type[PoolObject], oid: int, body: str) -> str:
 
 
 def written(table: Layout, entry: Sequence[Statement]) -> Iterator[tuple[int, str]]:
-    """Yield the id and new body of each row that an entry changes; empty if it is deleted."""
+    """Yield the ID and new body of each row of ``table`` that a Raft entry's statements write.
+
+    The body of a deleted row is empty.
+    """
     for statement in entry:
         if (row := subject(statement.sql)) and row.table == table.name:
             yield int(statement.parameters[row.parameter] or 0), table.body_in(statement)

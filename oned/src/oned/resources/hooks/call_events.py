@@ -1,4 +1,8 @@
-"""Builds OpenNebula's message about an API call, without the secrets that the call carried."""
+"""Builds the event that tells hooks and subscribers about an API call, in OpenNebula's format.
+
+The secrets that the call carried are masked or encrypted. ``view`` is a read-only call for
+rendering objects, and ``entry`` has the statements of the call's change.
+"""
 
 from __future__ import annotations
 
@@ -40,9 +44,11 @@ class CallEvent(NamedTuple):
     info: str
 
     def topics(self) -> list[str]:
+        """Return the topics under which the event is published."""
         return [topic(self.name, succeeded=self.succeeded)]
 
     def message(self, _view: Call) -> str:
+        """Return the event as a HOOK_MESSAGE in XML."""
         head = f"<HOOK_TYPE>API</HOOK_TYPE><CALL>{self.name}</CALL>"
         return f"<HOOK_MESSAGE>{head}{self.info}</HOOK_MESSAGE>"
 
@@ -55,14 +61,17 @@ class Request(NamedTuple):
     parsed: Sequence[Any]
 
     def succeeded(self, view: Call, answer: object, entry: Sequence[Statement] = ()) -> CallEvent:
-        """Describe a success whose ``entry`` is not applied yet. Text answers may be secret."""
+        """Build the event of a successful call, whose ``entry`` is not applied yet.
+
+        An answer that is not an integer is masked, because it may be secret.
+        """
         outputs = ("true", answer if isinstance(answer, int) else HIDDEN, 0)
         name = self.method.name
         extra = self._extra(view, answer, entry)
         return _event(name, self._inputs(view), outputs, extra, succeeded=True)
 
     def failed(self, view: Call, error: Failure | TemplateError) -> CallEvent:
-        """Describe a failure. Its text is hidden if it could quote a secret."""
+        """Build the event of a failed call. The error text is masked if it could quote a secret."""
         failure = error if isinstance(error, Failure) else internal_error(str(error))
         name = self.method.name
         inputs = self._inputs(view)
@@ -71,17 +80,20 @@ class Request(NamedTuple):
         return _event(name, inputs, outputs, "", succeeded=False)
 
     def _inputs(self, view: Call) -> list[Any]:
-        given = zip(self.method.parameters, self.sent, self.parsed, strict=False)
-        shown = [_shown(view, *each) for each in given]
+        """Return the call's arguments, with secrets masked, encrypted or cut from image URLs."""
+        arguments = zip(self.method.parameters, self.sent, self.parsed, strict=False)
+        shown = [_shown(view, *argument) for argument in arguments]
         if self.method.name == "one.image.allocate":
             shown[0] = _URL.sub(r"://\1", shown[0])
         return shown
 
     def _extra(self, view: Call, oid: object, entry: Sequence[Statement]) -> str:
-        """Return the object that the call creates or deletes."""
+        """Return the XML of the object that an allocate or delete call concerns, and otherwise
+        "".
+        """
         noun, _, verb = self.method.name.removeprefix("one.").partition(".")
         root = _ROOTS.get(noun, noun.upper())
-        model = next((each for each in MODELS.values() if each.KIND.root == root), None)
+        model = next((pool for pool in MODELS.values() if pool.KIND.root == root), None)
         if model is None or verb not in {"allocate", "delete"} or not isinstance(oid, int):
             return ""
         new = dict(bodies.written(model.KIND.rows, entry))
@@ -90,18 +102,20 @@ class Request(NamedTuple):
 
 
 def has_event(name: str) -> bool:
-    """Whether calls of this method are reported."""
+    """Return True if calls of the method ``name`` produce events. The info methods do not."""
     return name.startswith("one.") and not name.endswith((".info", ".infoextended"))
 
 
 def topic(name: str, *, succeeded: bool) -> str:
+    """Return the topic under which calls of the method ``name`` with this result are published."""
     return f"EVENT API {name} {int(succeeded)}"
 
 
 def ready_report(oid: int, before: str, after: str) -> CallEvent | None:
-    """Reconstruct the call by which a guest reported READY from two bodies of its VM.
+    """Return a ``one.vm.update`` event if READY became YES between two bodies of a VM, else None.
 
-    OneFlow waits for this call, which only the leader sees.
+    OneFlow waits for this call by the guest. Only the leader sees the call itself, so it is
+    reconstructed.
     """
     if not before or "YES" not in _READY.texts(after) or "YES" in _READY.texts(before):
         return None
@@ -109,9 +123,15 @@ def ready_report(oid: int, before: str, after: str) -> CallEvent | None:
 
 
 def _shown(view: Call, parameter: Parameter, sent: Any, parsed: Any) -> Any:
+    """Return one argument as an event may show it.
+
+    A secret parameter is masked. A template has its secret attributes encrypted, or is masked
+    entirely if that is impossible or it has a second factor's secret.
+    """
     if not isinstance(parsed, TemplateArgument):
         return HIDDEN if parameter.secret else sent
-    # Those of all resources: one.template.instantiate, for example, carries a VM's attributes.
+    # Use the secret attributes of all resources: one.template.instantiate, for example, carries a
+    # VM's attributes.
     paths = {"TOKEN_PASSWORD", *chain(*view.config.encrypted_attributes.values())}
     text = sent.upper()
     if SUNSTONE_SECRET in text:
@@ -130,6 +150,7 @@ def _shown(view: Call, parameter: Parameter, sent: Any, parsed: Any) -> Any:
 def _event(
     name: str, inputs: Sequence[object], outputs: Sequence[object], extra: str, *, succeeded: bool
 ) -> CallEvent:
+    """Build a call's event from its parameters. ``extra`` is the XML of an object, or empty."""
     parameters = "".join(
         xml.record("PARAMETER", {"position": position, "type": direction, "value": _text(value)})
         for direction, values in (("IN", (HIDDEN, *inputs)), ("OUT", outputs))
@@ -144,6 +165,7 @@ def _event(
 
 
 def _text(value: object) -> str:
+    """Format a parameter's value: a tuple with commas, and a boolean as 0 or 1."""
     if isinstance(value, tuple):
         return ",".join(map(str, value))
     return str(int(value) if isinstance(value, int) else value)

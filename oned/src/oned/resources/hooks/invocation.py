@@ -53,5 +53,8 @@ def build(hook: Hook, arguments: str, config: Config) -> Invocation:
 
 
 def _is_in_pod(config: Config) -> bool:
-    """In a pod, the operator's administrator decides what may run, and not the zone's."""
+    """Return True if this server runs on Kubernetes, judging by its leader hook.
+
+    There the operator's administrator decides which commands may run, not the zone's.
+    """
     return config.leader_hook is not None and config.leader_hook.command == "kubernetes"

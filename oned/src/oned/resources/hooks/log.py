@@ -52,7 +52,10 @@ _EXECUTIONS = LOG.query("SELECT execution FROM hook_log WHERE hook = ? ORDER BY 
 
 
 def record(call: Call, queued: Queued, outcome: Outcome) -> None:
-    """Replace a job with its result, and delete the records beyond the retention."""
+    """Delete a queued job, log its outcome, and delete the hook's records beyond the retention.
+
+    Nothing happens if the job or its hook no longer exists.
+    """
     hook = Hook.load(call.reader, queued.hook)
     if hook is None or QUEUE.get(call.reader, queued.oid) is None:
         return
@@ -69,12 +72,12 @@ def record(call: Call, queued: Queued, outcome: Outcome) -> None:
 def search(call: Call, hook: int, since: int = ANY, until: int = ANY, result: int = ALL) -> Parts:
     """Yield the XML of the matching records."""
     limits = {"hook = ?": hook, "time >= ?": since, "time <= ?": until}
-    given = {condition: value for condition, value in limits.items() if value != ANY}
+    filters = {condition: value for condition, value in limits.items() if value != ANY}
     by_result = {FAILED: "code != 0", ALL: "1", SUCCEEDED: "code = 0"}[result]
     sql = (
         f"SELECT {', '.join(LOG.columns)} FROM {LOG.name}"  # noqa: S608  # constants
-        f" WHERE {' AND '.join([by_result, *given])} ORDER BY hook DESC, execution"
+        f" WHERE {' AND '.join([by_result, *filters])} ORDER BY hook DESC, execution"
     )
-    with closing(call.reader.scan(sql, tuple(given.values()))) as rows:
+    with closing(call.reader.scan(sql, tuple(filters.values()))) as rows:
         for row in rows:
             yield Record._make(row).to_xml()

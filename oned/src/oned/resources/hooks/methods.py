@@ -70,14 +70,18 @@ def register(registry: Registry) -> None:
 
 
 def _complete(registry: Registry, call: Call, hook: Hook) -> None:
+    """Validate and normalize a hook's template in place, and warn if federation affects the
+    hook.
+    """
     attributes.normalize(hook, registry, call.config)
     if hook.type == API:
         shared_calls.warn(call, registry.get(hook.trigger))
 
 
-def _allocate(resource: Resource[Hook], call: Call, given: TemplateArgument) -> int:
+def _allocate(resource: Resource[Hook], call: Call, argument: TemplateArgument) -> int:
+    """Handle ``one.hook.allocate``: validate the template, create the hook, and return its ID."""
     call.authorize(create(_KIND))
-    content = given.accept()
+    content = argument.accept()
     checks.accept(resource.schema, content)
     if not (name := content.get("NAME")):
         raise internal_error("No NAME in template for Hook.")
@@ -95,9 +99,11 @@ def _allocate(resource: Resource[Hook], call: Call, given: TemplateArgument) -> 
 
 
 def _info(call: Call, oid: int, _decrypt: bool) -> Stream:
+    """Handle ``one.hook.info``: stream a hook's XML with its execution log."""
     body = call.load_authorized(Hook, oid, Right.USE, lock=False).body()
 
     def parts() -> Parts:
+        """Yield the content of the hook's XML, and then its HOOKLOG element in pieces."""
         yield markup.content(body) + "<HOOKLOG>"
         yield from log.search(call, oid)
         yield "</HOOKLOG>"
@@ -106,6 +112,7 @@ def _info(call: Call, oid: int, _decrypt: bool) -> Stream:
 
 
 def _retry(call: Call, oid: int, execution: int) -> int:
+    """Handle ``one.hook.retry``: queue a logged execution again, and return the hook's ID."""
     call.load_authorized(Hook, oid, Right.MANAGE)
     record = LOG.get(call.reader, oid, execution)
     if record is None:
@@ -116,6 +123,7 @@ def _retry(call: Call, oid: int, execution: int) -> int:
 
 
 def _log(call: Call, since: int, until: int, hook: int, result: int) -> Stream:
+    """Handle ``one.hooklog.info``: stream the execution records that match the filters as XML."""
     call.authorize(AccessCheck(Right.USE, _KIND.type))
     if result not in (log.FAILED, log.ALL, log.SUCCEEDED):
         raise wrong_parameter("The result filter must be -1 (failed), 0 (all) or 1 (successful)")

@@ -32,7 +32,10 @@ class Hook(PoolObject):
 
     @property
     def trigger(self) -> str:
-        """A method's name, or ``RESOURCE/STATE/LCM_STATE``."""
+        """The event that runs the hook: a method's name, or ``RESOURCE/STATE/LCM_STATE``.
+
+        It is empty for a read-only hook, which therefore never runs.
+        """
         get = self.template.get
         if self.read_only:
             return ""
@@ -42,4 +45,7 @@ class Hook(PoolObject):
 
     @property
     def is_remote(self) -> bool:
+        """Whether the command runs on the host that the event concerns, instead of on the
+        leader.
+        """
         return checks.is_yes(self.template, "REMOTE")

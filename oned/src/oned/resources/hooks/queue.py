@@ -1,4 +1,8 @@
-"""The outbox: a hook's event is stored in the same log entry as the change that caused it."""
+"""Finds the hooks that a change triggers, and queues a *job*, a pending run, for each.
+
+The queue is a transactional outbox: a job is stored in the same Raft entry as the change that
+caused it.
+"""
 
 from __future__ import annotations
 
@@ -67,11 +71,12 @@ QUEUE = Table(
 
 
 def subscriptions(reader: Reader) -> Subscriptions:
-    found: dict[str, list[Hook]] = {}
+    """Load all hooks, grouped by the method or state that triggers them."""
+    by_trigger: dict[str, list[Hook]] = {}
     for (body,) in reader.rows(f"SELECT body FROM {Hook.KIND.table} ORDER BY oid"):  # noqa: S608
         hook = Hook.parse(str(body))
-        found.setdefault(hook.trigger, []).append(hook)
-    return found
+        by_trigger.setdefault(hook.trigger, []).append(hook)
+    return by_trigger
 
 
 def triggered(
@@ -81,7 +86,7 @@ def triggered(
     call: CallEvent | None,
     copied: Iterable[CallEvent] = (),
 ) -> Iterator[tuple[int, Job]]:
-    """Yield the hooks that an entry and its API call trigger, each with its job.
+    """Yield the ID of each hook that an entry or its API call triggers, and the job to queue.
 
     ``copied`` are the calls whose changes the entry copies from the master zone.
     """
@@ -101,6 +106,11 @@ def triggered(
 def _matches(
     view: Call, hooks: Subscriptions, entry: Sequence[Statement], calls: Iterable[CallEvent]
 ) -> Iterator[tuple[Hook, str, tuple[str, str]]]:
+    """Yield each hook that the entry's state changes or the ``calls`` trigger.
+
+    With it come the event's XML, and the driver and host to run on, which are empty for a local
+    run.
+    """
     for source in state_events.SOURCES.values():
         for oid, body in dict(bodies.written(source.model.KIND.rows, entry)).items():
             event = state_events.detect(source, oid, bodies.stored(view, source.model, oid), body)
@@ -114,12 +124,13 @@ def _matches(
 
 
 def add(draft: Draft, hook: int, job: Job) -> None:
+    """Queue a job for the hook with the ID ``hook`` in ``draft``."""
     body = json.dumps(job._asdict(), separators=(",", ":"))
     draft.put(QUEUE, Queued(draft.new_id(QUEUE.name), hook, len(body), body), is_new=True)
 
 
 def discard(call: Call, oids: Sequence[int]) -> None:
-    """Delete jobs of a hook that no longer exists."""
+    """Delete the queued jobs with these IDs. This is for jobs whose hook no longer exists."""
     with Draft(call) as draft:
         for oid in oids:
             draft.clear(QUEUE, oid)

@@ -21,11 +21,15 @@ from oned.resources.hooks.call_events import CallEvent, has_event
 
 
 def are_carried(own: Membership) -> bool:
-    """Whether all zones know of events in records. Until then, only the master's hooks run."""
+    """Return True if the zone is in a federation whose level lets log records carry events.
+
+    Below that level, only the master's hooks run.
+    """
     return own.epoch is not None and own.epoch.level >= RECOVERY
 
 
 def is_shared(method: Method) -> bool:
+    """Return True if the method runs in the master zone, and its calls produce events."""
     return method.at_master and has_event(method.name)
 
 
@@ -37,7 +41,10 @@ def copied(entry: Sequence[Statement]) -> Iterator[CallEvent]:
 
 
 def warn(call: Call, method: Method) -> None:
-    """Tell who creates or changes a hook on this method which calls it will run for."""
+    """Add a warning to ``call`` that says for which zones' calls a hook on ``method`` will run.
+
+    This applies only in a federation, and to a method that the master runs.
+    """
     if call.membership.epoch is None or not is_shared(method):
         return
     if are_carried(call.membership):

@@ -1,4 +1,7 @@
-"""Detects that an object's state has changed, and builds OpenNebula's message about it."""
+"""Detects that an object's state has changed, and builds the event in OpenNebula's format.
+
+A *body* is an object's stored XML. A ``Source`` is a type of object that has states.
+"""
 
 from __future__ import annotations
 
@@ -50,6 +53,7 @@ class Source(NamedTuple):
 
 
 def _named(**numbers: int) -> dict[Numbers, tuple[str, str]]:
+    """Build ``Source.states`` from the names and numbers of states that have no LCM_STATE."""
     return {(int(number), 0): (name, "") for name, number in numbers.items()}
 
 
@@ -57,8 +61,10 @@ VM = Source(
     "VM",
     Vm,
     {
-        it.value: ("ACTIVE", it.name) if it.value[0] == vm_states.ACTIVE else (it.name, "LCM_INIT")
-        for it in vm_states.State
+        state.value: ("ACTIVE", state.name)
+        if state.value[0] == vm_states.ACTIVE
+        else (state.name, "LCM_INIT")
+        for state in vm_states.State
     },
 )
 _HOST_STATES = _named(
@@ -69,15 +75,15 @@ _HOST_STATES = _named(
     OFFLINE=hosts.OFFLINE,
 )
 SOURCES = {
-    each.model.KIND.table: each
-    for each in (
+    source.model.KIND.table: source
+    for source in (
         VM,
         Source("HOST", hosts.Host, _HOST_STATES),
         Source("IMAGE", images.Image, _named(**images.State.__members__), (images.State.DELETE, 0)),
         Source("NET", Network, _named(READY=1, DONE=4), (4, 0)),
     )
 }
-"""By table."""
+"""The types of objects that have states, by the name of their table."""
 
 
 @dataclass(frozen=True)
@@ -92,27 +98,30 @@ class StateEvent:
 
     @property
     def trigger(self) -> str:
-        """See ``Hook.trigger``."""
+        """The new state as ``RESOURCE/STATE/LCM_STATE``, to match against ``Hook.trigger``."""
         return "/".join((self.source.name, *self.source.states[self.state]))
 
     @cached_property
     def _subject(self) -> PoolObject:
+        """The object whose state has changed, parsed from its body."""
         return self.source.model.parse(self.body)
 
     @property
     def target(self) -> Target | None:
-        """The host on which a remote hook runs."""
-        found = self._subject
-        if isinstance(found, Vm) and found.record:
-            return Target(hosts.DRIVERS[found.record.vm_mad], found.record.hostname)
-        return found.target if isinstance(found, hosts.Host) else None
+        """Where a remote hook runs: the VM's last host, or the host itself. Otherwise None."""
+        subject = self._subject
+        if isinstance(subject, Vm) and subject.record:
+            return Target(hosts.DRIVERS[subject.record.vm_mad], subject.record.hostname)
+        return subject.target if isinstance(subject, hosts.Host) else None
 
     @property
     def _service(self) -> str:
-        given = _SERVICE.text(self.body) if self.source is VM else ""
-        return given if re.fullmatch(r"[0-9]{1,10}", given) else ""
+        """The ID of the VM's OneFlow service, or "" if there is no valid one."""
+        service_id = _SERVICE.text(self.body) if self.source is VM else ""
+        return service_id if re.fullmatch(r"[0-9]{1,10}", service_id) else ""
 
     def topics(self) -> list[str]:
+        """Return the topics under which the event is published."""
         state, lcm_state = self.source.states[self.state]
         return [
             f"EVENT {self.source.name} {self.oid}/{state}/{lcm_state} ",
@@ -139,7 +148,7 @@ class StateEvent:
     def render(self, view: Call, entry: Sequence[Statement] = ()) -> str:
         """Return the object's XML. ``entry`` is the event's log entry, if it is not applied yet."""
         body = bodies.render(view, self.source.model, self.oid, self.body)
-        count = 1 + (self.source is VM)
+        count = 2 if self.source is VM else 1
         numbers = (*self.state[:count], *self.previous[:count])
         tags = _state_tags(self.source.model)
         states = [f"<{tag}>{number}</{tag}>" for tag, number in zip(tags, numbers, strict=True)]
@@ -151,7 +160,11 @@ class StateEvent:
 
 
 def detect(source: Source, oid: int, before: str, after: str) -> StateEvent | None:
-    """Compare two stored bodies. An empty one means that the object does not exist."""
+    """Return the event if two bodies of an object differ in state, and otherwise None.
+
+    An empty body means that the object does not exist. A state that ``source`` does not list gives
+    None.
+    """
     previous = _numbers(source, before) if before else None
     state = _numbers(source, after) if after else source.deleted
     if state is None or state == previous or state not in source.states or not (before or after):
@@ -160,23 +173,30 @@ def detect(source: Source, oid: int, before: str, after: str) -> StateEvent | No
 
 
 def _state_tags(model: type[PoolObject]) -> list[str]:
+    """Return the names of the XML elements that hold a model's current and previous state."""
     names = ("STATE", "LCM_STATE", "PREV_STATE", "PREV_LCM_STATE")
     return [name for name in names if name in model.KIND.tags]
 
 
 @cache
 def _states(of: ObjectType) -> BodyFields:
+    """Return the accessor that reads and replaces the state elements in bodies of this type."""
     return BodyFields(MODELS[of].KIND, *_state_tags(MODELS[of]))
 
 
 def _numbers(source: Source, body: str) -> Numbers:
+    """Return a body's STATE and LCM_STATE. The latter is 0 unless the object is a VM."""
     state, second, *_ = _states(source.model.KIND.type).read(body)
     return int(state), second if source is VM else 0
 
 
 def _former_records(view: Call, oid: int, seq: int, entry: Sequence[Statement]) -> str:
+    """Return the XML of a VM's last ``HISTORY_MAX`` history records before the number ``seq``.
+
+    Records that the unapplied ``entry`` writes replace the stored ones.
+    """
     keys = range(series.key(oid, max(seq - HISTORY_MAX, 0)), series.key(oid, seq))
-    found = view.reader.rows(_FORMER_RECORDS, (keys.start, keys.stop))
-    records = {int(key or 0): str(body) for key, body in found}
+    stored = view.reader.rows(_FORMER_RECORDS, (keys.start, keys.stop))
+    records = {int(key or 0): str(body) for key, body in stored}
     records.update(bodies.written(series.HISTORY.rows, entry))
     return "".join(records.get(key, "") for key in keys)

@@ -1,8 +1,12 @@
 """Finds the standing problems of single objects. ``oned.fitness.problems`` declares them.
 
-- ``sources`` says which rows matter, and reads one object
-- ``hardware`` and ``guests`` judge hosts and datastores, and what tenants own
-- ``affected`` is the result, and its summary for the zone's list
+A *standing problem* is a condition that lasts until its cause is gone, such as a failed VM or a
+full datastore. Begin with ``sources``.
+
+- ``sources`` declares which rows to read for each type of object, and combines the results
+- ``hardware`` checks hosts and datastores
+- ``guests`` checks VMs, backup jobs, images and networks
+- ``affected`` defines the result, and its summary for the zone's list of problems
 
 ``oned.transactions.problem_index`` keeps the results current.
 """

@@ -9,7 +9,7 @@ from oned.fitness.impairments import NAMES_SHOWN, Finding, Severity
 from oned.fitness.problems import Problem
 
 ALL_HOSTS = -1
-"""As an ID: the hosts together."""
+"""The object ID of a problem that concerns all hosts together."""
 
 _WORDS = {"vm": "VM", "vnet": "Network", "backupjob": "Backup job"}
 

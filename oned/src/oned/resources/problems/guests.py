@@ -1,4 +1,4 @@
-"""Judges VMs, backup jobs, images and networks, each from its stored XML and its own rows."""
+"""Finds the problems of a VM, backup job, image or network, from its stored XML and rows."""
 
 from __future__ import annotations
 
@@ -30,6 +30,7 @@ _SCHED_MESSAGE = BodyPath(None, "USER_TEMPLATE/SCHED_MESSAGE")
 
 
 def of_vm_state(_call: Call, body: str) -> Iterator[Affected]:
+    """Yield a problem if a VM has failed, is UNKNOWN, or is pending and cannot be placed."""
     oid, *codes = _HEAD.read(body)
     state = State(tuple(codes))
     if state in FAILED_STATES:
@@ -40,7 +41,9 @@ def of_vm_state(_call: Call, body: str) -> Iterator[Affected]:
 
 
 def of_vm_schedules(call: Call, body: str) -> Iterator[Affected]:
-    """Yield whether a VM's backups have stopped, and whether another action is refused."""
+    """Yield a problem if a VM's backups fail or are refused, and one if another schedule is
+    refused.
+    """
     vm = Vm.parse(body)
     state = vm.lifecycle_state
     if not state.exists:
@@ -64,12 +67,13 @@ def of_vm_schedules(call: Call, body: str) -> Iterator[Affected]:
 
 
 def of_backup_job(call: Call, body: str) -> Iterator[Affected]:
+    """Yield a problem if a scheduled backup job has failed for some VMs, or is overdue."""
     job = BackupJob.parse(body)
     pending = [
         action for action in JOB_SCHEDULES.find(call.reader, vm=job.oid) if action.is_pending
     ]
     if pending and (count := len(job.error_vms)):
-        text = f"has failed for {count:,} VM{'s' * (count > 1)}"
+        text = f"has failed for {count:,} VM{'s' if count > 1 else ''}"
         cause = job.template.get("ERROR")[:CAUSE_LENGTH]
         yield Affected(problems.BACKUP_JOBS, "backupjob", job.oid, text, cause)
     elif cause := next((action.message for action in pending if action.message), ""):
@@ -77,6 +81,7 @@ def of_backup_job(call: Call, body: str) -> Iterator[Affected]:
 
 
 def of_image(_call: Call, body: str) -> Iterator[Affected]:
+    """Yield a problem if an image is in the state ERROR."""
     if int(_IMAGE_STATE.text(body)) == images.State.ERROR:
         image = images.Image.parse(body)
         cause = image.template.get("ERROR")[:CAUSE_LENGTH]
@@ -84,7 +89,7 @@ def of_image(_call: Call, body: str) -> Iterator[Affected]:
 
 
 def of_network(call: Call, body: str) -> Iterator[Affected]:
-    """Yield whether a network is full. Shared ranges do not count, since they never fill."""
+    """Yield a problem if a network is full. Shared ranges do not count, since they never fill."""
     network = Network.parse(body)
     size = 0
     for addresses in network.ranges:

@@ -1,4 +1,4 @@
-"""Judges hosts and datastores. They depend on each other, so they are judged together."""
+"""Finds the problems of hosts and datastores, together, because they depend on each other."""
 
 from __future__ import annotations
 
@@ -13,13 +13,13 @@ from oned.resources.hosts.model import ERROR, MONITORED, OFFLINE, Host
 from oned.resources.problems.affected import ALL_HOSTS, Affected
 
 FULL = 0.9
-"""From this part of a capacity on, it needs attention."""
+"""The used fraction of a capacity from which it is reported as a problem."""
 
 _SHORT = "is short of space"
 
 
 class HostFacts(NamedTuple):
-    """The little that is kept in memory of each host."""
+    """The fields of a host that these checks need, and that are kept in memory."""
 
     oid: int
     state: int
@@ -29,12 +29,14 @@ class HostFacts(NamedTuple):
 
 
 def read_host(_call: Call, body: str) -> Iterator[HostFacts]:
+    """Parse a host's stored XML, and yield its one ``HostFacts``."""
     host = Host.parse(body)
     error = host.template.get("ERROR").partition("\n")[0]
     yield HostFacts(host.oid, host.state, host.cluster_id, host.share, error)
 
 
 def read_datastore(_call: Call, body: str) -> Iterator[Datastore]:
+    """Parse a datastore's stored XML, and yield the datastore."""
     yield Datastore.parse(body)
 
 
@@ -50,10 +52,14 @@ def judge(hosts: Collection[HostFacts], stores: Collection[Datastore]) -> Iterat
 
 
 def _of_host(host: HostFacts, *, uses_disk: bool) -> Iterator[Affected]:
+    """Yield a problem if a host is in ERROR, is offline with VMs, or is short of disk space.
+
+    The disk counts only with ``uses_disk``.
+    """
     if host.state == ERROR:
         yield Affected(problems.HOST_DOWN, "host", host.oid, "is out of service", host.error)
     elif host.state == OFFLINE and (count := host.share["RUNNING_VMS"]):
-        text = f"is offline, but has {count:,} VM{'s' * (count > 1)}"
+        text = f"is offline, but has {count:,} VM{'s' if count > 1 else ''}"
         cause = "VMs there show their last known state until you enable the host."
         yield Affected(problems.HOST_OFFLINE, "host", host.oid, text, cause)
     elif (
@@ -65,6 +71,7 @@ def _of_host(host: HostFacts, *, uses_disk: bool) -> Iterator[Affected]:
 
 
 def _of_datastore(store: Datastore) -> Iterator[Affected]:
+    """Yield a problem if a datastore reports an error, or is nearly full."""
     available_mb = store.available_mb  # Its LIMIT_MB may leave less than is free.
     if error := store.template.get("ERROR"):
         yield Affected(problems.DATASTORE_ERROR, "datastore", store.oid, "has a problem", error)
@@ -73,13 +80,14 @@ def _of_datastore(store: Datastore) -> Iterator[Affected]:
 
 
 def _shortage(total_mb: int, free_mb: int) -> str:
-    """Say how much is free if that is little, and else return ""."""
+    """Return a sentence about the free space if the fraction ``FULL`` is used, and otherwise ""."""
     if total_mb and total_mb - free_mb >= FULL * total_mb:
         return f"{wording.size(free_mb)} of {wording.size(total_mb)} are free."
     return ""
 
 
 def _of_bookings(hosts: Collection[HostFacts]) -> Iterator[Affected]:
+    """Yield one problem if nearly all CPU or memory of these hosts together is allocated."""
     scarce = []
     for tag, word in (("CPU", "CPU"), ("MEM", "memory")):
         total = sum(host.share[f"MAX_{tag}"] for host in hosts)

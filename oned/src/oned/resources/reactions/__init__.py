@@ -1,1 +1,9 @@
-"""Decisions that reach several resources when a host answers, fails or changes its cluster."""
+"""Handles the events of hosts that affect several resources: results, failures and moves.
+
+An *order* is one action that the leader sends to a host. Begin with ``results``.
+
+- ``results`` passes the result of an order to the resource that waits for it
+- ``cluster_changes`` propagates a cluster's changes to its hosts, and a host's to its VMs
+- ``group_locks`` records which host may change a shared LVM volume group
+- ``fencing`` isolates a failed host, so that its VMs can restart elsewhere
+"""

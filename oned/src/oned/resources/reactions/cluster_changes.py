@@ -1,4 +1,7 @@
-"""Propagates the changes of a cluster to its hosts, and those of a host to its VMs."""
+"""Propagates the changes of a cluster to its hosts, and those of a host to its VMs.
+
+``Steps`` is a generator that does the work, and yields so that the server can pause.
+"""
 
 from __future__ import annotations
 
@@ -34,7 +37,10 @@ def register(registry: Registry) -> None:
 
 @UPDATED.of(Cluster)
 def _update_hosts(draft: Draft, cluster: Cluster) -> Steps[None]:
+    """Return the steps that apply a cluster's name and reserved capacity to its hosts."""
+
     def update(host: Host) -> None:
+        """Apply the cluster's name and reserved capacity to a host, and store it if it changed."""
         before = host.cluster, dict(host.share)
         host.follow(cluster)
         if (host.cluster, host.share) != before:
@@ -44,9 +50,10 @@ def _update_hosts(draft: Draft, cluster: Cluster) -> Steps[None]:
 
 
 def _update_vms(draft: Draft, host: Host) -> Steps[None]:
-    """Copy a host's name and cluster into its placements, orders and history records."""
+    """Return the steps that copy a host's name and cluster into the rows of its VMs."""
 
     def update(vm: Vm) -> None:
+        """Update one VM's placements, open order, current history record and quota usage."""
         draft.update(vm)
         with store.editing(draft, vm) as run, demand.recounted(draft, vm, check=False):
             for placement in (each for each in run.placements if each.host_id == host.oid):
@@ -64,7 +71,7 @@ RENAMED.of(Host)(_update_vms)
 
 
 def _administered(call: Call, oid: int, host_id: int) -> Host:
-    """A host, if the caller may administer it and the cluster."""
+    """Load and return a host. Refuse unless the caller has ADMIN on it and on cluster ``oid``."""
     cluster = call.load(Cluster, oid)
     host = call.load(Host, host_id)
     call.authorize(needs(Right.ADMIN, cluster, Cluster.KIND), needs(Right.ADMIN, host, Host.KIND))
@@ -72,16 +79,19 @@ def _administered(call: Call, oid: int, host_id: int) -> Host:
 
 
 def _add_host(call: Call, oid: int, host_id: int) -> Steps[None]:
+    """Handle ``one.cluster.addhost``: move a host into cluster ``oid``, unless it is there."""
     if _administered(call, oid, host_id).cluster_id != oid:
         yield from _move(call, host_id, oid)
 
 
 def _delete_host(call: Call, oid: int, host_id: int) -> Steps[None]:
+    """Handle ``one.cluster.delhost``: move a host that is in cluster ``oid`` to the default one."""
     if _administered(call, oid, host_id).cluster_id == oid != DEFAULT:
         yield from _move(call, host_id, DEFAULT)
 
 
 def _move(call: Call, host_id: int, cluster_id: int) -> Steps[None]:
+    """Move a host to a cluster, update both clusters and the host's VMs, and commit."""
     draft = Draft(call)
     host = draft.edit(Host, host_id)
     cluster = draft.edit(Cluster, cluster_id)

@@ -1,7 +1,7 @@
-"""Records which host may change a volume group's metadata.
+"""Stores the locks that decide which host may change an LVM volume group's metadata.
 
-A holder leaves the record when it says that it has finished, or when it is known to be powered off.
-Time never removes it: a silent host may still write to the shared disk.
+A holder is removed when it reports that it has finished, or when it is fenced (known to be powered
+off). Locks never expire, because an unresponsive host may still write to the shared disk.
 """
 
 from __future__ import annotations
@@ -41,7 +41,11 @@ LOCKS = Table("volume_group_locks", _Row, level=Level.SAFEGUARDS, shared=False)
 
 
 def holders(call: Call, group: str) -> list[Holder]:
-    """List who may hold a lock. A restored zone does not know, and has to ask every host."""
+    """Return the hosts that may hold a volume group's lock.
+
+    After a restore the stored holders are unreliable, so every host that uses the group is
+    included.
+    """
     history = zone_history.read(call.reader)
     row = LOCKS.get(call.reader, group)
     written_in, recorded = json.loads(row.body) if row else (history.partition(".")[0], [])
@@ -51,7 +55,7 @@ def holders(call: Call, group: str) -> list[Holder]:
 
 
 def grant(call: Call, group: str, holder: Holder) -> None:
-    """Record a holder, if the lock is free."""
+    """Record ``holder`` as the holder of a group's lock if it is free. Otherwise do nothing."""
     if not holders(call, group):
         _save(call, group, [holder])
 
@@ -59,16 +63,21 @@ def grant(call: Call, group: str, holder: Holder) -> None:
 def release(call: Call, group: str, finished: Collection[Holder]) -> None:
     """Remove the holders that have finished, and those that are powered off."""
     fenced = (fences.parse(row.body) for row in fences.FENCES.find(call.reader))
-    off = {it.hostname for it in fenced if it.phase is fences.Phase.FENCED}
+    off = {fence.hostname for fence in fenced if fence.phase is fences.Phase.FENCED}
     before = holders(call, group)
-    if (after := [it for it in before if it not in finished and it.host not in off]) != before:
+    if (
+        after := [holder for holder in before if holder not in finished and holder.host not in off]
+    ) != before:
         _save(call, group, after)
 
 
 @RENAMED.of(Host)
 @DELETED.of(Host)
 def _keep_holder(draft: Draft, host: Host) -> None:
-    """Keep a holder in the zone under its name, so that fencing it can still free its locks."""
+    """Refuse to rename or delete a host that may hold a lock.
+
+    It must stay in the zone under its name, so that fencing it can still free its locks.
+    """
     call = draft.call
     name = call.view(Host, host.oid).name
     for row in LOCKS.find(call.reader) if call.has(LOCKS.level) else ():
@@ -81,16 +90,27 @@ def _keep_holder(draft: Draft, host: Host) -> None:
 
 
 def _users(call: Call, group: str) -> list[str]:
-    """List the hosts that use a group. Its name ends with the ID of its datastore."""
+    """Return the names of the storage hosts and SSH hosts that use a volume group.
+
+    The group's name ends with the ID of its datastore.
+    """
     oid = group.rpartition("-")[2]
     datastore = Datastore.load(call.reader, int(oid)) if oid.isdecimal() else None
     if datastore is None:
         return []
-    members = {it for each in datastore.clusters for it in call.view(Cluster, each).hosts}
+    members = {
+        host_id
+        for cluster_id in datastore.clusters
+        for host_id in call.view(Cluster, cluster_id).hosts
+    }
     targets = (host.target for host in Host.load_all(call.reader, members))
-    return [*datastore.bridges, *(it.host for it in targets if it and it.driver == SSH)]
+    return [
+        *datastore.bridges,
+        *(target.host for target in targets if target and target.driver == SSH),
+    ]
 
 
-def _save(call: Call, group: str, found: list[Holder]) -> None:
+def _save(call: Call, group: str, new_holders: list[Holder]) -> None:
+    """Store a lock's holders, with the zone's history ID, by which a restore is detected."""
     with Draft(call) as draft:
-        draft.put(LOCKS, _Row(group, json.dumps([zone_history.read(call.reader), found])))
+        draft.put(LOCKS, _Row(group, json.dumps([zone_history.read(call.reader), new_holders])))
