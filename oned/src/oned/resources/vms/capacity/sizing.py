@@ -23,6 +23,7 @@ class Size(NamedTuple):
     memory_mb: int
 
     def at_least(self, other: Size) -> Size:
+        """Return the field-wise maximum of the two sizes."""
         return Size(
             max(self.cpu, other.cpu),
             max(self.vcpus, other.vcpus),
@@ -35,7 +36,11 @@ def size_of(vm: Vm) -> Size:
 
 
 def maximum(vm: Vm, name: str) -> int:
-    """Read VCPU_MAX or MEMORY_MAX; 0 if unset. A legacy VM ignores them."""
+    """Return the limit for a live resize of "VCPU" or "MEMORY" (MB), or 0 if there can be none.
+
+    The limit is VCPU_MAX or MEMORY_MAX. Legacy VMs and VMs bound to NUMA nodes ignore both, and
+    aarch64 guests ignore VCPU_MAX.
+    """
     is_fixed = hardware.is_legacy(vm) or numa.is_bound(vm)
     value = 0 if is_fixed else int(vm.spec.get(f"{name}_MAX") or 0)
     if value and name == "VCPU":  # QEMU cannot add vCPUs to an aarch64 guest
@@ -44,7 +49,7 @@ def maximum(vm: Vm, name: str) -> int:
 
 
 def plugs_memory(vm: Vm) -> bool:
-    """Whether memory changes by modules, and not by a balloon."""
+    """Return True if a live resize hot-plugs memory modules instead of using the balloon."""
     return vm.spec.get("MEMORY_RESIZE_MODE") == "HOTPLUG"
 
 
@@ -84,23 +89,30 @@ def check_live(vm: Vm, new: Size) -> None:
 
 
 def _topology(vm: Vm, vcpus: int, *, is_live: bool) -> dict[str, int]:
-    """Return the item of TOPOLOGY that changes: CORES, or SOCKETS for a running guest."""
-    found = hardware.section(vm, "TOPOLOGY")
+    """Return the TOPOLOGY item that must change for ``vcpus``, or {} if the VM lacks that item.
+
+    That is SOCKETS for a running guest, and otherwise CORES. Raises ``Failure`` if no integer fits.
+    """
+    topology = hardware.section(vm, "TOPOLOGY")
     old = hardware.vcpus(vm)
     key = "SOCKETS" if is_live else "CORES"
-    if key not in found:
+    if key not in topology:
         return {}
-    count, rest = divmod(int(found[key]) * vcpus, old)
+    count, rest = divmod(int(topology[key]) * vcpus, old)
     if rest:
         raise action_error(
             "new VCPU is not multiple of the total number of threads."
-            f" With this TOPOLOGY, use a multiple of {old // int(found[key])}",
+            f" With this TOPOLOGY, use a multiple of {old // int(topology[key])}",
             attribute="VCPU",
         )
     return {key: count}
 
 
 def apply(vm: Vm, size: Size, *, is_live: bool) -> None:
+    """Write a new size into ``vm.spec``, and scale its TOPOLOGY or raise ``Failure``.
+
+    ``is_live`` means that the guest runs, so SOCKETS changes instead of CORES.
+    """
     for key, count in _topology(vm, size.vcpus, is_live=is_live).items():
         hardware.set_item(vm, "TOPOLOGY", key, str(count))
     for name, old, new in zip(("CPU", "VCPU", "MEMORY"), size_of(vm), size, strict=True):

@@ -1,4 +1,4 @@
-"""The VNC ports of a host: one row of ``system_attributes`` for each port that a VM has."""
+"""Reserves the VNC ports of hosts. Each port in use has a row in ``system_attributes``."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _REQUESTED = " requested"
 """Follows the VM's id in the row of a port that its template named."""
 
 UNKNOWN = " unknown"
-"""The same for the port of a guest that a restored zone does not manage."""
+"""Ends the row of a port that is used by a guest which a restored zone does not manage."""
 
 _BETWEEN = rows.loose(
     attributes.TABLE, "SELECT name FROM system_attributes WHERE name BETWEEN ? AND ?"
@@ -33,18 +33,19 @@ def port_of(vm: Vm) -> int | None:
 
 
 def is_free(call: Call, host: int, port: int) -> bool:
+    """Return True if no VM holds this port on the host with ID ``host``."""
     return attributes.read(call.reader, row_name(host, port)) is None
 
 
 def show(vm: Vm, port: int) -> None:
-    """Put a port into the VM's GRAPHICS; 0 removes it."""
+    """Set GRAPHICS/PORT in ``vm.spec``, or remove it for 0. Does nothing without GRAPHICS."""
     if graphics := vm.spec.vector("GRAPHICS"):
         others = {key: value for key, value in graphics.items() if key != "PORT"}
         vm.spec.set("GRAPHICS", Vector(others | {"PORT": str(port)} if port else others))
 
 
 def assign(draft: Draft, vm: Vm, host: int) -> int:
-    """Take a port on the VM's first host; 0 if it has no GRAPHICS.
+    """Reserve and return the VM's requested port on a host, or a free one; 0 without GRAPHICS.
 
     Raises:
         Failure: the requested port is not available, or none is.
@@ -57,7 +58,10 @@ def assign(draft: Draft, vm: Vm, host: int) -> int:
 
 
 def assign_second(draft: Draft, vm: Vm, host: int) -> int:
-    """Take a port on a migration's target, the same number if possible: see ``assign``."""
+    """Reserve and return a port on a migration's target, the current number if possible.
+
+    Returns 0 if the VM has no port. Raises ``Failure`` as ``assign`` does.
+    """
     if (port := port_of(vm)) is None:
         return 0
     take = _take_requested if was_requested(draft, vm, port) else _take_any
@@ -65,7 +69,10 @@ def assign_second(draft: Draft, vm: Vm, host: int) -> int:
 
 
 def assign_next(draft: Draft, vm: Vm) -> int | None:
-    """Take the next free port on the VM's host; None if it asked for its own, or none is free."""
+    """Reserve and return the next free port on the VM's host, without releasing the current one.
+
+    Returns None if the VM has no port, if it asked for its port, or if no other is free.
+    """
     host = vm.current_history.hid
     old = port_of(vm)
     if old is None or was_requested(draft, vm, old):
@@ -82,11 +89,13 @@ def release(draft: Draft, host: int, port: int) -> None:
 
 
 def was_requested(draft: Draft, vm: Vm, port: int) -> bool:
+    """Return True if a port on the VM's current host was reserved by explicit request."""
     holder = draft.get(attributes.ROWS, row_name(vm.current_history.hid, port))
     return holder is not None and holder.body.endswith(_REQUESTED)
 
 
 def _take_requested(draft: Draft, vm: Vm, host: int, port: int) -> int:
+    """Reserve and return exactly this port. Raise ``Failure`` if it is in use or excluded."""
     if _is_reserved(draft.call, port):
         raise action_error(
             f"Requested VNC port {port} is reserved by VNC_PORTS in oned.conf",
@@ -98,18 +107,20 @@ def _take_requested(draft: Draft, vm: Vm, host: int, port: int) -> int:
 
 
 def _take_any(draft: Draft, vm: Vm, host: int, first: int) -> int:
+    """Reserve and return the first free port from ``first`` on. Raise ``Failure`` if none is."""
     if port := _search(draft, host, first):
         return _take(draft, vm, host, port)
     raise action_error("No free VNC ports")
 
 
 def _take(draft: Draft, vm: Vm, host: int, port: int, note: str = "") -> int:
+    """Store the row that reserves a port, with the VM's ID and ``note``. Return the port."""
     draft.put(attributes.ROWS, attributes.Attribute(row_name(host, port), f"{vm.oid}{note}"))
     return port
 
 
 def _search(draft: Draft, host: int, first: int) -> int | None:
-    """Return the first free port from ``first`` on, wrapping around."""
+    """Return the first free port from ``first`` on, wrapping around, or None if there is none."""
     call = draft.call
     start = call.config.vnc_ports.start
     count = max(_EPHEMERAL_PORTS - start, 1000)
@@ -121,12 +132,13 @@ def _search(draft: Draft, host: int, first: int) -> int | None:
         if not draft.get(attributes.ROWS, row_name(host, port)):
             return port
         # One query skips the other ports in use. Only ``get`` waits for pending changes.
-        found = call.reader.rows(*_BETWEEN(row_name(host, 0), row_name(host, 99999)))
-        taken = {name for (name,) in found}
+        port_rows = call.reader.rows(*_BETWEEN(row_name(host, 0), row_name(host, 99999)))
+        taken = {name for (name,) in port_rows}
     return None
 
 
 def _is_reserved(call: Call, port: int) -> bool:
+    """Return True if VNC_PORTS in oned.conf excludes the port from use by VMs."""
     return any(port in ports for ports in call.config.vnc_ports.reserved)
 
 

@@ -1,1 +1,9 @@
-"""A VM's CONTEXT: the variables, files and OneGate token that its guest gets."""
+"""A VM's CONTEXT: the variables, files and OneGate token that its guest reads from a CD-ROM.
+
+Begin with ``context``.
+
+context        builds and updates the CONTEXT attribute, with the network settings of the NICs
+variables      expands variables such as ``$NAME``
+context_paths  validates and locates the paths in CONTEXT/FILES
+gate_tokens    computes the token for OneGate, the API that guests call
+"""

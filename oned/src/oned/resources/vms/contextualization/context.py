@@ -40,7 +40,7 @@ _OF_INTERFACE = re.compile(r"ETH[0-9]+_\w+")
 
 
 def take(vm: Vm) -> dict[str, str] | None:
-    """Remove the context from the user's template; None when the VM gets no CD-ROM."""
+    """Remove CONTEXT from the VM's user template, and return its items, or None if it has none."""
     vectors = vm.template.vectors("CONTEXT")
     attributes.take(vm, "CONTEXT")
     return attributes.VECTORS["CONTEXT"].canonical(vectors[0]) if vectors else None
@@ -49,7 +49,12 @@ def take(vm: Vm) -> dict[str, str] | None:
 def resolve(
     draft: Draft, vm: Vm, given: dict[str, str], variables: Variables, origin: Origin
 ) -> Vector:
-    """The context with variables replaced, and the settings of each NIC if it asks for them."""
+    """Return the CONTEXT to store for the items ``given``, with their variables expanded.
+
+    Adds the NICs' settings if NETWORK = YES, and OneGate's if TOKEN = YES. Also records the images
+    of FILES_DS and the token's signer in the VM, and adds to ``origin.warnings``. Raises
+    ``Failure`` for an invalid item.
+    """
     files = file_images.resolve_context(draft, vm, given.get("FILES_DS", ""))
     gate = gate_tokens.grant(draft.call, vm) if checks.is_yes(given, "TOKEN") else {}
     given = given | gate
@@ -57,7 +62,7 @@ def resolve(
     with checks.inside("CONTEXT"), checks.within("CONTEXT"):
         switch = {"NETWORK": variables.context_item("NETWORK")}
         origin.warnings.extend(
-            f"CONTEXT: {it}" for it in attributes.EXPANDED_CONTEXT.warnings(switch)
+            f"CONTEXT: {warning}" for warning in attributes.EXPANDED_CONTEXT.warnings(switch)
         )
         network = network_items(draft, vm) if checks.is_yes(switch, "NETWORK") else {}
         network |= routers.context_items(vm)
@@ -72,22 +77,24 @@ def resolve(
 def update(draft: Draft, vm: Vm, wanted: Mapping[str, str]) -> None:
     """Replace the context of an existing VM. Only new and changed items are expanded."""
     old = hardware.section(vm, "CONTEXT")
-    given = attributes.VECTORS["CONTEXT"].canonical(wanted)
+    items = attributes.VECTORS["CONTEXT"].canonical(wanted)
     if not old:
-        if any(given.values()):
+        if any(items.values()):
             raise internal_error("Virtual machine does not have context, cannot add a new one.")
         return
-    given |= {key: old[key] for key in ("TARGET", "DISK_ID")}
-    kept = {key: value for key, value in given.items() if old.get(key) == value}
+    items |= {key: old[key] for key in ("TARGET", "DISK_ID")}
+    kept = {key: value for key, value in items.items() if old.get(key) == value}
     clear = replace(vm, template=vm.template.copy())
     sealing.unseal(draft.call, Vm.KIND, clear.template)
-    variables = Variables(draft, clear, given)
+    variables = Variables(draft, clear, items)
     variables.override_context(kept)
     origin = Origin(template=vm.spec)
-    resolved = resolve(draft, vm, given, variables, origin)
+    resolved = resolve(draft, vm, items, variables, origin)
     draft.call.warn(*origin.warnings)
     overrides = {
-        key: it for key, it in given.items() if _OF_INTERFACE.fullmatch(key) and key not in kept
+        key: value
+        for key, value in items.items()
+        if _OF_INTERFACE.fullmatch(key) and key not in kept
     }
     if not checks.is_yes(resolved, "NETWORK"):
         overrides = {}
@@ -99,18 +106,19 @@ def update(draft: Draft, vm: Vm, wanted: Mapping[str, str]) -> None:
 
 
 def describes_nics(vm: Vm) -> bool:
+    """Return True if the context has NETWORK = YES, so that it includes the NICs' settings."""
     return checks.is_yes(hardware.section(vm, "CONTEXT"), "NETWORK")
 
 
 def add_nic(draft: Draft, vm: Vm, nic: Mapping[str, str]) -> None:
-    """Add the settings of a NIC that was added to the VM. The other NICs keep theirs."""
+    """Add the variables of a new NIC to the VM's CONTEXT, if that has NETWORK = YES."""
     if describes_nics(vm):
         items = _items(draft, nic) if "ALIAS_ID" in nic else checks.given(_items(draft, nic))
         _replace(vm, {**hardware.section(vm, "CONTEXT"), **items})
 
 
 def remove_nic(vm: Vm, nic: Mapping[str, str]) -> None:
-    """Remove the settings of a NIC that was removed from the VM."""
+    """Remove the variables of a detached NIC from the VM's CONTEXT, if that has NETWORK = YES."""
     if describes_nics(vm):
         prefix = _prefix(nic)
         items = hardware.section(vm, "CONTEXT").items()
@@ -120,12 +128,15 @@ def remove_nic(vm: Vm, nic: Mapping[str, str]) -> None:
 def remove_pci(vm: Vm, number: int) -> None:
     """Remove the address and network settings of a PCI device that was removed from the VM."""
     if items := hardware.section(vm, "CONTEXT"):
-        kept = {key: it for key, it in items.items() if not key.startswith(f"PCI{number}_")}
+        kept = {key: value for key, value in items.items() if not key.startswith(f"PCI{number}_")}
         vm.spec.set("CONTEXT", Vector(kept))
 
 
 def _replace(vm: Vm, items: dict[str, str]) -> None:
-    """Store a context. Whether it names the addresses of the NICs depends on all of them."""
+    """Set the VM's CONTEXT to ``items``, with the ETHn_ variables of all NICs normalized.
+
+    Whether ETHn_IP is included depends on all NICs together. ``items`` is modified.
+    """
     nics = {
         nic["NIC_ID"]: {
             key: items.pop(f"ETH{nic['NIC_ID']}_{key}", nic.get("IP", "") if key == "IP" else "")
@@ -137,6 +148,7 @@ def _replace(vm: Vm, items: dict[str, str]) -> None:
 
 
 def network_items(draft: Draft, vm: Vm) -> dict[str, str]:
+    """Return the context variables, such as ETH0_IP, of all NICs, aliases and PCI NICs."""
     items = _as_items({nic["NIC_ID"]: _settings(draft, nic) for nic in vm.spec.vectors("NIC")})
     for alias in vm.spec.vectors("NIC_ALIAS"):
         items |= _items(draft, alias)
@@ -146,6 +158,7 @@ def network_items(draft: Draft, vm: Vm) -> dict[str, str]:
 
 
 def _prefix(nic: Mapping[str, str]) -> str:
+    """Return the prefix of a NIC's variables, such as ``ETH0_``, ``ETH0_ALIAS1_`` or ``PCI0_``."""
     if pci.is_nic(nic) and "PCI_ID" in nic:
         return f"PCI{nic['PCI_ID']}_"
     if "PARENT_ID" in nic and "ALIAS_ID" in nic:
@@ -154,22 +167,33 @@ def _prefix(nic: Mapping[str, str]) -> str:
 
 
 def _items(draft: Draft, nic: Mapping[str, str]) -> dict[str, str]:
+    """Return the context variables of one NIC, with their full names such as ``ETH0_IP``."""
     return {_prefix(nic) + key: value for key, value in _settings(draft, nic).items()}
 
 
 def _as_items(nics: dict[str, dict[str, str]]) -> dict[str, str]:
-    """Turn the settings of all NICs, by NIC_ID, into items of the context."""
-    if all(it["METHOD"] == "dhcp" or not it["IP"] for it in nics.values()):
+    """Return the ETHn_ variables for the settings of all NICs, which are given by NIC_ID.
+
+    If no NIC has a static IPv4 address, IP and the empty IP* settings are first deleted from
+    ``nics``.
+    """
+    if all(nic["METHOD"] == "dhcp" or not nic["IP"] for nic in nics.values()):
         # cloud-init ignores METHOD. Any ETHn_IP* variable, even an empty one, makes it configure
         # every NIC statically, if need be with an address that it derives from the MAC.
         for settings in nics.values():
             del settings["IP"]
             for key in [key for key in settings if key.startswith("IP") and not settings[key]]:
                 del settings[key]
-    return {f"ETH{number}_{key}": value for number, it in nics.items() for key, value in it.items()}
+    return {
+        f"ETH{number}_{key}": value for number, nic in nics.items() for key, value in nic.items()
+    }
 
 
 def _settings(draft: Draft, nic: Mapping[str, str]) -> dict[str, str]:
+    """Return a NIC's settings, such as IP and GATEWAY, from the NIC, its range and its network.
+
+    Unknown ones are "".
+    """
     if "NETWORK_ID" not in nic:  # until the scheduler has chosen one
         return dict.fromkeys((*_OF_NIC, *_OF_NETWORK), "")
     network = draft.edit(Network, int(nic["NETWORK_ID"]))
@@ -177,5 +201,5 @@ def _settings(draft: Draft, nic: Mapping[str, str]) -> dict[str, str]:
     own = {key: nic.get(key, "") for key in _OF_NIC}
     own["IP6"] = own["IP6"] or nic.get("IP6_GLOBAL", "")
     own["VROUTER_IP6"] = nic.get("VROUTER_IP6_GLOBAL", own["VROUTER_IP6"])
-    given = network.attributes(range_id, _OF_NETWORK.values()) | checks.given(nic)
-    return own | {key: given.get(name, "") for key, name in _OF_NETWORK.items()}
+    inherited = network.attributes(range_id, _OF_NETWORK.values()) | checks.given(nic)
+    return own | {key: inherited.get(name, "") for key, name in _OF_NETWORK.items()}

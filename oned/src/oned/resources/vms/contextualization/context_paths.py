@@ -31,14 +31,17 @@ _OF_FILES = BodyPath(Datastore.KIND, "TYPE").written(int(Type.FILE_DS))
 
 
 def check(call: Call, vm: Vm, text: str) -> None:
-    """Refuse a new value, with its variables replaced, if no host may read it."""
+    """Raise ``Failure`` unless ``text`` is a valid FILES whose paths a file datastore allows.
+
+    Its variables must already be expanded. Each file needs a distinct name on the context CD.
+    """
     if not (entries := _entries(text)):
         return
     call.require(Level.SAFEGUARDS, "FILES")
     if len(entries) > PATHS_MAX or max(map(len, entries)) > _LENGTH_MAX:
         raise internal_error(f"FILES has {PATHS_MAX} paths of {_LENGTH_MAX} characters at most")
-    images = (it["name_on_cd"] for it in file_images.for_host(call, vm))
-    taken = {it.lower() for it in (CONTEXT_SCRIPT, TOKEN_FILE, *images)}
+    images = (image["name_on_cd"] for image in file_images.for_host(call, vm))
+    taken = {file_name.lower() for file_name in (CONTEXT_SCRIPT, TOKEN_FILE, *images)}
     datastores = _datastores(call)
     for entry in entries:
         source, _ = _source(entry, datastores)
@@ -50,43 +53,54 @@ def check(call: Call, vm: Vm, text: str) -> None:
 
 
 def check_variables(written: str, expanded: str) -> None:
-    """Users choose the values, which must not lead out of an administrator's path."""
+    """Raise ``Failure`` if expanding the variables in FILES has added a path, ``..`` or ``:``.
+
+    Users choose the values, which must not lead out of an administrator's path. Nothing is checked
+    if a path starts with a variable.
+    """
     plain = re.sub(r"\[[^\]]*\]", "", written)
-    if any(it.startswith("$") for it in plain.split()):  # It leaves a whole path to the user.
+    if any(path.startswith("$") for path in plain.split()):  # It leaves a whole path to the user.
         return
     if len(expanded.split()) > len(plain.split()) or any(
-        expanded.count(it) > plain.count(it) for it in ("..", ":")
+        expanded.count(token) > plain.count(token) for token in ("..", ":")
     ):
         raise internal_error("A variable inside a path of FILES cannot have spaces, .. or :")
 
 
 def names(vm: Vm) -> list[str]:
-    """The names of these files on a VM's CD."""
+    """Return the names that the entries of FILES have on the VM's context CD."""
     return [_split(it)[1] for it in _entries(hardware.section(vm, "CONTEXT").get("FILES", ""))]
 
 
 def for_host(call: Call, vm: Vm) -> list[ContextPath]:
-    """Describe the paths for an order, with the datastores' present settings."""
+    """Return the entries of FILES as the host agent needs them to build the context CD.
+
+    Each has its datastore's current rules, and a ``refusal`` if it cannot be used.
+    """
     entries = _entries(hardware.section(vm, "CONTEXT").get("FILES", ""))
     if not entries or not call.has(Level.SAFEGUARDS):
         return []
-    found = []
+    sources = []
     datastores = _datastores(call)
     for entry in entries:
         source, datastore = _source(entry, datastores)
         if datastore and not (datastore.bridge or datastore.backend.shares_directories):
             source["refusal"] = f"datastore {datastore.oid} has no storage host in BRIDGE_LIST"
         source["is_optional"] = hardware.is_imported(vm)
-        found.append(source)
-    return found
+        sources.append(source)
+    return sources
 
 
 def _entries(text: str) -> list[str]:
+    """Split a value of FILES into its distinct entries. A value such as NO has none."""
     return [] if is_off(text) else list(dict.fromkeys(text.split()))
 
 
 def _split(entry: str) -> tuple[str, str]:
-    """Return the path and the name on the CD. A URL loses all that may be secret."""
+    """Split an entry ``PATH[:NAME]`` into the normalized path and the file's name on the CD.
+
+    A URL loses its credentials and its query, which may be secret.
+    """
     if url := re.fullmatch(r"(\w+://)(?:[^/]*@)?([^?]*).*", entry):
         return url[1] + url[2], basename(url[2])
     path, _, name = entry.partition(":")
@@ -95,14 +109,21 @@ def _split(entry: str) -> tuple[str, str]:
 
 
 def _datastores(call: Call) -> list[Datastore]:
-    def is_usable(it: Datastore) -> bool:
-        return it.type == Type.FILE_DS and not it.read_only
+    """Return the zone's file datastores that are not read-only."""
+
+    def is_usable(datastore: Datastore) -> bool:
+        """Return True for a file datastore that is not read-only."""
+        return datastore.type == Type.FILE_DS and not datastore.read_only
 
     return list(search.matching(call.reader, Datastore, _OF_FILES, is_usable, form=rows.loose))
 
 
 def _source(entry: str, datastores: list[Datastore]) -> tuple[ContextPath, Datastore | None]:
-    """Choose the first datastore that allows a path. One with a storage host is preferred."""
+    """Return the description of an entry of FILES, and the first datastore that allows its path.
+
+    A datastore with a storage host or shared directories is preferred. If the entry is invalid or
+    none allows it, the datastore is None and the description has a ``refusal``.
+    """
     path, name = _split(entry)
     source = ContextPath(
         host="",

@@ -1,6 +1,7 @@
 """CONTEXT/TOKEN: the secret with which a guest calls OneGate.
 
 A token has OpenNebula's format, so its own OneGate server accepts it too. It is never stored.
+It is computed with the TOKEN_PASSWORD of the *signer*, the user in the VM's CREATED_BY.
 """
 
 from __future__ import annotations
@@ -20,7 +21,11 @@ from oned.resources.vms.model import Vm
 
 
 def grant(call: Call, vm: Vm) -> dict[str, str]:
-    """Record whose key signs the VM's token, and return the items for its context."""
+    """Make the VM's owner the signer unless it has a valid token, and return the context items.
+
+    These are ONEGATE_ENDPOINT and VMID. Raises ``Failure`` if OneGate is not available, or the
+    owner has no usable key.
+    """
     call.require(Level.OPERATIONS, "CONTEXT/TOKEN")
     if not call.config.onegate.endpoint:
         raise internal_error("TOKEN set, but onegate endpoint was not defined in oned.conf.")
@@ -35,7 +40,10 @@ def grant(call: Call, vm: Vm) -> dict[str, str]:
 
 
 def signer(call: Call, vm: Vm) -> User | None:
-    """The signer can compute the token, so it ends with their right to manage the VM."""
+    """Return the VM's signer, or None if there is none or that user may no longer manage the VM.
+
+    The signer can compute the token, so the token must expire with that right.
+    """
     uid = vm.spec.get("CREATED_BY")
     user = User.load(call.reader, int(uid)) if uid.isdecimal() else None
     right = access.needs(Right.MANAGE, vm, Vm.KIND, lock=False)
@@ -43,11 +51,15 @@ def signer(call: Call, vm: Vm) -> User | None:
 
 
 def caller_of(user: User) -> Caller:
+    """Return a ``Caller`` that acts as ``user``, with all of the user's groups."""
     return Caller(user.oid, user.gid, user.name, user.gname, frozenset(user.groups), SERVER.umask)
 
 
 def owner_of(user: User, vm: Vm) -> Caller:
-    """Return the user as whom a guest calls. A token for one group gains no other through it."""
+    """Return the ``Caller`` for a guest's calls: ``user``, limited to ``vm.egid`` if that is set.
+
+    So a login that is restricted to one group cannot gain other groups through a VM.
+    """
     return callers.limited(caller_of(user), vm.egid)
 
 
@@ -59,5 +71,6 @@ def token(call: Call, vm: Vm) -> str:
 
 
 def _cipher(user: User) -> AttributeCipher | None:
+    """Return a cipher keyed with the user's TOKEN_PASSWORD, or None if that is too short."""
     key = user.template.get(TOKEN_PASSWORD)
     return AttributeCipher(key) if len(key) >= KEY_LENGTH else None

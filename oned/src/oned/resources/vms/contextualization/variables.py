@@ -27,13 +27,13 @@ from oned.template import Value, Vector
 
 COUNT_MAX = 1024
 SIZE_MAX = 256 * 1024
-"""Of all values together: a short template can repeat a long value many times."""
+"""The most characters of all expanded values. A short template can repeat a long value."""
 
 _VECTORS_MAX = 32
-"""Of one name that a variable searches; more than a VM has disks or NICs."""
+"""The most attributes of one name that a variable searches; more than a VM has disks or NICs."""
 
 _DEPTH_MAX = 8
-"""Of context items that refer to each other."""
+"""The deepest nesting of context items that refer to each other."""
 
 _VARIABLE = re.compile(
     r"""
@@ -69,13 +69,21 @@ class Variables:
         self._expanded: dict[str, str] = {}
 
     def expand(self, text: str, *, is_encrypted: bool = False) -> str:
-        """Replace the variables in a value; ``is_encrypted`` if it will be stored encrypted."""
+        """Return ``text`` with its variables replaced by their values.
+
+        ``is_encrypted`` says that the result will be stored encrypted, so it may contain secrets.
+        Raises ``Failure`` for a forbidden variable or an exceeded limit.
+        """
         if "$" not in text:
             return text
         return _VARIABLE.sub(partial(self._replace, is_encrypted=is_encrypted), text)
 
     def context_item(self, key: str) -> str:
-        """An item of the context, with its variables replaced."""
+        """Return an item of the context with its variables replaced, and cache it.
+
+        A missing item gives "". So does a circular or too deep reference, which also adds a
+        warning.
+        """
         if key not in self._expanded:
             if "$" not in (text := self._context.get(key, "")):
                 return text
@@ -94,8 +102,12 @@ class Variables:
         """Set items of the context that the server provides. They are not expanded."""
         self._expanded |= items
 
-    def _replace(self, found: re.Match[str], *, is_encrypted: bool) -> str:
-        value = self._value(found, is_encrypted=is_encrypted)
+    def _replace(self, match: re.Match[str], *, is_encrypted: bool) -> str:
+        """Return the replacement for one matched variable, and count it against the limits.
+
+        Raises ``Failure`` beyond ``COUNT_MAX`` or ``SIZE_MAX``.
+        """
+        value = self._value(match, is_encrypted=is_encrypted)
         self._count += 1
         self._size += len(value or "")
         if self._count > COUNT_MAX or self._size > SIZE_MAX:
@@ -103,11 +115,15 @@ class Variables:
                 f"A VM's template has {COUNT_MAX} variables at most, with {SIZE_MAX >> 10} KiB of"
                 " values. Put scripts into START_SCRIPT_BASE64"
             )
-        return found[0] if value is None else found["backslashes"] + value
+        return match[0] if value is None else match["backslashes"] + value
 
-    def _value(self, found: re.Match[str], *, is_encrypted: bool) -> str | None:
-        """None for text that only looks like a variable, as in a password or a script."""
-        parts = found.groupdict("")
+    def _value(self, match: re.Match[str], *, is_encrypted: bool) -> str | None:
+        """Return a matched variable's value, or None for text that only looks like a variable.
+
+        Such text occurs in passwords and scripts. Raises ``Failure`` if a secret would be copied
+        into an item that is not encrypted.
+        """
+        parts = match.groupdict("")
         name = parts["name"].upper()
         if not name:
             return None
@@ -118,19 +134,22 @@ class Variables:
             raise internal_error(
                 f"${name} is encrypted, so only an item that VM_ENCRYPTED_ATTR names can use it"
             )
-        is_whole_value = found.string == f"${parts['name']}"
+        is_whole_value = match.string == f"${parts['name']}"
         return "" if value is None and (is_whole_value or name in self._user_inputs) else value
 
     def _is_secret(self, kind: Kind, *paths: str) -> bool:
+        """Return True if objects of this kind store any of these attributes encrypted."""
         return any(path in sealing.encrypted_paths(self._draft.call, kind) for path in paths)
 
     def _named(self, name: str) -> list[Value]:
+        """Return an attribute's values from TEMPLATE, or else USER_TEMPLATE, without secrets."""
         if name not in self._values:
-            found = self._public.spec.values(name) or self._public.template.values(name)
-            self._values[name] = found[:_VECTORS_MAX]
+            values = self._public.spec.values(name) or self._public.template.values(name)
+            self._values[name] = values[:_VECTORS_MAX]
         return self._values[name]
 
     def _single(self, name: str) -> str | None:
+        """Return the value of the plain variable ``$name``, or None if it is not defined."""
         if name in {"NAME", "UID", "UNAME", "GID", "GNAME"}:
             return str(getattr(self._vm, name.lower()))
         if name == "TEMPLATE":
@@ -140,6 +159,10 @@ class Variables:
         return next((value for value in self._named(name) if isinstance(value, str)), None)
 
     def _item(self, name: str, key: str, by: str, wanted: str) -> str:
+        """Return the value of ``$name[key, by=wanted]``, or "" if it is missing or secret.
+
+        ``by`` is empty if the variable has no condition.
+        """
         if key == "TEMPLATE" and name in {"USER", "NETWORK", "IMAGE"}:
             raise not_supported(f"${name}[TEMPLATE]")
         if name == "USER":
@@ -156,13 +179,21 @@ class Variables:
         return ""
 
     def _of_owner(self, key: str) -> str:
-        """The right to manage a VM does not include reading its owner's attributes."""
+        """Return an attribute of the VM's owner. Raise ``Failure`` if the caller may not read it.
+
+        The right to manage a VM does not include reading its owner's attributes, except for
+        SSH_PUBLIC_KEY.
+        """
         call = self._draft.call
         if call.caller.uid != self._vm.uid and key != "SSH_PUBLIC_KEY":
             call.authorize(needs(Right.USE, self._owner, User.KIND))
         return self._owner.template.get(key)
 
     def _through(self, vector: Vector, name: str, key: str) -> str:
+        """Return ``key`` of a vector, or of the NETWORK or IMAGE (``name``) that it refers to.
+
+        Returns "" for a missing or secret value. URLs in an image's value lose their credentials.
+        """
         if name == "NETWORK":
             if "NETWORK_ID" not in vector or self._is_secret(Network.KIND, key, f"AR/{key}"):
                 return ""
@@ -186,12 +217,13 @@ class Variables:
     @cached_property
     def _secrets(self) -> dict[str, str]:
         """The VM's plain attributes that are stored encrypted."""
-        given = self._vm.template
+        template = self._vm.template
         paths = sealing.encrypted_paths(self._draft.call, Vm.KIND)
-        return {name: given.get(name) for name in paths if name in given}
+        return {name: template.get(name) for name in paths if name in template}
 
     @cached_property
     def _user_inputs(self) -> set[str]:
+        """The names of the variables that the template's USER_INPUTS declares."""
         return {name for vector in self._vm.template.vectors("USER_INPUTS") for name in vector}
 
     @cached_property

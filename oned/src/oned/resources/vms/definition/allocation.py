@@ -64,24 +64,36 @@ def allocate(draft: Draft, template: Template, *, hold: bool, origin: Origin | N
 
 
 def submit(draft: Draft, vm: Vm, state: State, *, cause: str) -> None:
-    """Set the state of a VM that was never deployed. A new one must fit into its quotas."""
+    """Set the state of a VM that was never deployed, update its quota usage, and log ``cause``.
+
+    Raises ``Failure`` if the VM is new and exceeds a quota.
+    """
     with demand.recounted(draft, vm, check=vm.lifecycle_state is State.INIT):
         vm.state, vm.lcm_state = state.value
     transitions.log(draft, vm, "I", f"{cause}; new state is {state.name}")
 
 
 def readiness(call: Call, vm: Vm) -> State:
-    """Return the state that a new VM's images allow."""
+    """Return the state that a new VM should have, given the current states of its images.
+
+    That is CLONING_FAILURE if one has failed, CLONING while one is not ready, and then HOLD or
+    PENDING.
+    """
     images = Image.load_all(call.reader, ids := _image_ids(vm))
     return _readiness(vm, images, lacks_some=len(images) < len(ids))
 
 
 def _image_ids(vm: Vm) -> set[int]:
+    """Return the IDs of the images of the VM's disks, kernel, initrd and context files."""
     ids = {int(disk["IMAGE_ID"]) for disk in vm.spec.vectors("DISK") if "IMAGE_ID" in disk}
     return ids.union(file_images.image_ids(vm))
 
 
 def _readiness(vm: Vm, images: list[Image], *, lacks_some: bool = False) -> State:
+    """Return CLONING_FAILURE, CLONING, HOLD or PENDING for a new VM with these images.
+
+    ``lacks_some`` says that further images could not be loaded, so are not ready.
+    """
     if any(image.has_failed for image in images):
         return State.CLONING_FAILURE
     if lacks_some or any(image.is_locked for image in images):

@@ -26,21 +26,25 @@ _REMOVED_BY_CLIENT = ("BRIDGE", "VLAN_ID")
 
 
 def tidy(call: Call, new: Template, old: Template) -> None:
-    """Reduce the devices of such an update to what was set on them. It grants nothing."""
+    """Remove generated and inherited items from ``new``, if that update comes from ``onevm save``.
+
+    A changed SAVED_TEMPLATE_ID marks such an update. Its DISKs and NICs keep the items that were
+    set on them, and OS loses a copied UUID. No permission check is bypassed.
+    """
     if new.get(_MARK) in ("", old.get(_MARK)) or len(new.vectors("NIC")) > attributes.NICS_MAX:
         return
-    found = new.vectors("DISK")
+    devices = new.vectors("DISK")
     originals = old.vectors("DISK")
     new.remove("DISK")
-    for at, disk in enumerate(found):
+    for at, disk in enumerate(devices):
         items = checks.given(disk, without=disks.DERIVED)
         if at < len(originals) and _MANAGED in originals[at]:
             items.setdefault(_MANAGED, originals[at][_MANAGED])
         new.add("DISK", Vector(items))
-    found = new.vectors("NIC")
+    devices = new.vectors("NIC")
     unused = _networks(call, old)
     new.remove("NIC")
-    for at, nic in enumerate(found):
+    for at, nic in enumerate(devices):
         items = _nic(call, nic, unused, new.vector("NIC_DEFAULT") or {})
         if items.get("NAME") == f"NIC{at}":  # It would be escaped, and its aliases left behind.
             del items["NAME"]
@@ -56,22 +60,28 @@ def tidy(call: Call, new: Template, old: Template) -> None:
 
 
 def _networks(call: Call, template: Template) -> list[tuple[Network, Vector]]:
-    found = []
+    """Return (network, NIC) for each NIC of a template whose network can be found."""
+    pairs = []
     for nic in template.vectors("NIC")[: attributes.NICS_MAX]:
         with suppress(Failure):
             oid = references.find_id(call, Network.KIND, nic, call.caller.uid)
-            found.append((call.view(Network, oid), nic))
-    return found
+            pairs.append((call.view(Network, oid), nic))
+    return pairs
 
 
 def _nic(
     call: Call, nic: Vector, unused: list[tuple[Network, Vector]], defaults: Mapping[str, str]
 ) -> dict[str, str]:
-    """The client names a network without its ID or owner, so look among the template's first."""
+    """Return a saved NIC with its NETWORK_ID, and without items from its network or ``defaults``.
+
+    The client names a network without its ID or owner. So the name is first looked up in
+    ``unused``, the old template's NICs, and a match is removed from that list. A NIC that has an
+    ID, or whose network is unknown, is copied unchanged.
+    """
     if "NETWORK_ID" in nic or "NETWORK" not in nic:
         return dict(nic)
     original: Mapping[str, str] = {}
-    if match := next((it for it in unused if it[0].name == nic["NETWORK"]), None):
+    if match := next((pair for pair in unused if pair[0].name == nic["NETWORK"]), None):
         unused.remove(match)
         network, original = match
     else:
@@ -82,9 +92,11 @@ def _nic(
         except Failure:
             return dict(nic)
     items = nic_requests.own_items(network, nic, defaults)
-    ranges = [it.id for it in network.ranges]
+    ranges = [address_range.id for address_range in network.ranges]
     for key in FILTERS:
-        is_given = any(checks.is_yes({key: network.attribute(it, key)}, key) for it in ranges)
+        is_given = any(
+            checks.is_yes({key: network.attribute(range_id, key)}, key) for range_id in ranges
+        )
         if key not in original and checks.is_yes(items, key) and (is_given or key in defaults):
             del items[key]
     kept = {key: original[key] for key in _REMOVED_BY_CLIENT if key in original}

@@ -32,7 +32,11 @@ _IGNORED_SHOWN = 10
 
 
 def update(run: Run, given: Template, *, appends: bool) -> None:
-    """Replace the vectors in ``NAMES``, or merge their items. An omitted CONTEXT stays."""
+    """Apply the machine settings, CONTEXT and BACKUP_CONFIG in ``given`` to ``run.vm``.
+
+    They replace the VM's, or are merged into them if ``appends``. An omitted CONTEXT or
+    BACKUP_CONFIG stays. Raises ``Failure`` for an invalid or restricted change.
+    """
     call = run.call
     vm = run.vm
     old = replace(vm, spec=vm.spec.copy())
@@ -66,13 +70,23 @@ def update(run: Run, given: Template, *, appends: bool) -> None:
 
 
 def _relevant(run: Run, given: Template, shown: Template) -> Template:
-    """Clients send a VM's whole TEMPLATE, and may have other changes in it for other methods."""
-    kept = Template.stored(each for each in given if each.name in _CHECKED)
+    """Return the attributes of ``given`` that ``updateconf`` can change, and warn of other changes.
+
+    Clients send a VM's entire TEMPLATE, which may have changes meant for other methods. ``shown``
+    is the current one. Raises ``Failure`` if ``given`` has only other attributes.
+    """
+    kept = Template.stored(attribute for attribute in given if attribute.name in _CHECKED)
     if len(contexts := kept.vectors("CONTEXT")) > 1:
         # Terraform sends its first items in a second vector, after those from the VM's template.
         kept.remove("CONTEXT")
-        kept.add("CONTEXT", Vector({key: it for each in contexts for key, it in each.items()}))
-    others = [it for it in given.names() if it not in kept and given.values(it) != shown.values(it)]
+        kept.add(
+            "CONTEXT", Vector({key: value for vector in contexts for key, value in vector.items()})
+        )
+    others = [
+        name
+        for name in given.names()
+        if name not in kept and given.values(name) != shown.values(name)
+    ]
     message = f"updateconf changes only {', '.join(_CHECKED)}"
     if given and not kept:
         raise internal_error(f"{message}. See also 'onevm resize' and 'onevm update'")
@@ -84,7 +98,10 @@ def _relevant(run: Run, given: Template, shown: Template) -> Template:
 def _merge(
     call: Call, name: str, old: list[Vector], given: list[Vector], *, appends: bool
 ) -> list[Vector]:
-    """Restricted items may be repeated, and stay if they are omitted."""
+    """Return the new vectors ``name``: ``given``, merged into ``old`` by position if ``appends``.
+
+    Restricted items stay if they are omitted, and may be repeated. Changing one raises ``Failure``.
+    """
     paths = set(verbs.restricted(call, Vm.KIND))
     merged = []
 
@@ -92,7 +109,9 @@ def _merge(
         return not paths.isdisjoint((name, f"{name}/*", f"{name}/{key}"))
 
     for number in range(max(len(old), len(given))):
-        before, after = (it[number] if number < len(it) else Vector() for it in (old, given))
+        before, after = (
+            vectors[number] if number < len(vectors) else Vector() for vectors in (old, given)
+        )
         for key, value in after.items():
             if is_restricted(key) and bare(value) != bare(before.get(key, "")):
                 raise unauthorized(
@@ -107,7 +126,11 @@ def _merge(
 
 
 def _set_machine(run: Run, merged: Template) -> None:
-    """Resolve the vectors as for a new VM, and keep what the server has recorded in OS."""
+    """Replace the VM's OS, FEATURES, GRAPHICS and similar vectors with those of ``merged``.
+
+    They are resolved as for a new VM, but the items that the server has recorded in OS stay. Raises
+    ``Failure`` if KERNEL_DS or INITRD_DS would change.
+    """
     vm = run.vm
     system = hardware.section(run.vm, "OS")
     for key, value in (merged.vector("OS") or Vector()).items():
@@ -127,7 +150,11 @@ def _set_machine(run: Run, merged: Template) -> None:
 
 
 def _keep_port(run: Run) -> None:
-    """A placement keeps its console's port even without GRAPHICS, since the guest may use it."""
+    """Set a deployed VM's GRAPHICS/PORT to its reserved port, reserving one if it has none.
+
+    Warns if the update asked for another port. A port stays reserved even without GRAPHICS, since
+    the guest may still use it.
+    """
     vm = run.vm
     if not run.state.is_on_host or run.is_stored or not hardware.section(vm, "GRAPHICS"):
         return
@@ -143,7 +170,11 @@ def _keep_port(run: Run) -> None:
 
 
 def _fit_devices(vm: Vm, old: Vm) -> None:
-    """Adapt the boot order and the bus addresses. Devices move only if their buses change."""
+    """Adapt the VM's boot order and bus addresses to its changes since ``old``.
+
+    Devices move only if their buses change. Raises ``Failure`` if the buses or the firmware of a
+    running VM would change.
+    """
     if hardware.section(vm, "OS").get("BOOT") != hardware.section(old, "OS").get("BOOT"):
         spec.reset_boot_order(vm)
     has_new_buses = _buses(vm) != _buses(old)
@@ -166,16 +197,20 @@ def _fit_devices(vm: Vm, old: Vm) -> None:
         vm.record and bus_addresses.current(vm) != layout
     ):
         if vm.spec.vectors("INPUT") != old.spec.vectors("INPUT"):
-            layout = {key: it for key, it in layout.items() if not key.startswith("input")}
+            layout = {
+                key: address for key, address in layout.items() if not key.startswith("input")
+            }
         bus_addresses.store(vm, layout)
 
 
 def _buses(vm: Vm) -> tuple[object, ...]:
+    """Return the VM's architecture, machine family and disk buses, as a value to compare."""
     drives = (disks.bus(vm, disk) for disk in disks.with_context(vm))
     return hardware.is_arm(vm), hardware.is_q35(vm), *drives
 
 
 def _copy(source: Template, target: Template, names: tuple[str, ...]) -> None:
+    """Replace the attributes ``names`` in ``target`` with those vectors of ``source``."""
     for name in names:
         target.remove(name)
         for vector in source.vectors(name):

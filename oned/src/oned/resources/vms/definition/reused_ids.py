@@ -1,4 +1,4 @@
-"""Removes what names a device or snapshot by its ID, before another one gets that ID."""
+"""Removes references to a deleted device or snapshot, before another one gets its ID."""
 
 from __future__ import annotations
 
@@ -22,13 +22,15 @@ from oned.template.types import bare
 
 
 def forget_disk(draft: Draft, vm: Vm, number: int, *, is_new: bool = False) -> None:
-    """Call this for a disk that is removed, or before one that ``is_new`` is added.
+    """Remove the disk ID ``number`` from OS/BOOT and DISK_IDS, and delete its scheduled actions.
 
-    A stored VM may still name a former disk with this ID. Only a snapshot can be scheduled for a
-    future disk.
+    Call this for a removed disk, and with ``is_new`` before adding one, because the VM may still
+    refer to a former disk with that ID. A new disk keeps a snapshot that was scheduled for it in
+    advance.
     """
 
     def is_outdated(action: ScheduledAction) -> bool:
+        """Return True if the action names the disk, unless it is a first snapshot of a new one."""
         is_ahead = is_new and action.action == "disk-snapshot-create" and action.done < 0
         return _arguments(action).get("disk_id") == number and not is_ahead
 
@@ -38,14 +40,19 @@ def forget_disk(draft: Draft, vm: Vm, number: int, *, is_new: bool = False) -> N
 
 
 def forget_nic(draft: Draft, vm: Vm, number: int) -> None:
-    """As ``forget_disk``."""
+    """Remove the NIC ID ``number`` from OS/BOOT, after a detach or before the ID is reused."""
     _forget_boot(draft, vm, "nic", number)
 
 
 def forget_snapshots(draft: Draft, vm: Vm, ids: Collection[int], disk: int | None = None) -> None:
-    """For deleted snapshots of a disk or the system. Repeated actions rely on the reuse of IDs."""
+    """Delete the pending one-time scheduled actions that name the deleted snapshots ``ids``.
+
+    ``disk`` is None for system snapshots. Repeated actions stay, because they rely on the reuse of
+    IDs.
+    """
 
     def is_outdated(action: ScheduledAction) -> bool:
+        """Return True for a one-time action on one of the deleted snapshots."""
         named = _arguments(action)
         is_meant = named.get("disk_id") == disk and named.get("snapshot_id") in ids
         return is_meant and action.period == Repeat.NONE
@@ -54,6 +61,9 @@ def forget_snapshots(draft: Draft, vm: Vm, ids: Collection[int], disk: int | Non
 
 
 def _forget_boot(draft: Draft, vm: Vm, kind: str, number: int) -> None:
+    """Remove a device, such as ``disk1``, from the VM's OS/BOOT, and log a warning if it was
+    there.
+    """
     system = hardware.section(vm, "OS")
     names = bare(system.get("BOOT", "")).replace(",", " ").split()
     kept = [it for it in names if not re.fullmatch(f"{kind}0*{number}", it.lower())]
@@ -63,6 +73,7 @@ def _forget_boot(draft: Draft, vm: Vm, kind: str, number: int) -> None:
 
 
 def _forget_selection(draft: Draft, vm: Vm, number: int) -> None:
+    """Remove a disk from BACKUP_CONFIG/DISK_IDS and log that, unless the VM's job sets DISK_IDS."""
     if number not in vm.backups.disk_ids:
         return
     job = BackupJob.load(draft.call.reader, vm.backups.job) if vm.backups.job >= 0 else None
@@ -79,6 +90,9 @@ def _forget_selection(draft: Draft, vm: Vm, number: int) -> None:
 def _cancel(
     draft: Draft, vm: Vm, is_outdated: Callable[[ScheduledAction], bool], reason: str
 ) -> None:
+    """Delete the VM's pending scheduled actions that ``is_outdated`` selects, and log
+    ``reason``.
+    """
     for action in draft.find(SCHEDULES, vm=vm.oid) if vm.sched_actions else ():
         if action.is_pending and is_outdated(action):
             vm.sched_actions -= {action.id}
@@ -88,6 +102,7 @@ def _cancel(
 
 
 def _arguments(action: ScheduledAction) -> dict[str, int | str]:
+    """Return the arguments of a snapshot action by name; {} for another or a malformed action."""
     try:
         _, (_, *values) = reading.api_call(action)
     except Failure:  # An imported action may have any ARGS. It never runs.

@@ -32,7 +32,7 @@ from oned.template.schema import Fault, nth
 from oned.template.types import bare
 
 SIZE_MAX = 256 * 1024
-"""Of a VM: each change of its state writes all of it to the log."""
+"""The most characters of a VM's XML. Each change of its state writes all of it to the log."""
 
 _DROPPED = (
     *("VMID", "SECURITY_GROUP_RULE", "AUTOMATIC_REQUIREMENTS"),
@@ -41,7 +41,10 @@ _DROPPED = (
 
 
 def validate(call: Call, vm: Vm, origin: Origin) -> None:
-    """Decrypt the template of a new VM, and check its size and the type of each attribute."""
+    """Decrypt a new VM's template in place, and validate its size and each attribute's type.
+
+    Raises ``Failure`` for an invalid one, and adds lesser faults to ``origin.warnings``.
+    """
     check_size(vm)
     sealing.unseal(call, Vm.KIND, vm.template)  # a secret of a VM template may have variables
     hardware.check_capacity(vm.template)
@@ -52,11 +55,15 @@ def validate(call: Call, vm: Vm, origin: Origin) -> None:
 
 
 def check_template(new: Template, old: Template) -> None:
-    """Warn of the faults of a VM template: it may be incomplete, or meant for another zone.
+    """Replace the warnings in the VM template ``new`` with those about its current faults.
 
-    A newly misspelt guard is refused, because ``instantiate`` only warns of a stored one.
+    Most faults are accepted, since a template may be incomplete or meant for another zone. A newly
+    misspelt protective item, such as SECURITY_GROUPS, raises ``Failure``, because ``instantiate``
+    only warns of a stored one.
     """
-    devices = Template.stored(it for it in new if it.name in attributes.VECTORS)
+    devices = Template.stored(
+        attribute for attribute in new if attribute.name in attributes.VECTORS
+    )
     checks.validate(attributes.VM, devices, old, new=Fault.NAME)
     hardware.check_password(new, old)
     new.remove(warnings.ATTRIBUTE)
@@ -64,30 +71,32 @@ def check_template(new: Template, old: Template) -> None:
 
 
 def updated(call: Call, vm: Vm, old: Template) -> None:
-    """Warn of the faults of an updated USER_TEMPLATE. It changes no hardware, so none is refused.
+    """Replace the warnings in a VM's updated USER_TEMPLATE, and normalize its requirements.
 
-    Clients may repeat the VM's TEMPLATE, and a plain value such as OS = linux is a label.
+    The update changes no hardware, so only settings that need a higher zone level raise
+    ``Failure``. Clients may repeat the VM's TEMPLATE, and a plain value such as OS = linux is a
+    label.
     """
-    ranks = Template.stored(it for it in vm.template if it.name in RANKS)
+    ranks = Template.stored(attribute for attribute in vm.template if attribute.name in RANKS)
     attributes.check_level(call, ranks, old)
     ha_settings.check_level(call, vm.template, old)
     vm.template.remove(warnings.ATTRIBUTE)
     checked = Template.stored(
-        each
-        for each in vm.template
-        if isinstance(each.value, Vector) or each.name not in attributes.VECTORS
+        attribute
+        for attribute in vm.template
+        if isinstance(attribute.value, Vector) or attribute.name not in attributes.VECTORS
     )
-    found = attributes.doubts(checked, vm.spec)
+    messages = attributes.doubts(checked, vm.spec)
     for check in (schedules.check_update, backups.check_update, group_membership.check_update):
         try:
             check(vm, old)
         except Failure as failure:
-            found.append(failure.text)
-    checks.warn(vm.template, *found, *requirements.resolve(vm.template, old))
+            messages.append(failure.text)
+    checks.warn(vm.template, *messages, *requirements.resolve(vm.template, old))
 
 
 def resolve(draft: Draft, vm: Vm, origin: Origin) -> None:
-    """Move what the server knows from ``vm.template`` to ``vm.spec``; take images and leases.
+    """Move the known attributes from ``vm.template`` to ``vm.spec``, and acquire images and leases.
 
     The VM must have passed ``validate``.
 
@@ -95,15 +104,15 @@ def resolve(draft: Draft, vm: Vm, origin: Origin) -> None:
         Failure: the template is wrong, or the caller may not use what it names.
     """
     ha_settings.check_level(draft.call, vm.template, Template())
-    given = vm.template
+    user_template = vm.template
     original = Template.stored(vm.template)
     vm.spec.set("VMID", str(vm.oid))
     for name, value in origin.fixed.items():
         vm.spec.set(name, value)
     for name in _DROPPED:
-        given.remove(name)
-    origin.warnings.extend(hardware.warnings(given))
-    uuid = hardware.given_uuid(given)
+        user_template.remove(name)
+    origin.warnings.extend(hardware.warnings(user_template))
+    uuid = hardware.given_uuid(user_template)
     hardware.resolve(vm, draft.call.fresh)
     hardware.prefer_q35(draft.call, vm)
     if uuid:
@@ -120,8 +129,8 @@ def resolve(draft: Draft, vm: Vm, origin: Origin) -> None:
         "DISK": disks.resolve(draft, vm, wanted_context, origin),
     }
     _set_boot_order(vm, devices)
-    for name, found in devices.items():
-        for device in found:
+    for name, vectors in devices.items():
+        for device in vectors:
             vm.spec.add(name, Vector(device))
     set_automatic_requirements(vm, _common_clusters(vm))
     volumes.check_local_copies(vm)
@@ -132,16 +141,19 @@ def resolve(draft: Draft, vm: Vm, origin: Origin) -> None:
         vm.spec.set("CONTEXT", context.resolve(draft, vm, wanted_context, variables, origin))
         origin.warnings.extend(file_images.script_warnings(vm, context_paths.names(vm)))
     domain.check(draft.call, vm)
-    origin.warnings.extend(requirements.resolve(given, Template(), variables.expand))
+    origin.warnings.extend(requirements.resolve(user_template, Template(), variables.expand))
     spellings.record(vm, original, sealing.encrypted_paths(draft.call, Vm.KIND))
-    for template in (vm.spec, given):
+    for template in (vm.spec, user_template):
         sealing.check_own(draft.call, Vm.KIND, template, old=Template())
         sealing.seal(draft, Vm.KIND, template, old=Template())
     check_size(vm)
 
 
 def release(draft: Draft, vm: Vm, *, damaged: bool) -> None:
-    """Give images and leases back; ``damaged`` when persistent disks were not saved."""
+    """Release an ending VM's images, leases, VM group and router, and delete its scheduled actions.
+
+    ``damaged`` says that its persistent disks were not saved.
+    """
     schedules.delete(draft, vm, *vm.sched_actions)
     nics.release(draft, vm)
     group_membership.release(draft, vm)
@@ -151,19 +163,23 @@ def release(draft: Draft, vm: Vm, *, damaged: bool) -> None:
 
 
 def clusters(call: Call, vm: Vm) -> frozenset[int] | None:
-    """The clusters that have all datastores and networks of a VM now; None when it needs none."""
-    found = [call.view(Datastore, oid).clusters for oid in _ids(vm, "DATASTORE_ID")]
-    found += [network.clusters for network in nics.networks(call, vm)]
-    return frozenset(set.intersection(*found)) if found else None
+    """Return the IDs of the clusters that now have all of a VM's datastores and networks.
+
+    Returns None if the VM uses neither, so that any cluster will do.
+    """
+    cluster_sets = [call.view(Datastore, oid).clusters for oid in _ids(vm, "DATASTORE_ID")]
+    cluster_sets += [network.clusters for network in nics.networks(call, vm)]
+    return frozenset(set.intersection(*cluster_sets)) if cluster_sets else None
 
 
 def _ids(vm: Vm, key: str) -> list[int]:
-    """Of the images of a VM, or of their datastores."""
+    """Return the distinct IMAGE_IDs or DATASTORE_IDs (``key``) of a VM's disk and boot images."""
     holders = (*vm.spec.vectors("DISK"), *file_images.boot_records(vm))
     return sorted({int(disk[key]) for disk in holders if "IMAGE_ID" in disk})
 
 
 def check_size(vm: Vm) -> None:
+    """Raise ``Failure`` if the VM's XML is longer than ``SIZE_MAX``."""
     if len(vm.body()) > SIZE_MAX:
         raise internal_error(f"The template of a VM has {SIZE_MAX >> 10} KiB at most")
 
@@ -171,26 +187,30 @@ def check_size(vm: Vm) -> None:
 def reset_boot_order(vm: Vm) -> None:
     """Apply a changed OS/BOOT to the devices of an existing VM."""
     devices = {
-        name: [{key: it[key] for key in it if key != "ORDER"} for it in vm.spec.vectors(name)]
+        name: [
+            {key: vector[key] for key in vector if key != "ORDER"}
+            for vector in vm.spec.vectors(name)
+        ]
         for name in ("DISK", "NIC")
     }
     _set_boot_order(vm, devices)
-    for name, found in devices.items():
+    for name, vectors in devices.items():
         vm.spec.remove(name)
-        for device in found:
+        for device in vectors:
             vm.spec.add(name, Vector(device))
 
 
 def _set_boot_order(vm: Vm, devices: dict[str, list[dict[str, str]]]) -> None:
+    """Set ORDER in those ``devices`` that OS/BOOT lists. Raise ``Failure`` for a bad entry."""
     names = bare(hardware.section(vm, "OS").get("BOOT", "")).replace(",", " ").upper().split()
     for order, name in enumerate(dict.fromkeys(names), 1):
-        found = re.fullmatch(r"(DISK|NIC)([0-9]{1,4})", name)
-        if not found:
+        match = re.fullmatch(r"(DISK|NIC)([0-9]{1,4})", name)
+        if not match:
             raise internal_error(
                 "Wrong OS/BOOT value. It must be a list such as disk0,nic0", attribute="OS/BOOT"
             )
-        kind = found[1]
-        number = int(found[2])
+        kind = match[1]
+        number = int(match[2])
         device = next((it for it in devices[kind] if it[f"{kind}_ID"] == str(number)), None)
         if device is None:
             raise internal_error(
@@ -201,7 +221,10 @@ def _set_boot_order(vm: Vm, devices: dict[str, list[dict[str, str]]]) -> None:
 
 
 def _common_clusters(vm: Vm) -> list[int]:
-    """Return the clusters that have all resources of a new VM; none if any cluster will do."""
+    """Return the clusters that have all datastores and networks of a new VM, or [] if any will do.
+
+    Raises ``Failure`` if no cluster has them all.
+    """
     common: set[int] = set()
     for name, holder in (
         (file_images.VECTOR, "Datastore"),
@@ -217,30 +240,35 @@ def _common_clusters(vm: Vm) -> list[int]:
                 name == "NIC" and "NETWORK_ID" not in device
             ):
                 continue
-            own = {int(oid) for oid in device.get("CLUSTER_ID", "").split(",") if oid}
+            cluster_ids = {int(oid) for oid in device.get("CLUSTER_ID", "").split(",") if oid}
             subject = f"{holder} for {name} {number}"
-            if not own:
+            if not cluster_ids:
                 raise internal_error(
                     f"Missing clusters. {subject} is not in any cluster",
                     attribute=nth(name, number, len(vm.spec.vectors(name))),
                 )
-            if common and common.isdisjoint(own):
+            if common and common.isdisjoint(cluster_ids):
                 raise internal_error(
                     f"Incompatible clusters in {name}. {subject} is not in the same cluster as the"
                     f" one used by other VM elements"
                     f" (cluster {','.join(map(str, sorted(common)))})",
                     attribute=nth(name, number, len(vm.spec.vectors(name))),
                 )
-            common = common & own if common else own
+            common = common & cluster_ids if common else cluster_ids
     return sorted(common)
 
 
 def _any_of(test: str, oids: Iterable[int]) -> str:
+    """Return an expression such as ``(CLUSTER_ID = 1 | CLUSTER_ID = 2)`` from a prefix and IDs."""
     return f"({' | '.join([f'{test} {oid}' for oid in oids])})"
 
 
 def set_automatic_requirements(vm: Vm, common: list[int]) -> None:
-    """For clients to show. The scheduler asks ``clusters``, which follows later changes."""
+    """Set the VM's AUTOMATIC_*REQUIREMENTS from its pinning and the cluster IDs ``common``.
+
+    They are only for clients to show. The scheduler calls ``clusters``, which follows later
+    changes.
+    """
     of_host = "(PIN_POLICY = PINNED)" if numa.is_pinned(vm) else "!(PIN_POLICY = PINNED)"
     if common:
         of_host = f"{_any_of('CLUSTER_ID =', common)} & {of_host}"

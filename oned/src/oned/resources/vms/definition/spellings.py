@@ -49,17 +49,21 @@ def forget(vm: Vm, name: str, position: int) -> None:
     """Drop the spellings of a removed DISK or NIC, and renumber those of the later ones."""
     kept = {}
     for path, text in _recorded(vm).items():
-        found = re.fullmatch(rf"{name}\.([0-9]{{1,4}})\.(.*)", path)
-        if not found or int(found[1]) < position:
+        match = re.fullmatch(rf"{name}\.([0-9]{{1,4}})\.(.*)", path)
+        if not match or int(match[1]) < position:
             kept[path] = text
-        elif int(found[1]) > position:
-            kept[f"{name}.{int(found[1]) - 1}.{found[2]}"] = text
+        elif int(match[1]) > position:
+            kept[f"{name}.{int(match[1]) - 1}.{match[2]}"] = text
     _store(vm, kept)
 
 
 def _spellings(
     name: str, position: int, given: Vector, stored: Vector, secrets: Collection[str]
 ) -> dict[str, str]:
+    """Return the non-secret values of ``given`` that are other spellings of the ``stored`` ones.
+
+    The keys are paths such as ``DISK.0.READONLY``.
+    """
     return {
         f"{name}.{position}.{key}": text
         for key, text in given.items()
@@ -68,10 +72,12 @@ def _spellings(
 
 
 def _recorded(vm: Vm) -> dict[str, str]:
+    """Return the VM's recorded spellings, by paths such as ``DISK.0.READONLY``."""
     return dict(parse_qsl(hardware.section(vm, "OS").get(_KEY, ""), keep_blank_values=True))
 
 
 def _store(vm: Vm, spellings: dict[str, str]) -> None:
+    """Replace the VM's recorded spellings in OS/AS_WRITTEN. Without any, remove that item."""
     system = {**hardware.section(vm, "OS"), _KEY: urlencode(spellings)}
     vm.spec.set("OS", Vector(checks.given(system)))
 
@@ -82,7 +88,10 @@ def has_spellings(xml: str) -> bool:
 
 
 def restore(vm: Vm) -> Vm:
-    """Put the recorded spellings back. The result is for display, and must not be stored."""
+    """Put the recorded spellings back into ``vm.spec``, and return the same VM.
+
+    The result is for display, and must not be stored.
+    """
     system = dict(hardware.section(vm, "OS"))
     if recorded := system.pop(_KEY, ""):
         vm.spec.set("OS", Vector(system))
@@ -93,6 +102,7 @@ def restore(vm: Vm) -> Vm:
 
 
 def _apply(vm: Vm, spellings: list[tuple[str, str]]) -> None:
+    """Write each (path, text) into ``vm.spec``, if the text still means the same as the item."""
     by_name: dict[str, dict[int, dict[str, str]]] = {}
     for path, text in spellings:
         name, position, key = path.split(".")
@@ -101,7 +111,11 @@ def _apply(vm: Vm, spellings: list[tuple[str, str]]) -> None:
         vectors = _stored(vm, name)
         for number, items in by_name[name].items():
             stored = vectors[number]
-            valid = {key: it for key, it in items.items() if _is_spelling(name, key, it, stored)}
+            valid = {
+                key: spelling
+                for key, spelling in items.items()
+                if _is_spelling(name, key, spelling, stored)
+            }
             vectors[number] = Vector({**stored, **valid})
         vm.spec.remove(name)
         for vector in vectors:
@@ -109,6 +123,10 @@ def _apply(vm: Vm, spellings: list[tuple[str, str]]) -> None:
 
 
 def _stored(vm: Vm, name: str) -> list[Vector]:
+    """Return the vectors ``name`` of ``vm.spec``.
+
+    A missing section, such as OS, gives an empty one.
+    """
     return [hardware.section(vm, name)] if name in attributes.SECTIONS else vm.spec.vectors(name)
 
 

@@ -1,6 +1,7 @@
-"""A VM as libvirt's domain XML.
+"""Builds the XML of a VM's libvirt domain. Begin with ``build_xml`` here, and then ``builder``.
 
-Each topic is a module, discovered automatically, with any of these functions:
+A *topic* is a module for one part of the XML, such as ``cpu``. Topics are discovered automatically,
+and have any of these functions:
 
 ``check(call, vm)``   refuses a resolved VM that libvirt would refuse on every host
 ``build(domain)``     adds the topic's elements, in no particular order among topics
@@ -31,7 +32,7 @@ from oned.resources.vms.model import Vm
 
 __all__ = ["boot_disks", "build_xml", "check", "check_disk", "needs_validation"]
 
-_TOPICS = [import_module(each.name) for each in iter_modules(__path__, f"{__name__}.")]
+_TOPICS = [import_module(module.name) for module in iter_modules(__path__, f"{__name__}.")]
 _CHECKS, _BUILDERS, _FINISHERS = (
     [getattr(topic, name) for topic in _TOPICS if hasattr(topic, name)]
     for name in ("check", "build", "finish")
@@ -45,7 +46,7 @@ def check(call: Call, vm: Vm) -> None:
 
 
 def build_xml(call: Call, vm: Vm, machine: Machine, drives: list[Drive]) -> str:
-    """Build the domain for the host in the VM's history record."""
+    """Return the VM's domain XML, for the host in its current history record."""
     root = etree.Element("domain", type="kvm" if vm.current_history.vm_mad == "kvm" else "qemu")
     add(root, "name", machine["domain"])
     add(root, "uuid", machine["uuid"])

@@ -1,4 +1,4 @@
-"""A domain under construction."""
+"""Holds the XML of a libvirt domain while the modules of this package, its *topics*, build it."""
 
 from __future__ import annotations
 
@@ -39,14 +39,15 @@ class Domain:
         return parent
 
     def place_on_root_bus(self, device: Node) -> None:
-        """Give a high PCI slot to a device outside the layout.
+        """Add an address with a high free PCI slot, if any, to a device that is not in ``layout``.
 
         libvirt would take the lowest free one, which the layout gives to the next disk or NIC.
         """
-        used = {it.get("slot") for it in self.devices.iterfind("*/address[@bus='0']")}
-        if slot := next((it for it in _SPARE_SLOTS if str(it) not in used), None):
+        used = {address.get("slot") for address in self.devices.iterfind("*/address[@bus='0']")}
+        if slot := next((number for number in _SPARE_SLOTS if str(number) not in used), None):
             add(device, "address", type="pci", bus=0, slot=slot)
 
     @property
     def devices(self) -> Node:
+        """The ``<devices>`` element, which is created on first use."""
         return self.node("devices")

@@ -1,4 +1,4 @@
-"""Drives, NICs and their controllers."""
+"""Adds drives, NICs and their controllers to a libvirt domain's XML."""
 
 from __future__ import annotations
 
@@ -26,12 +26,14 @@ _CONTROLLER = re.compile(r"(sata|usb|virtio-serial)([0-9])")
 
 
 def check(_call: Call, vm: Vm) -> None:
+    """Raise ``Failure`` if any disk of the VM has invalid I/O limits or an unusable IOTHREAD."""
     for disk in vm.spec.vectors("DISK"):
         with checks.within(f"DISK {disk['DISK_ID']}", is_in_reason=False):
             check_disk(vm, disk)
 
 
 def check_disk(vm: Vm, disk: Mapping[str, str]) -> None:
+    """Raise ``Failure`` if a disk's I/O limits conflict, or the VM cannot provide its IOTHREAD."""
     io_limits.check(disk)
     if thread := device_xml.named_io_thread(disk):
         if thread > hardware.io_threads(vm):
@@ -41,23 +43,27 @@ def check_disk(vm: Vm, disk: Mapping[str, str]) -> None:
 
 
 def build(domain: Domain) -> None:
+    """Add the VM's I/O threads, drives, controllers and NICs to the domain."""
     vm = domain.vm
     devices = domain.devices
     layout = domain.layout
     if threads := hardware.io_threads(vm):
         add(domain.root, "iothreads", str(threads))
-    drives = [it._replace(disk=domain.defaults.complete_disk(it.disk)) for it in domain.drives]
+    drives = [
+        drive._replace(disk=domain.defaults.complete_disk(drive.disk)) for drive in domain.drives
+    ]
     _add_drives(devices, vm, drives, domain.machine, layout)
     _add_controllers(devices, vm, layout)
     devices.extend(device_xml.build_nic(vm, nic, layout) for nic in vm.spec.vectors("NIC"))
 
 
 def boot_disks(vm: Vm, drives: list[Drive]) -> list[str]:
+    """Return the DISK_IDs to boot from without OS/BOOT: at most one disk, then one CD-ROM."""
     return default_boot(vm, [(it.disk, it.is_system) for it in drives])
 
 
 def default_boot(vm: Vm, drives: Sequence[tuple[Mapping[str, str], bool]]) -> list[str]:
-    """The IDs to boot from without OS/BOOT: one disk, then one CD.
+    """Return the DISK_IDs to boot from without OS/BOOT: at most one disk, then one CD-ROM.
 
     ``drives`` has each DISK, and whether its image has an operating system.
     Those from before the last attach are preferred, then those with an operating system.
@@ -65,7 +71,7 @@ def default_boot(vm: Vm, drives: Sequence[tuple[Mapping[str, str], bool]]) -> li
     former = section(vm, "OS").get(hardware.BOOT_DISKS, "").split()
     ranked = sorted(
         drives,
-        key=lambda it: (it[0]["DISK_ID"] not in former, not it[1], it[0]["TARGET"][2:]),
+        key=lambda drive: (drive[0]["DISK_ID"] not in former, not drive[1], drive[0]["TARGET"][2:]),
     )
     fixed = [disk["DISK_ID"] for disk, _ in ranked if not disks.is_cdrom(disk)]
     cdroms = [disk["DISK_ID"] for disk, _ in ranked if disks.is_cdrom(disk)]
@@ -73,16 +79,23 @@ def default_boot(vm: Vm, drives: Sequence[tuple[Mapping[str, str], bool]]) -> li
 
 
 def _boot_order(vm: Vm, drives: list[Drive]) -> dict[str, int]:
-    """By DISK_ID. The devices that OS/BOOT names may all have been detached."""
-    given = {it.disk["DISK_ID"]: int(it.disk["ORDER"]) for it in drives if "ORDER" in it.disk}
-    if given or any("ORDER" in nic for nic in vm.spec.vectors("NIC")):
-        return given
+    """Return the boot position of each bootable disk, by DISK_ID.
+
+    The default order applies if no device has an ORDER, as when all that OS/BOOT names were
+    detached.
+    """
+    explicit = {
+        drive.disk["DISK_ID"]: int(drive.disk["ORDER"]) for drive in drives if "ORDER" in drive.disk
+    }
+    if explicit or any("ORDER" in nic for nic in vm.spec.vectors("NIC")):
+        return explicit
     return {disk_id: order for order, disk_id in enumerate(boot_disks(vm, drives), 1)}
 
 
 def _add_drives(
     devices: Node, vm: Vm, drives: list[Drive], machine: Machine, layout: Layout
 ) -> None:
+    """Append the drives and the context CD-ROM to ``devices``, with their boot order."""
     order = _boot_order(vm, drives)
     if context := section(vm, "CONTEXT"):
         drives = [*drives, device_xml.context_drive(context)]
@@ -106,7 +119,7 @@ def _add_controllers(devices: Node, vm: Vm, layout: Layout) -> None:
     for key, address in layout.items():
         if key == bus_addresses.BALLOON:
             add_address(add(devices, "memballoon", model="virtio"), vm, address)
-        elif found := _CONTROLLER.fullmatch(key):
+        elif match := _CONTROLLER.fullmatch(key):
             model = "qemu-xhci" if key == bus_addresses.USB else None
-            node = add(devices, "controller", type=found[1], index=found[2], model=model)
+            node = add(devices, "controller", type=match[1], index=match[2], model=model)
             add_address(node, vm, address)

@@ -1,4 +1,4 @@
-"""Memory, vCPUs and CPU shares."""
+"""Adds memory, vCPUs and CPU shares to a libvirt domain's XML."""
 
 from __future__ import annotations
 
@@ -18,6 +18,7 @@ _SLOTS_MAX = 256
 
 
 def build(domain: Domain) -> None:
+    """Add the VM's memory, vCPUs and CPU shares to the domain."""
     size = sizing.size_of(domain.vm)
     _add_memory(domain, size.memory_mb)
     _add_vcpus(domain, size.vcpus)
@@ -26,7 +27,10 @@ def build(domain: Domain) -> None:
 
 
 def finish(domain: Domain) -> None:
-    """Memory can only be plugged into a NUMA node."""
+    """Add a single NUMA cell to a domain that allows memory hot-plug and has no cells.
+
+    Memory can only be plugged into a NUMA node.
+    """
     root = domain.root
     if root.find("maxMemory") is not None and root.find("cpu/numa") is None:
         cpus = f"0-{int(root.findtext('vcpu', '')) - 1}"
@@ -35,12 +39,16 @@ def finish(domain: Domain) -> None:
 
 
 def shares(host: Host, cpu: Decimal) -> int:
-    """The weight for CPU; 0 on a host without the CPU controller, where libvirt refuses any."""
+    """Return the cgroup CPU weight on this host for a VM whose CPU attribute is ``cpu``.
+
+    Returns 0 on a host without the CPU controller, where libvirt refuses any weight.
+    """
     per_cpu, most = _SHARES.get(host.template.get("CGROUPS_VERSION"), (0, 0))
     return min(max(2, ceil(cpu * per_cpu)), most)
 
 
 def _add_memory(domain: Domain, memory_mb: int) -> None:
+    """Add the memory size, and room to grow to MEMORY_MAX by hot-plug or by the balloon."""
     vm = domain.vm
     root = domain.root
     most = sizing.maximum(domain.vm, "MEMORY")
@@ -56,9 +64,11 @@ def _add_memory(domain: Domain, memory_mb: int) -> None:
 
 
 def _add_vcpus(domain: Domain, count: int) -> None:
+    """Add ``count`` enabled vCPUs, and disabled ones for hot-plug up to VCPU_MAX."""
     most = max(count, sizing.maximum(domain.vm, "VCPU"))
     add(domain.root, "vcpu", str(most), current=count if count < most else None)
     # By default, the vCPUs that a guest boots with can never be removed.
     for number in range(most if sizing.maximum(domain.vm, "VCPU") else 0):
-        enabled, removable = ("yes" if it else "no" for it in (number < count, number))
+        enabled = "yes" if number < count else "no"
+        removable = "yes" if number else "no"
         add(domain.node("vcpus"), "vcpu", id=number, enabled=enabled, hotpluggable=removable)

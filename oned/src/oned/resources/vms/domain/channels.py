@@ -8,6 +8,7 @@ from oned.resources.vms.machine import hardware
 
 
 def build(domain: Domain) -> None:
+    """Add a serial port to the domain's XML, and the guest agent's channel if that is enabled."""
     vm = domain.vm
     devices = domain.devices
     # Cloud images boot with console=ttyS0, and some panic if writing to it fails.

@@ -1,4 +1,4 @@
-"""The CPU's model, features and topology."""
+"""Adds the CPU's model, features and topology to a libvirt domain's XML."""
 
 from __future__ import annotations
 
@@ -20,6 +20,7 @@ from oned.resources.vms.model import Vm
 
 
 def check(_call: Call, vm: Vm) -> None:
+    """Raise ``Failure`` if the VM's CPU model belongs to another architecture."""
     model = hardware.section(vm, "CPU_MODEL").get("MODEL", "")
     if not _suits(vm, model):
         architecture = "aarch64" if is_arm_cpu(model) else "x86_64"
@@ -27,6 +28,7 @@ def check(_call: Call, vm: Vm) -> None:
 
 
 def build(domain: Domain) -> None:
+    """Add the CPU model and features. The cluster's EVC_MODE overrides the VM's model."""
     wanted = _settings(domain)
     features = CPU_FEATURES.read(wanted.get("FEATURES", ""), ())
     model = (
@@ -40,13 +42,16 @@ def build(domain: Domain) -> None:
         domain.node("cpu").set("mode", model)
     elif model:
         add(domain.node("cpu"), "model", model, fallback="forbid")
-    policies = {it.lstrip("+-"): "disable" if it[0] == "-" else "require" for it in features}
+    policies = {flag.lstrip("+-"): "disable" if flag[0] == "-" else "require" for flag in features}
     for name, policy in policies.items():
         add(domain.node("cpu"), "feature", policy=policy, name=name)
 
 
 def finish(domain: Domain) -> None:
-    """The topology must cover the vCPUs that can be added later, so it gets more sockets."""
+    """Add the CPU topology, if the VM has one.
+
+    It must cover the vCPUs that can be added later, so it may get more sockets than TOPOLOGY says.
+    """
     topology = hardware.section(domain.vm, "TOPOLOGY")
     if "CORES" in topology:
         count = int(domain.root.findtext("vcpu", ""))
@@ -57,17 +62,23 @@ def finish(domain: Domain) -> None:
 
 
 def cluster_model(cluster: Cluster, vm: Vm) -> str:
-    """Return the cluster's EVC_MODE, which overrides the model of each VM that can use it."""
+    """Return the cluster's EVC_MODE, which overrides the VM's CPU model, or "" if none applies."""
     model = CPU_MODEL.read(cluster.template.get("EVC_MODE"), "")
     return model if _suits(vm, model) and not _is_32_bit(vm) else ""
 
 
 def _suits(vm: Vm, model: str) -> bool:
+    """Return True if a CPU model is empty, a mode such as host-model, or of the VM's
+    architecture.
+    """
     return not model or model in CPU_MODES.words or is_arm_cpu(model) == hardware.is_arm(vm)
 
 
 def _keeps_qemu_default(vm: Vm) -> bool:
-    """The emulator for i686 cannot provide a 64-bit CPU."""
+    """Return True if configured default CPU models do not apply: for legacy and 32-bit VMs.
+
+    The emulator for i686 cannot provide a 64-bit CPU.
+    """
     return hardware.is_legacy(vm) or _is_32_bit(vm)
 
 
@@ -76,15 +87,19 @@ def _is_32_bit(vm: Vm) -> bool:
 
 
 def _settings(domain: Domain) -> dict[str, str]:
+    """Return the VM's CPU_MODEL items, completed with suitable defaults of host, cluster and
+    zone.
+    """
     vm = domain.vm
-    found = dict(hardware.section(domain.vm, "CPU_MODEL"))
+    settings = dict(hardware.section(domain.vm, "CPU_MODEL"))
     for items in () if _keeps_qemu_default(vm) else domain.defaults.layers("CPU_MODEL"):
         if _suits(vm, items.get("MODEL", "")):
-            found = items | found
-    return hardware.without_disabled("CPU_MODEL", found)
+            settings = items | settings
+    return hardware.without_disabled("CPU_MODEL", settings)
 
 
 def _fallback_model(domain: Domain, *, has_features: bool) -> str:
+    """Return the CPU model for a VM that gets none from any template, or "" for QEMU's default."""
     vm = domain.vm
     configured = CPU_MODEL.canonical(domain.call.config.default_cpu_model)
     if hardware.is_arm(vm):

@@ -33,9 +33,9 @@ class Drive(NamedTuple):
 
 
 def add(parent: Node, tag: str, text: str | None = None, **attributes: str | int | None) -> Node:
-    """Append a child, without the attributes that are None."""
-    given = {key: str(value) for key, value in attributes.items() if value is not None}
-    child = etree.SubElement(parent, tag, given)
+    """Append and return a child element, without the attributes that are None."""
+    texts = {key: str(value) for key, value in attributes.items() if value is not None}
+    child = etree.SubElement(parent, tag, texts)
     child.text = text
     return child
 
@@ -45,6 +45,7 @@ def to_text(node: Node) -> str:
 
 
 def add_address(node: Node, vm: Vm, address: Address | None) -> None:
+    """Append an ``<address>`` to a device's element, unless ``address`` is None."""
     match address:
         case ("sata", port):
             controller, unit = divmod(port, bus_addresses.SATA_PORTS)
@@ -59,6 +60,7 @@ def add_address(node: Node, vm: Vm, address: Address | None) -> None:
 
 
 def build_drive(vm: Vm, drive: Drive, machine: Machine, layout: Layout) -> Node:
+    """Return the ``<disk>`` element of a disk or CD-ROM, with its bus address from ``layout``."""
     disk = drive.disk
     is_cdrom = disks.is_cdrom(drive.disk)
     bus = disks.bus(vm, drive.disk)
@@ -94,12 +96,14 @@ def build_drive(vm: Vm, drive: Drive, machine: Machine, layout: Layout) -> Node:
 
 
 def context_drive(context: Mapping[str, str]) -> Drive:
+    """Return the CD-ROM drive for a VM's CONTEXT attribute."""
     name = disks.file_name(context)
     volume = Disk(name=name, source=None, format="raw", size_mb=0, filesystem="")
     return Drive(disks.context_disk(context), volume)
 
 
 def build_nic(vm: Vm, nic: Mapping[str, str], layout: Layout) -> Node:
+    """Return the ``<interface>`` element of a NIC, with its bus address from ``layout``."""
     nic = {**hardware.pinned_defaults(vm, "NIC"), **nic}
     node = etree.Element("interface", type="bridge")
     model = nic.get("MODEL", "virtio")
@@ -138,20 +142,26 @@ def build_scsi_controller(vm: Vm, layout: Layout) -> Node:
 
 
 def named_io_thread(disk: Mapping[str, str]) -> int:
-    """0 if the disk names none."""
+    """Return the number in a disk's IOTHREAD, or 0 if it has none."""
     return Integer().read(disk.get("IOTHREAD", ""), 0)
 
 
 def _io_thread(vm: Vm, disk: Mapping[str, str]) -> int | None:
+    """Return a disk's I/O thread: its IOTHREAD, or one by round robin. None if the VM has none."""
     count = hardware.io_threads(vm)
     return (named_io_thread(disk) or int(disk["DISK_ID"]) % count + 1) if count else None
 
 
 def _queues(vm: Vm, value: str | None) -> int | None:
+    """Parse a number of virtio queues. "auto" gives one per vCPU; 0 or no value gives None."""
     return hardware.vcpus(vm) if value == "auto" else int(value or 0) or None
 
 
 def _nic_queues(vm: Vm, nic: Mapping[str, str]) -> int | None:
+    """Return a NIC's number of virtio queues, or None to leave it to libvirt.
+
+    Without VIRTIO_QUEUES, a non-legacy VM with several vCPUs gets one per vCPU, up to a limit.
+    """
     if "VIRTIO_QUEUES" in nic or hardware.is_legacy(vm) or hardware.vcpus(vm) == 1:
         return _queues(vm, nic.get("VIRTIO_QUEUES"))
     return min(hardware.vcpus(vm), _DEFAULT_NIC_QUEUES_MAX)

@@ -12,11 +12,13 @@ from oned.resources.vms.storage import file_images
 
 
 def check(_call: Call, vm: Vm) -> None:
+    """Raise ``Failure`` if the VM has an initrd but no kernel."""
     if _path(vm, "INITRD", "") and not _path(vm, "KERNEL", ""):
         raise internal_error("OS/INITRD and OS/INITRD_DS need OS/KERNEL or OS/KERNEL_DS")
 
 
 def build(domain: Domain) -> None:
+    """Add the kernel, initrd and command line to the domain's XML, if the VM has a kernel."""
     vm = domain.vm
     directory = domain.machine["directory"]
     if not (kernel := _path(vm, "KERNEL", directory)):
@@ -31,6 +33,10 @@ def build(domain: Domain) -> None:
 
 
 def _path(vm: Vm, use: str, directory: str) -> str:
+    """Return the host path of the VM's "KERNEL" or "INITRD" (``use``), or "" if it has none.
+
+    One that comes from an image is in the VM's ``directory``.
+    """
     if file_images.has(vm, use):
         return f"{directory}/{use.lower()}"
     path = section(vm, "OS").get(use, "")
@@ -38,6 +44,9 @@ def _path(vm: Vm, use: str, directory: str) -> str:
 
 
 def _root(device: str) -> str:
-    """Accepts ``vda1`` as OpenNebula does, and also ``/dev/vda1`` and ``LABEL=root``."""
+    """Return the kernel argument ``root=...`` for OS/ROOT, or "" if that is empty.
+
+    Accepts ``vda1`` as OpenNebula does, and also ``/dev/vda1`` and ``LABEL=root``.
+    """
     is_complete = device.startswith("/") or "=" in device
     return device and f"root={device if is_complete else f'/dev/{device}'}"

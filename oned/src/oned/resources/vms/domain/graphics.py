@@ -1,4 +1,4 @@
-"""The graphical console, video and input devices."""
+"""Adds the graphical console, video and input devices to a libvirt domain's XML."""
 
 from __future__ import annotations
 
@@ -17,6 +17,7 @@ _WITHOUT_RESOLUTION = ("none", "cirrus")
 
 
 def check(_call: Call, vm: Vm) -> None:
+    """Raise ``Failure`` for VIDEO options that the model lacks, or PS/2 input on aarch64."""
     video = hardware.without_disabled("VIDEO", section(vm, "VIDEO"))
     model = _video_model(vm)
     if "RESOLUTION" in video and model in _WITHOUT_RESOLUTION:
@@ -29,6 +30,7 @@ def check(_call: Call, vm: Vm) -> None:
 
 
 def build(domain: Domain) -> None:
+    """Add the VM's VNC or SPICE console, video device and input devices to the domain."""
     if graphics := section(domain.vm, "GRAPHICS"):
         items = {**domain.defaults.vector("GRAPHICS"), **graphics}
         add(
@@ -43,7 +45,10 @@ def build(domain: Domain) -> None:
 
 
 def finish(domain: Domain) -> None:
-    """Add the channel of SPICE's agent, for the clipboard and the size of the screen."""
+    """Add the channel of SPICE's agent to a non-legacy VM with a SPICE console.
+
+    The agent shares the clipboard and resizes the screen.
+    """
     vm = domain.vm
     devices = domain.devices
     if section(vm, "GRAPHICS").get("TYPE") != "SPICE" or hardware.is_legacy(vm):
@@ -55,7 +60,10 @@ def finish(domain: Domain) -> None:
 
 
 def _video_model(vm: Vm) -> str:
-    """Empty to leave it to libvirt, which adds a device only for a console."""
+    """Return the model of the VM's video device, or "" to leave the choice to libvirt.
+
+    libvirt adds a device only for a console.
+    """
     video = hardware.effective(vm, "VIDEO")
     if (model := video.get("TYPE", "auto")) != "auto":
         return model
@@ -88,6 +96,7 @@ def _add_video(domain: Domain) -> None:
 
 
 def _add_inputs(domain: Domain) -> None:
+    """Add the VM's INPUT devices, and any missing keyboard or tablet for an aarch64 console."""
     vm = domain.vm
     is_arm = hardware.is_arm(domain.vm)
     for number, device in enumerate(vm.spec.vectors("INPUT")):

@@ -23,6 +23,7 @@ _TIMERS = (
 
 
 def build(domain: Domain) -> None:
+    """Add the enlightenments and timers to the XML of an x86 domain with FEATURES/HYPERV."""
     vm = domain.vm
     if not is_yes(hardware.effective(vm, "FEATURES"), "HYPERV") or hardware.is_arm(vm):
         return
@@ -35,7 +36,10 @@ def build(domain: Domain) -> None:
 
 
 def drop_hyperv_if_emulated(domain: Domain) -> None:
-    """KVM implements the enlightenments. Without it, QEMU refuses to start with some of them."""
+    """Remove the Hyper-V features and clock from a domain that runs without KVM.
+
+    KVM implements the enlightenments. Without it, QEMU refuses to start with some of them.
+    """
     if domain.root.get("type") == "qemu":
         for parent, path in (("features", "hyperv"), ("clock", "timer[@name='hypervclock']")):
             for node in domain.root.findall(f"{parent}/{path}"):

@@ -12,12 +12,14 @@ from oned.resources.vms.model import Vm
 
 
 def check(_call: Call, vm: Vm) -> None:
+    """Raise ``Failure`` unless the guest has a PCI slot for each passed-through device."""
     names = {bus_addresses.name("PCI", device) for device in vm.spec.vectors("PCI")}
     if names and not names <= bus_addresses.current(vm).keys():
         raise internal_error("The VM has no free PCI slot. Disks with DEV_PREFIX=sd share one")
 
 
 def build(domain: Domain) -> None:
+    """Add the VM's passed-through PCI devices to the domain's XML."""
     for device in domain.vm.spec.vectors("PCI"):
         source = {key: f"0x{device[key.upper()]}" for key in ("domain", "bus", "slot", "function")}
         if pci.is_nic(device) and device["SRIOV"] == "vf":

@@ -8,6 +8,7 @@ from oned.resources.vms.domain.device_xml import add
 
 
 def build(domain: Domain) -> None:
+    """Add the VM's NUMA cells, CPU pinning and memory backing to the domain's XML."""
     if "TOPOLOGY" not in domain.vm.spec:
         return
     wanted = numa.topology(domain.vm)
@@ -24,6 +25,11 @@ def build(domain: Domain) -> None:
 
 
 def _add_cells(domain: Domain, *, is_one_to_one: bool) -> None:
+    """Add the guest's NUMA cells to the XML, bound to their CPUs and memory nodes on the host.
+
+    With ``is_one_to_one`` each vCPU is pinned to one CPU. Otherwise it may use all CPUs of its
+    cell.
+    """
     cells = domain.vm.spec.vectors("NUMA_NODE")
     first = 0
     cputune = domain.node("cputune")

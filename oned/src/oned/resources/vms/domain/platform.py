@@ -14,6 +14,9 @@ from oned.resources.vms.model import Vm
 
 
 def check(call: Call, vm: Vm) -> None:
+    """Raise ``Failure`` if the machine type, a feature or the zone's level does not suit
+    OS/ARCH.
+    """
     is_arm = hardware.is_arm(vm)
     features = hardware.without_disabled("FEATURES", hardware.section(vm, "FEATURES"))
     if is_arm != hardware.machine_type(vm).startswith("virt"):
@@ -28,6 +31,7 @@ def check(call: Call, vm: Vm) -> None:
 
 
 def build(domain: Domain) -> None:
+    """Add the machine type, features, clock, emulator and power settings to the domain's XML."""
     vm = domain.vm
     is_arm = hardware.is_arm(domain.vm)
     features = hardware.effective(vm, "FEATURES")

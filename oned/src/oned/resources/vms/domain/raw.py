@@ -42,6 +42,7 @@ _PCI_DEVICES = (
 
 
 def check(_call: Call, vm: Vm) -> None:
+    """Raise ``Failure`` if a RAW with DATA has a bad TYPE, or invalid XML without VALIDATE = NO."""
     if "DATA" in (raw := hardware.effective(vm, "RAW")):
         with checks.inside("RAW"), checks.within("RAW"):
             checks.optional(raw, "TYPE", _TYPE, "")
@@ -57,19 +58,20 @@ def needs_validation(call: Call, vm: Vm) -> bool:
 
 
 def merge(domain: Domain) -> None:
+    """Merge SPICE_OPTIONS, the default RAW and the VM's RAW into the domain. Later ones win."""
     for text in _texts(domain.vm, domain.defaults):
-        given = fragments.parse(text)
-        for devices in given.findall("devices"):
+        fragment = fragments.parse(text)
+        for devices in fragment.findall("devices"):
             _merge_devices(domain, devices)
-            given.remove(devices)
-        _merge(domain.root, given)
+            fragment.remove(devices)
+        _merge(domain.root, fragment)
         # OpenNebula's Windows templates have both LOCALTIME and a raw clock in UTC.
         if checks.is_yes(hardware.effective(domain.vm, "FEATURES"), "LOCALTIME"):
             domain.node("clock").set("offset", "localtime")
 
 
 def _texts(vm: Vm, defaults: Defaults) -> list[str]:
-    """The later ones take precedence."""
+    """Return the XML fragments to merge: SPICE_OPTIONS, the default RAW, then the VM's own RAW."""
     is_spice = hardware.section(vm, "GRAPHICS").get("TYPE") == "SPICE"
     spice = defaults.single("SPICE_OPTIONS") if is_spice else ""
     own = hardware.effective(vm, "RAW").get("DATA")
@@ -78,13 +80,17 @@ def _texts(vm: Vm, defaults: Defaults) -> list[str]:
     )
 
 
-def _merge(target: Node, given: Node) -> None:
-    if target.tag == "cpu" and "mode" in given.attrib:
+def _merge(target: Node, fragment: Node) -> None:
+    """Merge ``fragment`` into ``target`` recursively. Its attributes and text take precedence.
+
+    Children without a counterpart are moved to ``target``.
+    """
+    if target.tag == "cpu" and "mode" in fragment.attrib:
         target[:] = [child for child in target if child.tag != "model"]
-    target.attrib.update(given.attrib)
-    target.text = given.text or target.text
+    target.attrib.update(fragment.attrib)
+    target.text = fragment.text or target.text
     present = {} if target.tag in _LISTS else {_key(child): child for child in target}
-    for child in list(given):
+    for child in list(fragment):
         if (same := present.get(_key(child))) is None:
             target.append(child)
         else:
@@ -92,13 +98,19 @@ def _merge(target: Node, given: Node) -> None:
 
 
 def _key(node: Node) -> tuple[object, ...]:
+    """Return the tag and identifying attributes by which two elements count as the same."""
     return node.tag, *map(node.get, _KEYS)
 
 
-def _merge_devices(domain: Domain, given: Node) -> None:
-    present = {key: it for it in domain.devices if (key := _device_key(it))}
-    on_pci = cast("list[Node]", given.xpath(_PCI_DEVICES))
-    for device in list(given):
+def _merge_devices(domain: Domain, fragment: Node) -> None:
+    """Move the children of a raw ``<devices>`` into the domain, replacing equivalent devices.
+
+    A device without an address inherits that of the one it replaces. Other PCI devices get a spare
+    slot.
+    """
+    present = {key: node for node in domain.devices if (key := _device_key(node))}
+    on_pci = cast("list[Node]", fragment.xpath(_PCI_DEVICES))
+    for device in list(fragment):
         if (same := present.pop(_device_key(device), None)) is None:
             domain.devices.append(device)
         else:
@@ -111,5 +123,6 @@ def _merge_devices(domain: Domain, given: Node) -> None:
 
 
 def _device_key(device: Node) -> str:
+    """Return the key by which a device replaces an existing one, or "" if its kind never does."""
     path = _DEVICE_KEYS.get(str(device.tag))
     return f"{device.tag!s} {device.xpath(path)!s}" if path else ""

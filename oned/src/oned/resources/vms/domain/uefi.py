@@ -1,4 +1,4 @@
-"""UEFI, Secure Boot and the TPM."""
+"""Adds UEFI, Secure Boot and the TPM to a libvirt domain's XML."""
 
 from __future__ import annotations
 
@@ -14,6 +14,9 @@ from oned.template.types import Unsupported
 
 
 def check(_call: Call, vm: Vm) -> None:
+    """Raise ``Failure`` if the firmware or TPM settings are incomplete or do not suit the
+    machine.
+    """
     is_arm = hardware.is_arm(vm)
     tpm = hardware.section(vm, "TPM")
     if tpm and "MODEL" not in tpm:
@@ -32,6 +35,7 @@ def check(_call: Call, vm: Vm) -> None:
 
 
 def build(domain: Domain) -> None:
+    """Add the UEFI firmware with its variables file, and the TPM, if the VM has them."""
     if variables := firmware.variables_file(domain.vm):
         _add_loader(domain)
         add(domain.node("os"), "nvram", f"{domain.machine['directory']}/{variables}")
@@ -42,6 +46,7 @@ def build(domain: Domain) -> None:
 
 
 def _add_loader(domain: Domain) -> None:
+    """Add the UEFI firmware, by path or for libvirt to choose, with its Secure Boot settings."""
     vm = domain.vm
     system = domain.node("os")
     if hardware.firmware(vm) == "UEFI":

@@ -1,4 +1,4 @@
-"""The state of a VM's last command, in TEMPLATE/QEMU_GA_EXEC, and the collection of its result.
+"""Tracks the last command that was run in a guest, and shows its result in QEMU_GA_EXEC.
 
 No operation is open while a command runs, so the VM can be migrated or stopped meanwhile.
 """
@@ -43,34 +43,45 @@ RUNNING = Table("guest_commands", RunningCommand, level=Level.OPERATIONS, shared
 
 
 class Poll(NamedTuple):
+    """A query for a command's status, with the host to ask and the ID of the VM's owner."""
+
     target: Target
     query: CommandStatus
     uid: int
 
 
 def show(vm: Vm, **items: str) -> None:
+    """Merge ``items`` into the VM's QEMU_GA_EXEC attribute."""
     vm.spec.set(NAME, Vector({**hardware.section(vm, NAME), **items}))
 
 
 def end(draft: Draft, vm: Vm, status: str, **items: str) -> None:
+    """Delete the row of the VM's running command, and put STATUS and ``items`` in QEMU_GA_EXEC."""
     draft.delete(RUNNING, vm.oid)
     show(vm, STATUS=status, **items)
 
 
 def fail(draft: Draft, vm: Vm, reason: str) -> None:
-    """End with ERROR. Clients look for the reason in STDERR."""
+    """End the VM's command with status ERROR, and log the reason.
+
+    The reason also goes into STDERR, where clients look for it.
+    """
     end(draft, vm, "ERROR", STDERR=b64encode(reason.encode()).decode())
     transitions.log(draft, vm, "W", f"command has no result: {reason}")
 
 
 def conclude(draft: Draft, vm: Vm, result: Result) -> None:
-    """Record how a command has ended, as its host reports it."""
+    """End the VM's command with the exit code and output in ``result``, or as failed without
+    them.
+    """
     try:
         ending = msgspec.convert(result.get("details"), Ending)
     except msgspec.ValidationError:
         fail(draft, vm, result.get("message", "The host's answer is invalid"))
         return
-    stdout, stderr = ("".join(it)[:_ENCODED_MAX] for it in (ending["stdout"], ending["stderr"]))
+    stdout, stderr = (
+        "".join(chunks)[:_ENCODED_MAX] for chunks in (ending["stdout"], ending["stderr"])
+    )
     end(draft, vm, "DONE", RETURN_CODE=ending["code"], STDOUT=stdout, STDERR=stderr)
     if ending["is_truncated"]:
         show(vm, TRUNCATED="YES")
@@ -78,13 +89,14 @@ def conclude(draft: Draft, vm: Vm, result: Result) -> None:
 
 
 def status_query(call: Call, vm: Vm, command: RunningCommand) -> CommandStatus:
+    """Build the query that asks the VM's host for the status of a command."""
     return CommandStatus(
         query="command", machine=work.machine(call, vm), token=command.token, pid=command.pid
     )
 
 
 def next_poll(call: Call, command: RunningCommand) -> Poll | None:
-    """Return the query for the VM's present host; None while the guest cannot answer."""
+    """Return a status query for the VM's current host, or None while the VM is not RUNNING."""
     vm = call.load(Vm, command.vm)
     if vm.lifecycle_state is not State.RUNNING:
         return None

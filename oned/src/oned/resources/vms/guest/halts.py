@@ -15,12 +15,15 @@ from oned.resources.vms.model import Vm
 
 
 def shown(vm: Vm) -> str:
-    """The reason that the VM's ERROR gives for a halt; empty if it gives none."""
+    """Return the reason for a halt that the VM's ERROR gives, or "" if it gives none."""
     return notices.find(vm, HALTED)
 
 
 def suspects(call: Call, host_id: int, report: Report) -> list[int]:
-    """The VMs that are halted or shown as halted. This searches the bodies of the host's VMs."""
+    """Return the IDs of a host's VMs that its report, or their own ERROR, shows as halted.
+
+    This searches the XML of all the host's VMs.
+    """
     vms = sorted(call.load(Host, host_id).vms)
     marked = {
         vm.oid for vm in search.matching(call.reader, Vm, HALTED, shown, among=vms, form=rows.loose)
@@ -29,7 +32,7 @@ def suspects(call: Call, host_id: int, report: Report) -> list[int]:
 
 
 def compare(call: Call, oid: int, host_id: int, report: Report) -> None:
-    """Record that a domain has halted, or that it no longer is."""
+    """Add, update or remove the halt message in a VM's ERROR, to match its host's report."""
     vm = call.load(Vm, oid)
     if vm.read_only or not vm.lifecycle_state.is_on_host or vm.current_history.hid != host_id:
         return

@@ -1,4 +1,4 @@
-"""Compares VMs with the report of their host; None stands for a host that cannot be reached."""
+"""Compares the states of VMs with their host's report, which is None for an unreachable host."""
 
 from __future__ import annotations
 
@@ -24,13 +24,16 @@ _STATES = (
 
 
 def suspects(call: Call, host_id: int, report: Report | None) -> list[int]:
-    """The VMs to ``compare``."""
+    """Return the IDs of a host's VMs whose state disagrees with its report, for ``compare``."""
     host = outlines.load(call.reader, host_id)
     return differing(call, host.vms if host else (), report)
 
 
 def differing(call: Call, vms: Iterable[int], report: Report | None) -> list[int]:
-    """The ``suspects`` among a host's VMs. It reads no body, since it runs for each report."""
+    """Return those of the VM IDs whose stored state disagrees with their host's report.
+
+    It runs for each report, so it reads only an index and no XML.
+    """
     return [
         int(oid or 0)
         for oid, *state in call.reader.rows(_STATES, (str(sorted(vms)),))
@@ -39,7 +42,10 @@ def differing(call: Call, vms: Iterable[int], report: Report | None) -> list[int
 
 
 def compare(call: Call, oid: int, host_id: int, report: Report | None) -> None:
-    """Mark a VM as unknown, or have its host inspect it."""
+    """Order an inspection of a VM whose state disagrees with its host's report.
+
+    If the host is unreachable or cannot list its domains, a RUNNING VM becomes UNKNOWN instead.
+    """
     vm = call.load(Vm, oid)
     if vm.read_only or not vm.lifecycle_state.is_on_host or vm.current_history.hid != host_id:
         return
@@ -55,22 +61,31 @@ def compare(call: Call, oid: int, host_id: int, report: Report | None) -> None:
 
 
 def _inspect(draft: Draft, vm: Vm) -> None:
-    found = store.load(draft, vm)
+    """Order the host to inspect a VM that is idle or has failed to boot, unless an order is
+    open.
+    """
+    current = store.load(draft, vm)
     cause = "report differs"
-    if found.awaited:
+    if current.awaited:
         return  # an inspection would cancel it
-    if found.open is None:
+    if current.open is None:
         lifecycle.start(draft, draft.update(vm), lifecycle.create("inspect"), cause=cause)
-    elif found.state in _NOT_BOOTED:
+    elif current.state in _NOT_BOOTED:
         with store.editing(draft, draft.update(vm)) as run, engine.transition(run, cause):
             engine.recover(run, success=False)  # it has failed, unless the host finds it running
 
 
 def _is_lost(report: Report | None) -> bool:
+    """Return True if the host is unreachable, or a problem keeps it from listing its domains."""
     return report is None or (report["domains"] is None and bool(report["problems"]))
 
 
 def _differs(state: State, report: Report | None, domain: str, uuid: str | None) -> bool:
+    """Return True if a VM's state disagrees with the report about its domain.
+
+    A ``uuid`` of None matches the domain by name alone. For a lost host only RUNNING disagrees, and
+    for any other host UNKNOWN always does.
+    """
     if report is None or _is_lost(report):
         return state is State.RUNNING
     if state is State.UNKNOWN:

@@ -39,7 +39,10 @@ class Destination(NamedTuple):
 
 
 def resolve(call: Call, wanted: Wanted) -> Destination:
-    """Check rights and state, or raise ``Failure``."""
+    """Return the host to connect to for a tunnel, and the request to send to its agent.
+
+    Raises ``Failure`` if the caller lacks the right, or the VM is not running or lacks the service.
+    """
     vm = call.load_authorized(Vm, wanted.vm, lifecycle.right(call, "console"))
     activation.require_active(call.reader)
     if vm.state != ACTIVE or not vm.lifecycle_state.is_on_host:
@@ -63,8 +66,14 @@ def resolve(call: Call, wanted: Wanted) -> Destination:
 
 
 def _choose_nic(vm: Vm, nic_id: int | None) -> Vector:
+    """Return the NIC ``nic_id``, or by default the first with SSH = YES, or else the first.
+
+    Only NICs with an IPv4 address count. Raises ``Failure`` if there is none.
+    """
     nics = [
-        it for it in vm.spec.vectors("NIC") if "IP" in it and nic_id in (None, int(it["NIC_ID"]))
+        nic
+        for nic in vm.spec.vectors("NIC")
+        if "IP" in nic and nic_id in (None, int(nic["NIC_ID"]))
     ]
     if not nics:
         which = "NIC" if nic_id is None else f"NIC {nic_id}"
@@ -73,9 +82,10 @@ def _choose_nic(vm: Vm, nic_id: int | None) -> Vector:
 
 
 def _is_leased(call: Call, vm: Vm, nic: Vector) -> bool:
+    """Return True if the NIC's network has leased its MAC and IP address to this VM."""
     network = Network.load(call.reader, int(nic["NETWORK_ID"]))
     return network is not None and any(
-        LeaseEditor(Draft(call), network.oid, each).holder(index) == vm.oid
-        and each.address(index).get("IP") == nic["IP"]
-        for each, index in ranges.matching(network.ranges, {"MAC": nic["MAC"]})
+        LeaseEditor(Draft(call), network.oid, address_range).holder(index) == vm.oid
+        and address_range.address(index).get("IP") == nic["IP"]
+        for address_range, index in ranges.matching(network.ranges, {"MAC": nic["MAC"]})
     )

@@ -1,4 +1,7 @@
-"""Boots guests after their host has rebooted. Its boot ID tells that from a guest's shutdown."""
+"""Boots guests after their host has rebooted.
+
+The host's boot ID distinguishes that from a guest's own shutdown.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,11 @@ from oned.resources.vms.steps.power import UP
 
 
 def candidates(call: Call, host_id: int, boot_id: str) -> list[int] | None:
-    """List the VMs to ``start``; None if there is no new boot to ``record``."""
+    """Return the IDs of a host's VMs if its boot ID has changed, or [] if none was stored.
+
+    Returns None if there is nothing to ``record``: the ID is the same, or the zone's level is too
+    low.
+    """
     known = BOOTS.get(call.reader, host_id)
     if not call.has(BOOTS.level) or (known and known.boot_id == boot_id):
         return None
@@ -37,7 +44,8 @@ def start(call: Call, oid: int, host_id: int) -> None:
     draft = Draft(call)
     if not vm.lifecycle_state.is_on_host or vm.current_history.hid != host_id:
         return
-    # After a restore, a VM that is merely in doubt goes on: its boot is held until that ends.
+    # After a restore, a VM that is not yet verified may proceed: its boot order is held back until
+    # it is.
     if comparison.standing(call.reader, oid) in (Standing.DIFFERS, Standing.ENDED):
         return
     default = "NO" if policy.of(call, vm) == policy.NONE else "YES"
@@ -61,10 +69,12 @@ def start(call: Call, oid: int, host_id: int) -> None:
 
 
 def explain(call: Call, oid: int, reason: str) -> None:
+    """Write the reason why a VM could not be started into its ERROR and its log."""
     with Draft(call) as draft:
         transitions.explain(draft, draft.edit(Vm, oid), "ERROR", f"AUTOSTART: {reason}")
 
 
 def record(call: Call, host_id: int, boot_id: str) -> None:
+    """Store a host's current boot ID."""
     with Draft(call) as draft:
         draft.put(BOOTS, Boot(call.load(Host, host_id).oid, boot_id))

@@ -1,4 +1,9 @@
-"""Takes VMs off a fenced host. Each decision checks that again, since the host may be back."""
+"""Moves VMs off a fenced host, one that was powered off or cut off from storage.
+
+Each decision checks the fence again, since the host may be back. A *placement* is a VM's
+reservation on a host, and its *home* is the current one. A *retired* one only waits for its host to
+clean up.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +27,7 @@ from oned.resources.vms.steps.power import UP
 
 
 def largest_first(call: Call, host_id: int) -> list[int]:
-    """List a host's VMs in the order that gives each the best chance to fit elsewhere."""
+    """Return a host's VM IDs by descending memory, which gives each the best chance to fit."""
     vms = Vm.load_all(call.reader, call.load(Host, host_id).vms)
     return [vm.oid for vm in sorted(vms, key=lambda it: (-demand.capacity(it).memory_kb, it.oid))]
 
@@ -32,15 +37,21 @@ def has_fenced_home(call: Call, vm: Vm) -> bool:
 
 
 def settle(call: Call, oid: int) -> None:
-    """Do what needs no new host: end retired placements, redirect a move, or recreate."""
+    """Take the next recovery step that needs no new host, for a VM with a fenced placement.
+
+    That is the first that applies of: ending retired placements, continuing a migration without the
+    fenced host, and recreating a VM that cannot move from its images, if its policy allows that.
+    """
     vm = call.load(Vm, oid)
     draft = Draft(call)
     run = store.load(draft, vm)
-    lost = [each for each in run.placements if policy.is_fenced(call, vm, each.host_id)]
+    lost = [
+        placement for placement in run.placements if policy.is_fenced(call, vm, placement.host_id)
+    ]
     if not lost or is_reported(call.reader) or restore_guard.objection(call, vm, "restart"):
         return
     cause = f"host {lost[0].hostname} is fenced"
-    if retired := [each for each in lost if each.role == Role.RETIRED]:
+    if retired := [placement for placement in lost if placement.role == Role.RETIRED]:
         with draft, store.editing(draft, draft.update(vm)) as run, engine.transition(run, cause):
             for placement in retired:
                 takeover.write_off(run, placement)
@@ -48,7 +59,7 @@ def settle(call: Call, oid: int) -> None:
         with store.editing(draft, draft.update(vm)) as run, engine.transition(run, cause):
             is_changed = engine.redirect(
                 run,
-                {Role(each.role) for each in lost},
+                {Role(placement.role) for placement in lost},
                 is_portable=not policy.obstacle(run),
                 restarts=policy.of(call, vm) != policy.NONE,
             )
@@ -60,10 +71,10 @@ def settle(call: Call, oid: int) -> None:
 
 
 def is_due(call: Call, oid: int) -> bool:
-    """Whether the policy asks for a new host now.
+    """Return True if the VM's home is fenced and its HA_POLICY asks for a new host now.
 
     Raises:
-        Failure: it does, but the VM cannot move.
+        Failure: a new host is due, but the VM cannot move.
     """
     vm = call.load(Vm, oid)
     run = store.load(Draft(call), vm)
@@ -76,7 +87,7 @@ def is_due(call: Call, oid: int) -> bool:
 
 
 def carry_out(call: Call, oid: int, host_id: int) -> None:
-    """Move a VM as planned, if its policy still asks for that."""
+    """Move a VM to the host ``host_id``, if a move is still due and that host is MONITORED."""
     call.audit_event = describing.by_leader("ha.evacuate")
     host = call.load(Host, host_id)
     if is_due(call, oid) and host.state == MONITORED:
@@ -88,16 +99,18 @@ def carry_out(call: Call, oid: int, host_id: int) -> None:
 def move(draft: Draft, vm: Vm, host: Host, *, enforce: bool, by: str) -> None:
     """Give a VM whose home is fenced to another host, where its guest or operation continues.
 
+    ``enforce`` checks the host's capacity. ``by`` names the initiator in the VM's log.
+
     Raises:
         Failure: the VM cannot move, or the host cannot take it.
     """
     call = draft.call
-    found = store.load(draft, vm)
+    current = store.load(draft, vm)
     restore_guard.check(call, vm, "restart")
-    _check_portable(found)
+    _check_portable(current)
     datastore = call.view(Datastore, vm.current_history.ds_id)
     checks.check_target(call, vm, host, datastore)
-    checks.check_hypervisor(vm, host, keeps_memory=found.state not in UP)
+    checks.check_hypervisor(vm, host, keeps_memory=current.state not in UP)
     if enforce:
         checks.check_capacity(vm, host, datastore)
     cause = f"host {vm.current_history.hostname} is fenced; moved to {host.name} by {by}"
@@ -110,7 +123,9 @@ def move(draft: Draft, vm: Vm, host: Host, *, enforce: bool, by: str) -> None:
 
 
 def explain(call: Call, oid: int, reason: str) -> None:
-    """Show on a VM why it stays on its fenced host, unless it says so already."""
+    """Write why a VM stays on its fenced host into its SCHED_MESSAGE and log, unless it is
+    there.
+    """
     vm = call.load(Vm, oid)
     message = xml.printable(f"Cannot restart VM elsewhere: {reason}")
     if has_fenced_home(call, vm) and not vm.template.get("SCHED_MESSAGE").endswith(message):
@@ -125,6 +140,7 @@ def check_can_leave(call: Call, vm: Vm) -> None:
 
 
 def _check_portable(run: Run) -> None:
+    """Raise ``Failure`` unless another host can take over the VM's files and open operation."""
     if reason := policy.obstacle(run):
         raise action_error(reason)
     if is_idle(run):

@@ -1,4 +1,8 @@
-"""Which VMs start on another host. A VM's setting overrides its cluster's, and that the zone's."""
+"""Decides which VMs start on another host after their own has failed and been fenced.
+
+A VM's HA_POLICY overrides its cluster's, which overrides the zone's. A host is fenced by powering
+it off, or by a *blocklist* that cuts it off from storage.
+"""
 
 from __future__ import annotations
 
@@ -25,39 +29,43 @@ NONE, RESTART, RECREATE = HA_POLICY.words
 
 
 def of_cluster(call: Call, cluster_id: int) -> str:
-    given = call.view(Cluster, cluster_id).template.get("HA_POLICY")
-    return HA_POLICY.read(given, call.config.ha.policy)
+    """Return a cluster's HA_POLICY, or the zone's if it has none."""
+    text = call.view(Cluster, cluster_id).template.get("HA_POLICY")
+    return HA_POLICY.read(text, call.config.ha.policy)
 
 
 def of(call: Call, vm: Vm) -> str:
-    """Return the policy of a VM that is on a host."""
+    """Return the HA_POLICY that applies to a deployed VM: ``NONE``, ``RESTART`` or ``RECREATE``."""
     return HA_POLICY.read(vm.template.get("HA_POLICY"), of_cluster(call, vm.current_history.cid))
 
 
 def allows_blocklist(call: Call, cluster_id: int) -> bool:
-    """A VM cannot allow it by itself, because it cuts off all the VMs of a host."""
-    given = call.view(Cluster, cluster_id).template.get("HA_BLOCKLIST")
-    return BOOLEAN.read(given, call.config.ha.blocklist)
+    """Return True if the cluster's setting, or else the zone's, allows fencing by blocklist.
+
+    A VM cannot allow it by itself, because it cuts off all the VMs of a host.
+    """
+    text = call.view(Cluster, cluster_id).template.get("HA_BLOCKLIST")
+    return BOOLEAN.read(text, call.config.ha.blocklist)
 
 
 def accepts_blocklist(call: Call, vm: Vm) -> bool:
-    """Whether a blocklist stops all the VM's writes, and its owner does not ask for more."""
+    """Return True if a blocklist stops all the VM's writes, and its HA_BLOCKLIST is not NO."""
     is_allowed = BOOLEAN.read(vm.template.get("HA_BLOCKLIST"), True)
     return is_allowed and blocklist.covers(call, vm) and not firmware.state_files(vm)
 
 
 def is_fenced(call: Call, vm: Vm, host_id: int) -> bool:
-    """Whether a host is fenced in a way that counts for this VM."""
+    """Return True if a host is fully fenced, or is on blocklists that suffice for this VM."""
     fence = fences.load(call.reader, host_id)
     if fence is None or fence.phase is not Phase.BLOCKLISTED:
         return fence is not None and fence.phase is Phase.FENCED
     if not (vm.lifecycle_state.is_on_host and accepts_blocklist(call, vm)):
         return False
-    return all(each in fence.clusters for each in blocklist.clusters(call, vm))
+    return all(cluster in fence.clusters for cluster in blocklist.clusters(call, vm))
 
 
 def obstacle(run: Run) -> str:
-    """Why no other host can take over the VM's files; empty if one can."""
+    """Return why no other host can take over the VM's files, or "" if one can."""
     home = run.placement(Role.HOME)
     if run.vm.read_only:
         return "It was imported read-only"
@@ -72,13 +80,18 @@ def obstacle(run: Run) -> str:
 
 
 def needs_host(run: Run) -> bool:
-    """Whether a VM with a policy has a guest to run, or an operation to finish."""
+    """Return True if a deployed VM has an HA_POLICY, and a guest to run or an operation under
+    way.
+    """
     is_active = run.state in UP if is_idle(run) else run.awaited is not None
     return is_active and run.state.is_on_host and of(run.call, run.vm) != NONE
 
 
 def may_recreate(run: Run) -> bool:
-    """Whether the VM starts from its images again. A persistent one would lose its writes."""
+    """Return True if the VM's policy, operation and disks allow recreating it from its images.
+
+    A persistent disk forbids that, because it would lose its writes.
+    """
     disks = run.vm.spec.vectors("DISK")
     return (
         of(run.call, run.vm) == RECREATE
@@ -93,7 +106,7 @@ def may_recreate(run: Run) -> bool:
 def would_move(call: Call, vm: Vm, host: Host) -> bool:
     """Whether fencing a host would let this VM continue elsewhere."""
     run = store.load(Draft(call), vm)
-    is_there = any(each.host_id == host.oid for each in run.active)
+    is_there = any(placement.host_id == host.oid for placement in run.active)
     return is_there and needs_host(run) and (not obstacle(run) or may_recreate(run))
 
 

@@ -22,7 +22,11 @@ BATCH = 16
 
 
 def order_clean_up(draft: Draft, fence: Fence) -> bool:
-    """Order the release of some of the host's old domains. Return whether there were any."""
+    """Order the host to stop the next batch of its stale domains. Return False if none were left.
+
+    These belong to VMs that have moved away, or to VMs that the blocklist cut off from their disks.
+    The latter are restarted, and removed from ``fence.disconnected``.
+    """
     leftovers = LEFTOVERS.find(draft.call.reader, limit=BATCH, host_id=fence.host_id)
     for leftover in leftovers:
         with (
@@ -42,8 +46,12 @@ def is_released(draft: Draft, host: Host) -> bool:
     """Whether the host has confirmed that all its old domains are gone."""
     for vm in Vm.load_all(draft.call.reader, host.vms):
         run = store.load(draft, vm)
-        retired = (it for it in run.placements if (it.host_id, it.role) == (host.oid, Role.RETIRED))
-        works = [json.loads(each.remaining)[0] for each in retired]
+        retired = (
+            placement
+            for placement in run.placements
+            if (placement.host_id, placement.role) == (host.oid, Role.RETIRED)
+        )
+        works = [json.loads(placement.remaining)[0] for placement in retired]
         if (row := run.orders.get(host.oid)) and row.purpose == INTERPOSED:
             works.append(row.order["work"])
         if any(work["action"] == "release" for work in works):
@@ -52,9 +60,12 @@ def is_released(draft: Draft, host: Host) -> bool:
 
 
 def _reconnect(draft: Draft, vm: Vm, fence: Fence) -> None:
-    """Restart a guest that stayed on its host: a client that was blocklisted stays broken."""
+    """Restart an active guest that stayed on its host while that was blocklisted by its storage.
+
+    A storage client that was blocklisted stays broken.
+    """
     with store.editing(draft, vm) as run:
-        is_here = {each.host_id for each in run.active} == {fence.host_id}
+        is_here = {placement.host_id for placement in run.active} == {fence.host_id}
         is_active = run.state in UP if is_idle(run) else run.awaited is not None
         if is_here and is_active and blocklist.clusters(draft.call, vm):
             with engine.transition(run, f"host {fence.hostname} was on {blocklist.TITLE}"):

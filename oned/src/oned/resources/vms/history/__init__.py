@@ -1,1 +1,8 @@
-"""What is recorded about a VM: history records, accounting rows, its log and its ERROR."""
+"""Records a VM's history, accounting rows, log and ERROR attribute.
+
+A *history record* covers one stay of a VM on a host. Begin with ``transitions``.
+
+transitions  opens history records, and writes the log, warnings and ERROR
+ledger       the accounting row of each history record
+notices      temporary messages in ERROR
+"""

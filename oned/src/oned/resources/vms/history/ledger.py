@@ -78,7 +78,10 @@ def opened(vm: Vm, record: HistoryRecord) -> Account:
 
 
 def close(draft: Draft, record: HistoryRecord) -> None:
-    """Store an ended record with the VM before this draft, whose changes belong to the next one."""
+    """Store the final accounting row of an ended history record, unless it is already final.
+
+    It describes the VM as it was before this draft, whose changes belong to the next record.
+    """
     call = draft.call
     if not call.has(LEDGER.level):
         return
@@ -90,7 +93,7 @@ def close(draft: Draft, record: HistoryRecord) -> None:
 
 
 def closed(vm: Vm, record: HistoryRecord, counters: str) -> Account:
-    """Build the row of an ended record, from the VM as it was then."""
+    """Build the row of an ended record, from the VM as it was then and its ``traffic`` counters."""
     return opened(vm, record)._replace(
         scale=max(record.etime - record.stime, 0).bit_length(),
         etime=record.etime,
@@ -107,7 +110,9 @@ def summarize(vm: Vm, record: HistoryRecord | None) -> Vm:
 
 
 def traffic(call: Call, record: HistoryRecord) -> str:
-    """Render the network counters of the VM's current sample, if that is from this record."""
+    """Return NETRX and NETTX of the VM's latest sample as XML, or "" unless it is from this
+    record.
+    """
     sample = call.reader.observed.samples.vms.get(record.oid)
     if (
         sample
@@ -119,4 +124,5 @@ def traffic(call: Call, record: HistoryRecord) -> str:
 
 
 def _only(template: Template, names: tuple[str, ...]) -> Template:
-    return Template.stored([each for name in names for each in template.attributes(name)])
+    """Return a template with only the named attributes."""
+    return Template.stored([attribute for name in names for attribute in template.attributes(name)])

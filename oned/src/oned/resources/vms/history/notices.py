@@ -1,4 +1,7 @@
-"""Problems that end by themselves. A VM's ERROR shows them behind what it already says."""
+"""Shows temporary problems as *notices*, which are appended to a VM's ERROR attribute.
+
+Each kind of notice contains a fixed text, its *marker*, by which it is found and removed.
+"""
 
 from __future__ import annotations
 
@@ -11,11 +14,12 @@ _SEPARATOR = " | "
 
 
 def find(vm: Vm, marker: str) -> str:
-    """Return the text behind ``marker`` in the notice that has it; empty without one."""
+    """Return the text after ``marker`` in the VM's notice, or "" if there is no such notice."""
     return vm.template.get("ERROR").partition(marker)[2].partition(_SEPARATOR)[0]
 
 
 def as_shown(text: str) -> str:
+    """Return ``text`` as a notice stores it: stripped, and with "/" for the separator "|"."""
     return text.replace("|", "/").strip()
 
 
@@ -26,11 +30,15 @@ def show(draft: Draft, vm: Vm, marker: str, message: str) -> None:
 
 
 def remove(vm: Vm, marker: str) -> None:
+    """Remove the notices that contain ``marker`` from the VM's ERROR."""
     _replace(vm, marker)
 
 
 def _replace(vm: Vm, marker: str, *new: str) -> None:
-    others = [it for it in vm.template.get("ERROR").split(_SEPARATOR) if it and marker not in it]
+    """Remove the notices with ``marker`` from ERROR, and append ``new``. Delete an empty ERROR."""
+    others = [
+        part for part in vm.template.get("ERROR").split(_SEPARATOR) if part and marker not in part
+    ]
     if parts := [*others, *new]:
         vm.template.set("ERROR", _SEPARATOR.join(parts))
     else:

@@ -38,6 +38,6 @@ def warn(draft: Draft, vm: Vm, *texts: str) -> None:
 
 
 def explain(draft: Draft, vm: Vm, attribute: str, message: str) -> None:
-    """Put a problem into the log, and into the attribute where clients look for it."""
+    """Set ``attribute`` of the user template, such as ERROR, to a dated message, and log it."""
     vm.template.set(attribute, dated(message, draft.call.now))
     log(draft, vm, "E" if attribute == "ERROR" else "W", message)

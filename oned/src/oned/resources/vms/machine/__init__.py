@@ -1,1 +1,13 @@
-"""A VM's machine apart from disks and NICs: architecture, CPU, firmware and their defaults."""
+"""A VM's machine apart from disks and NICs: architecture, CPU, firmware and their defaults.
+
+The defaults of host, cluster and zone are *pinned*, copied into the VM, at its first deployment, so
+that its hardware stays the same. Begin with ``hardware``.
+
+hardware       resolves and reads the machine's attributes
+defaults       looks up and pins the defaults
+firmware       the files with UEFI variables and TPM state
+uuids          keeps OS/UUID unique
+architectures  checks that a host can run the VM's architecture
+software       checks that a host has the VM's emulator, firmware and TPM
+booted         checks that a host has the exact machine type of a running guest
+"""

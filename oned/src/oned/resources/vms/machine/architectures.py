@@ -10,7 +10,10 @@ from oned.resources.vms.model import Vm
 
 
 def runs_on(vm: Vm, host: Host) -> bool:
-    """KVM runs only its own architecture. A VM that names none gets that of its first host."""
+    """Return True if the host can run the VM's architecture, or reports none.
+
+    KVM runs only its own architecture. A VM that names none gets that of its first host.
+    """
     if not (reported := host.template.get("ARCH")):
         return True
     if hardware.names_architecture(hardware.effective(vm, "OS")):
@@ -19,6 +22,7 @@ def runs_on(vm: Vm, host: Host) -> bool:
 
 
 def check(vm: Vm, host: Host) -> None:
+    """Raise ``Failure`` if the host cannot run the VM's architecture."""
     if not runs_on(vm, host):
         raise action_error(
             f"VM [{vm.oid}] is an {ARM if hardware.is_arm(vm) else 'x86'} guest,"

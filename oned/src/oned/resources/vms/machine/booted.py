@@ -1,4 +1,7 @@
-"""A guest keeps the exact machine type of its boot, so its memory fits only a QEMU that has it."""
+"""Records the exact machine type with which a guest has booted, and checks hosts against it.
+
+The guest's memory can only be migrated to, or restored on, a QEMU that has that type.
+"""
 
 from __future__ import annotations
 
@@ -25,15 +28,17 @@ def record(call: Call, vm: Vm) -> None:
 
 
 def refusals(call: Call, vm: Vm, *, keeps_memory: bool) -> Callable[[Host], str]:
-    """Build a test that says why a host cannot continue the guest, or its checkpoint.
+    """Return a function that gives the reason why a host cannot load the guest's memory, or "".
 
-    Without a record, as for an adopted guest, it counts as booted on its present host.
+    Without ``keeps_memory`` it accepts every host. A guest without a recorded machine type, such as
+    an imported one, counts as booted on its current host.
     """
     machine = ""
     if keeps_memory and vm.record:
         machine = hardware.section(vm, "OS").get(hardware.BOOTED_MACHINE) or _at_home(call, vm)
 
     def refusal(host: Host) -> str:
+        """Return a message if the host's list of machine types lacks the guest's, or else ""."""
         if not machine or machine in (host.template.get("KVM_MACHINES") or machine).split():
             return ""
         return f"No machine type {machine}, with which the guest has booted"
@@ -52,10 +57,14 @@ def check(call: Call, vm: Vm, host: Host) -> None:
 
 
 def _at_home(call: Call, vm: Vm) -> str:
-    """The machine type that a boot on the VM's last host would get; empty if that is unknown."""
+    """Return the exact machine type that a boot on the VM's last host would get, or "" if
+    unknown.
+    """
     if (home := Host.load(call.reader, vm.current_history.hid)) is None:
         return ""
     wanted = hardware.machine_type(vm) or "pc"
-    aliases = dict(it.partition(":")[::2] for it in home.template.get("MACHINE_ALIASES").split())
+    aliases = dict(
+        pair.partition(":")[::2] for pair in home.template.get("MACHINE_ALIASES").split()
+    )
     is_listed = aliases and wanted in home.template.get("KVM_MACHINES").split()
     return aliases.get(wanted, wanted) if is_listed else ""

@@ -1,4 +1,4 @@
-"""Looks up what a VM's template leaves open: in its host, then its cluster, then the zone."""
+"""Looks up defaults for the attributes that a VM omits: in its host, its cluster, then the zone."""
 
 from __future__ import annotations
 
@@ -19,28 +19,43 @@ class Defaults:
     """The defaults for a VM on a host. Malformed ones, which level 3 stores, are skipped."""
 
     def __init__(self, call: Call, vm: Vm, host: Host | None = None) -> None:
+        """Read the templates of ``host``, by default the VM's own, and of its cluster and zone."""
         host = host or call.view(Host, vm.current_history.hid)
         holders = (host, call.view(Cluster, host.cluster_id), call.view(Zone, call.zone_id))
         self._templates = [holder.template for holder in holders]
         self._is_active = call.has(Level.OPERATIONS)
 
     def single(self, name: str) -> str:
-        found = (SINGLES[name].read(it.get(name), "") for it in self._templates if name in it)
-        return next(filter(None, found), "") if self._is_active else ""
+        """Return the first valid default for a plain attribute, or "" if there is none."""
+        values = (
+            SINGLES[name].read(template.get(name), "")
+            for template in self._templates
+            if name in template
+        )
+        return next(filter(None, values), "") if self._is_active else ""
 
     def layers(self, name: str) -> Iterator[dict[str, str]]:
-        """Yield each holder's items of a vector, the host's first."""
+        """Yield the valid items of the vector ``name`` in the host, the cluster and the zone."""
         for template in self._templates if self._is_active or name == "CPU_MODEL" else ():
             if vector := template.vector(name):
                 yield fields.valid_items(VECTORS[name], vector)
 
     def vector(self, name: str) -> dict[str, str]:
-        return {key: it for items in reversed([*self.layers(name)]) for key, it in items.items()}
+        """Return the merged default items of the vector ``name``. The host's take precedence."""
+        return {
+            key: value for items in reversed([*self.layers(name)]) for key, value in items.items()
+        }
 
     def complete_disk(self, disk: Mapping[str, str]) -> Mapping[str, str]:
+        """Return a DISK with defaults for its missing items, and with a compatible IO and CACHE.
+
+        Related I/O limits all come from one source.
+        """
         for items in self.layers("DISK"):
-            decided = {key for it in io_limits.GROUPS if not it.isdisjoint(disk) for key in it}
-            disk = {**{key: it for key, it in items.items() if key not in decided}, **disk}
+            decided = {
+                key for group in io_limits.GROUPS if not group.isdisjoint(disk) for key in group
+            }
+            disk = {**{key: value for key, value in items.items() if key not in decided}, **disk}
         if disk.get("IO") == "native":
             is_direct = disk.get("CACHE", "none") in fields.DIRECT_CACHES
             return {"CACHE": "none", **disk} if is_direct else {**disk, "IO": "threads"}
@@ -48,20 +63,27 @@ class Defaults:
 
 
 def pin(call: Call, vm: Vm, host: Host) -> bool:
-    """Record the default hardware before a VM's first deployment. Return whether there is any."""
-    if found := to_pin(call, vm, host):
-        hardware.store_defaults(vm, found)
-    return bool(found)
+    """Copy the hardware defaults into a VM before its first deployment.
+
+    Return True if any exist.
+    """
+    if vectors := to_pin(call, vm, host):
+        hardware.store_defaults(vm, vectors)
+    return bool(vectors)
 
 
 def to_pin(call: Call, vm: Vm, host: Host) -> dict[str, dict[str, str]]:
-    """Return the vectors that ``pin`` would record."""
+    """Return the hardware defaults that a first deployment on ``host`` would copy into the VM.
+
+    They are keyed by attribute name. Returns {} if none apply, as for a VM that was deployed
+    before.
+    """
     if vm.record or hardware.is_legacy(vm) or not call.has(Level.OPERATIONS):
         return {}
     defaults = Defaults(call, vm, host)
     own = hardware.section(vm, "OS")
-    found = {name: defaults.vector(name) for name in PINNED}
-    system = found["OS"]
+    vectors = {name: defaults.vector(name) for name in PINNED}
+    system = vectors["OS"]
     if host.template.get("ARCH") == fields.ARM:
         system["ARCH"] = fields.ARM
     is_arm = hardware.implies_arm(own if hardware.names_architecture(own) else system)
@@ -69,4 +91,4 @@ def to_pin(call: Call, vm: Vm, host: Host) -> dict[str, dict[str, str]]:
         system.clear()
     if is_arm != system.get("MACHINE", "").startswith("virt"):
         system.pop("MACHINE", None)
-    return found if any(found.values()) else {}
+    return vectors if any(vectors.values()) else {}

@@ -12,23 +12,31 @@ FORMER_SUFFIX = "_VARS.fd"
 
 
 def tpm_model(vm: Vm) -> str:
-    """Empty if the VM has no TPM."""
+    """Return the model of the VM's TPM, or "" if it has none."""
     return hardware.effective(vm, "TPM").get("MODEL", "")
 
 
 def variables_file(vm: Vm) -> str:
-    """Empty for BIOS. Each firmware has its own file, since size and enrolled keys differ."""
+    """Return the name of the VM's UEFI variables file, or "" for BIOS.
+
+    Each firmware has its own file, since size and enrolled keys differ.
+    """
     name = _own_name(vm)
     ours, _, former = hardware.section(vm, "OS").get(hardware.VARIABLES, "").partition(":")
     return basename(former) if ours == name and former.endswith(FORMER_SUFFIX) else name
 
 
 def keep_variables(vm: Vm, former: str) -> None:
-    """Go on using OpenNebula's file, which a running domain names, until the firmware changes."""
+    """Record in OS that the VM uses OpenNebula's variables file ``former`` with its current
+    firmware.
+
+    A running domain still refers to that file.
+    """
     hardware.set_item(vm, "OS", hardware.VARIABLES, f"{_own_name(vm)}:{former}")
 
 
 def _own_name(vm: Vm) -> str:
+    """Return OneZone's name for the variables file of the VM's firmware, or "" for BIOS."""
     match hardware.firmware(vm):
         case "BIOS":
             return ""
@@ -39,5 +47,8 @@ def _own_name(vm: Vm) -> str:
 
 
 def state_files(vm: Vm) -> list[str]:
-    """The files besides disks that the guest writes to. Its first boot creates them."""
+    """Return the names of the VM's UEFI variables and TPM state files, if it uses them.
+
+    The guest writes to these besides its disks. Its first boot creates them.
+    """
     return list(filter(None, (variables_file(vm), tpm_model(vm) and TPM_STATE)))

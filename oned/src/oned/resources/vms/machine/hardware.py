@@ -1,7 +1,10 @@
-"""A new VM's capacity, firmware and devices, other than disks and NICs.
+"""Resolves and reads a VM's capacity, firmware and devices, other than disks and NICs.
 
-``domain`` relies on these checks and on the types in ``attributes``: what libvirt would refuse on
-every host is refused at creation.
+A *section* is a vector attribute that occurs at most once, such as OS. *Pinned defaults* are the
+defaults of host, cluster and zone that were copied into the VM at its first deployment.
+
+``domain`` relies on these checks and on the types in ``attributes``: settings that libvirt would
+refuse on every host are refused at creation.
 """
 
 from __future__ import annotations
@@ -70,7 +73,10 @@ _CAN_BE_OFF = {
 
 
 def check_capacity(given: Template) -> None:
-    """Require MEMORY and CPU. The errors begin like OpenNebula's."""
+    """Raise ``Failure`` unless a template has a valid MEMORY and CPU.
+
+    The messages begin like OpenNebula's.
+    """
     for name, expected in (("MEMORY", "integer"), ("CPU", "float or integer")):
         try:
             attributes.SINGLES[name].parse(given.get(name))
@@ -83,7 +89,10 @@ def check_capacity(given: Template) -> None:
 
 
 def resolve(vm: Vm, fresh: str) -> None:
-    """Move the validated attributes to ``vm.spec``; ``fresh`` is the call's random text."""
+    """Move the validated capacity, sections and INPUTs from ``vm.template`` to ``vm.spec``.
+
+    The UUID and a random console password are derived from ``fresh``, the call's random text.
+    """
     for name, text in vm.template.pick(attributes.SINGLES).items():
         if value := attributes.SINGLES[name].canonical(text):
             vm.spec.set(name, value)
@@ -112,51 +121,64 @@ def resolve(vm: Vm, fresh: str) -> None:
 
 
 def given_uuid(given: Template) -> str:
-    """The OS/UUID that a validated template asks for; empty if it leaves that to the server."""
+    """Return the OS/UUID that a validated template asks for, or "" if it asks for none."""
     return without_disabled("OS", attributes.items("OS", given.vector("OS") or {})).get("UUID", "")
 
 
 def section(vm: Vm, name: str) -> Vector:
-    """A vector of a resolved VM; empty when it has none."""
-    found = vm.spec.vector(name)
-    return _EMPTY if found is None else found
+    """Return the vector ``name`` of ``vm.spec``, or an empty one if it is missing."""
+    vector = vm.spec.vector(name)
+    return _EMPTY if vector is None else vector
 
 
 def effective(vm: Vm, name: str) -> dict[str, str]:
-    """A section with its pinned defaults, and without the items that are turned off."""
-    found = pinned_defaults(vm, name)
+    """Return a section's items with its pinned defaults, and without those that are turned off."""
+    items = pinned_defaults(vm, name)
     own = vm.spec.vector(name)
     if own is not None:
-        found.update(own.items())
-    return found and without_disabled(name, found)
+        items.update(own.items())
+    return items and without_disabled(name, items)
 
 
 def without_disabled(name: str, items: Mapping[str, str]) -> dict[str, str]:
-    found = dict(items)
+    """Return a copy of a section's items without the optional ones that are set to NO or the
+    like.
+    """
+    enabled = dict(items)
     for key in _CAN_BE_OFF[name]:
-        if key in found and fields.is_off(found[key]):
-            del found[key]
-    return found
+        if key in enabled and fields.is_off(enabled[key]):
+            del enabled[key]
+    return enabled
 
 
 def pinned_defaults(vm: Vm, name: str) -> dict[str, str]:
+    """Return the VM's pinned default items for the vector ``name``, or {} if it has none."""
     stored = section(vm, "OS").get(_DEFAULTS)
     return dict(_parse_defaults(stored, name)) if stored and name in PINNED else {}
 
 
 @lru_cache(maxsize=64)
 def _parse_defaults(stored: str, name: str) -> Mapping[str, str]:
-    """Validate them again, because level 3 stores any item that a user writes."""
+    """Return the valid items for the vector ``name`` in the text of OS/HARDWARE_DEFAULTS.
+
+    They are validated again, because servers of zone level 3 store any item that a user writes.
+    """
     items = {path.removeprefix(f"{name}."): text for path, text in parse_qsl(stored)}
     return fields.valid_items(PINNED[name], items)
 
 
 def store_defaults(vm: Vm, vectors: Mapping[str, Mapping[str, str]]) -> None:
-    paths = {f"{name}.{key}": it for name, items in vectors.items() for key, it in items.items()}
+    """Replace the VM's pinned defaults, in OS/HARDWARE_DEFAULTS, with these items by vector
+    name.
+    """
+    paths = {
+        f"{name}.{key}": value for name, items in vectors.items() for key, value in items.items()
+    }
     set_item(vm, "OS", _DEFAULTS, urlencode(paths))
 
 
 def set_item(vm: Vm, name: str, key: str, value: str) -> None:
+    """Set ``key`` in the section ``name`` of ``vm.spec``, creating the section if necessary."""
     vm.spec.set(name, Vector({**section(vm, name), key: value}))
 
 
@@ -181,6 +203,7 @@ def io_threads(vm: Vm) -> int:
 
 
 def names_architecture(system: Mapping[str, str]) -> bool:
+    """Return True if these items of OS determine an architecture, by ARCH or MACHINE."""
     return "ARCH" in system or "MACHINE" in system
 
 
@@ -196,7 +219,7 @@ def is_arm(vm: Vm) -> bool:
 
 
 def firmware(vm: Vm) -> str:
-    """BIOS, UEFI, or the path of a UEFI firmware."""
+    """Return "BIOS", "UEFI", or the path of the VM's UEFI firmware."""
     return _platform(vm).firmware
 
 
@@ -210,12 +233,12 @@ def needs_smm(vm: Vm) -> bool:
 
 
 def machine_type(vm: Vm) -> str:
-    """Empty for libvirt's default, which is pc."""
+    """Return the VM's QEMU machine type, or "" for libvirt's default, which is pc."""
     return _platform(vm).machine
 
 
 def is_q35(vm: Vm) -> bool:
-    """Whether the machine has SATA instead of IDE."""
+    """Return True for a q35 machine type, which has SATA instead of IDE."""
     return "q35" in machine_type(vm)
 
 
@@ -237,12 +260,14 @@ _PLATFORM_ITEMS = (_DEFAULTS, "ARCH", "MACHINE", "FIRMWARE", "FIRMWARE_SECURE", 
 
 
 def _platform(vm: Vm) -> _Platform:
+    """Return the VM's effective architecture, firmware and machine type."""
     return _derive_platform(section(vm, "OS").pick(_PLATFORM_ITEMS))
 
 
 @lru_cache(maxsize=64)  # one domain asks dozens of times
 def _derive_platform(values: tuple[str | None, ...]) -> _Platform:
-    own = {key: it for key, it in zip(_PLATFORM_ITEMS, values, strict=True) if it}
+    """Compute architecture, firmware and machine type from the values of ``_PLATFORM_ITEMS``."""
+    own = {key: value for key, value in zip(_PLATFORM_ITEMS, values, strict=True) if value}
     system = {**_parse_defaults(own.pop(_DEFAULTS, ""), "OS"), **own}
     arm = implies_arm(system)
     machine = system.get("MACHINE", "")
@@ -257,28 +282,36 @@ def _derive_platform(values: tuple[str | None, ...]) -> _Platform:
 
 
 def is_legacy(vm: Vm) -> bool:
-    """Whether a server of level 3 created the VM. Its guest keeps its CPU and PCI slots."""
+    """Return True if an old server, of zone level 3, created the VM.
+
+    Its guest keeps the CPU model and PCI slots of that release.
+    """
     return _VERSION not in section(vm, "OS")
 
 
 def is_imported(vm: Vm) -> bool:
-    """Whether OpenNebula first deployed the VM. Its guest keeps the CPU that it knows."""
+    """Return True if OpenNebula first deployed the VM. Its guest keeps its former CPU model."""
     return section(vm, "OS").get(_VERSION) == _IMPORTED
 
 
 def prefer_q35(call: Call, vm: Vm) -> None:
-    """Give a VM that has never booted the newest default machine that all servers know."""
+    """Mark a VM that has never booted to default to q35 with UEFI, if all servers support that."""
     if call.has(Level.FITNESS):
         set_item(vm, "OS", _VERSION, _UEFI_ON_Q35)
 
 
 def has_former_default(vm: Vm) -> bool:
-    """Whether it has UEFI on pc without asking for pc, so that a copy would get q35."""
+    """Return True if a UEFI VM runs on pc only by an older default, so that a copy would get
+    q35.
+    """
     return firmware(vm) != "BIOS" and not machine_type(vm) and not is_legacy(vm)
 
 
 def mark_imported(vm: Vm, fresh: str) -> None:
-    """Give a VM of OpenNebula the items of OS that every VM has here."""
+    """Set HARDWARE_VERSION and UUID in the OS of a VM that was imported from OpenNebula.
+
+    An existing UUID is kept. Otherwise one is derived from ``fresh``, the call's random text.
+    """
     set_item(vm, "OS", _VERSION, _IMPORTED if vm.record else _NEW)
     uuid = UUID(bytes=sha256(f"id {vm.oid} {fresh}".encode()).digest()[:16], version=4)
     for text in (section(vm, "OS").get("UUID", ""), vm.deploy_id):
@@ -288,16 +321,21 @@ def mark_imported(vm: Vm, fresh: str) -> None:
 
 
 def _os(values: dict[str, str], uuid: UUID) -> None:
+    """Remove the server's own items from the OS ``values``, and set UUID and HARDWARE_VERSION."""
     for key in INTERNAL_ITEMS:  # clients copy OS from other VMs
         values.pop(key, None)
     values |= {"UUID": str(uuid), _VERSION: _NEW}
 
 
 def _topology(values: dict[str, str], count: int) -> None:
+    """Fill in SOCKETS, CORES and THREADS in the TOPOLOGY ``values``, unless empty or pinned.
+
+    Raises ``Failure`` if their product differs from the ``count`` of vCPUs.
+    """
     if not values or values.get("PIN_POLICY", "NONE") != "NONE":
         return  # capacity.dedicated.numa completes the topology of a pinned VM
     # As in OpenNebula, 0 means not set, and the default is one socket.
-    numbers = {key: it for key in attributes.TOPOLOGY if (it := int(values.get(key, 0)))}
+    numbers = {key: number for key in attributes.TOPOLOGY if (number := int(values.get(key, 0)))}
     numbers = numbers or {"CORES": count}
     if prod(numbers.values()) != count:
         raise internal_error(
@@ -307,23 +345,23 @@ def _topology(values: dict[str, str], count: int) -> None:
 
 
 def warnings(given: Template) -> list[str]:
-    """Describe what ``resolve`` changes, because QEMU or a protocol would not take it."""
-    found = password_warnings(given)
+    """Return warnings about a console password or a PS/2 tablet that will not apply as written."""
+    messages = password_warnings(given)
     if any(_is_ps2_tablet(attributes.items("INPUT", it)) for it in given.vectors("INPUT")):
-        found.append("INPUT: a tablet cannot be on ps2, so it is on usb")
-    return found
+        messages.append("INPUT: a tablet cannot be on ps2, so it is on usb")
+    return messages
 
 
 def password_warnings(given: Template) -> list[str]:
-    """Describe a console's password that does not apply as written."""
-    found = []
+    """Return warnings about a console password that is too long, or whose name is misspelt."""
+    messages = []
     graphics = attributes.items("GRAPHICS", given.vector("GRAPHICS") or {})
     kind = graphics.get("TYPE", "")
     password = graphics.get("PASSWD", "")
     if kind in PASSWORD_BYTES and cut_password(kind, password) != password:
         most = PASSWORD_BYTES[kind]
-        found.append(f"GRAPHICS/PASSWD is too long: {kind} checks only its first {most} bytes")
-    return found + [f"GRAPHICS: {it} sets no password" for it in password_slips(graphics)]
+        messages.append(f"GRAPHICS/PASSWD is too long: {kind} checks only its first {most} bytes")
+    return messages + [f"GRAPHICS: {key} sets no password" for key in password_slips(graphics)]
 
 
 def _is_ps2_tablet(device: Mapping[str, str]) -> bool:
@@ -331,12 +369,12 @@ def _is_ps2_tablet(device: Mapping[str, str]) -> bool:
 
 
 def cut_password(console: str, text: str) -> str:
-    """The part of a password that this type of console uses."""
+    """Return a password truncated to the bytes that a "VNC" or "SPICE" console uses."""
     return text.encode()[: PASSWORD_BYTES.get(console)].decode(errors="ignore")
 
 
 def password_slips(graphics: Mapping[str, str]) -> list[str]:
-    """The unknown items of a console without a password that seem meant to set one."""
+    """Return the keys of GRAPHICS that look like a misspelt PASSWD, if no password is set."""
     if graphics.get("TYPE") not in PASSWORD_BYTES or "PASSWD" in graphics:
         return []
     if checks.is_yes(graphics, "RANDOM_PASSWD"):
@@ -347,7 +385,10 @@ def password_slips(graphics: Mapping[str, str]) -> list[str]:
 
 
 def check_password(given: Template, stored: Template) -> None:
-    """Refuse a new misspelling that leaves a console open, against the author's intent."""
+    """Raise ``Failure`` if a misspelt key in GRAPHICS leaves the console without a password.
+
+    A key that the ``stored`` template already has is accepted.
+    """
     for key in password_slips(attributes.items("GRAPHICS", given.vector("GRAPHICS") or {})):
         if key not in (stored.vector("GRAPHICS") or ()):
             raise internal_error(
@@ -357,7 +398,10 @@ def check_password(given: Template, stored: Template) -> None:
 
 
 def complete_graphics(values: dict[str, str], random_password: str) -> None:
-    """Set the password of a console; without a console, remove all items."""
+    """Set PASSWD in the GRAPHICS ``values`` if RANDOM_PASSWD asks for one, and truncate it.
+
+    If TYPE names no console, clear ``values`` instead.
+    """
     if values.get("TYPE", "NONE") == "NONE":
         values.clear()
         return

@@ -18,7 +18,7 @@ from oned.resources.vms.model import Vm
 
 
 class _Needs(NamedTuple):
-    """``architecture`` and ``machine`` are empty if the VM leaves them to its host."""
+    """The software that a VM needs. ``architecture`` and ``machine`` are empty if any will do."""
 
     architecture: str
     machine: str
@@ -29,10 +29,14 @@ class _Needs(NamedTuple):
 
 
 def refusals(vm: Vm, call: Call | None = None) -> Callable[[Host], str]:
-    """Build a test that names what a host lacks for the VM; with ``call``, under its defaults."""
+    """Return a function that names the software that a host lacks for the VM, or gives "".
+
+    With ``call``, the hardware defaults of each host, its cluster and the zone are applied first.
+    """
     own = _needs(vm)
 
     def refusal(host: Host) -> str:
+        """Return a message about the first software that the host lacks for the VM, or ""."""
         needs = own
         if call and (pinned := defaults.to_pin(call, vm, host)):
             hardware.store_defaults(trial := replace(vm, spec=vm.spec.copy()), pinned)
@@ -58,6 +62,7 @@ def check(call: Call, vm: Vm, host: Host) -> None:
 
 
 def _needs(vm: Vm) -> _Needs:
+    """Return the architecture, machine type, firmware and TPM that the VM needs from a host."""
     is_arm = hardware.is_arm(vm)
     is_named = hardware.names_architecture(hardware.effective(vm, "OS"))
     return _Needs(
@@ -71,10 +76,12 @@ def _needs(vm: Vm) -> _Needs:
 
 
 def _has_other_emulator(call: Call, vm: Vm, host: Host) -> bool:
+    """Return True if the host, its cluster or the zone sets a default EMULATOR."""
     return bool(defaults.Defaults(call, vm, host).single("EMULATOR"))
 
 
 def _lack_of_qemu(needs: _Needs, host: Host) -> str:
+    """Return a message if the host's QEMU lacks the architecture or machine type, or else ""."""
     if needs.architecture and _lacks(host, "GUEST_ARCHS", needs.architecture):
         return f"No QEMU for {needs.architecture}"
     # Only versions differ between hosts, and a host lists those of its own architecture.
@@ -85,13 +92,14 @@ def _lack_of_qemu(needs: _Needs, host: Host) -> str:
 
 
 def _lack_of_firmware(needs: _Needs, host: Host) -> str:
+    """Return a message if the host has no suitable UEFI firmware, or else ""."""
     wanted = needs.loader
     if wanted == "UEFI":
         wanted = needs.architecture or host.template.get("ARCH", "x86_64")
         wanted += "-secure" if needs.has_secure_boot else ""
     if _lacks(host, "UEFI_FIRMWARE", wanted):
         return f"No UEFI firmware ({wanted})"
-    pairs = (it.rpartition(":") for it in host.template.get("UEFI_MACHINES").split())
+    pairs = (pair.rpartition(":") for pair in host.template.get("UEFI_MACHINES").split())
     families = {family for name, _, family in pairs if name == wanted}
     if families and needs.family not in families:
         return f"No UEFI firmware for the machine type {needs.family}"
@@ -99,4 +107,5 @@ def _lack_of_firmware(needs: _Needs, host: Host) -> str:
 
 
 def _lacks(host: Host, attribute: str, word: str) -> bool:
+    """Return True if the host reports a list in ``attribute``, and ``word`` is not in it."""
     return word not in (host.template.get(attribute) or word).split()

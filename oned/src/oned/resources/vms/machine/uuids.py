@@ -31,7 +31,10 @@ UUIDS = Table("vm_uuids", VmUuid, indexes=(("uuid",),), level=Level.SAFEGUARDS, 
 
 
 def claim(draft: Draft, vm: Vm, uuid: str) -> None:
-    """Give a VM the UUID that its owner chose, unless another VM has it."""
+    """Set a VM's OS/UUID to one that its owner chose, and add it to the index.
+
+    Raises ``Failure`` if another VM has it, or the zone has no complete index yet.
+    """
     call = draft.call
     call.require(Level.SAFEGUARDS, "OS/UUID")
     if not DATA_MIGRATION.is_done(call):
@@ -47,7 +50,10 @@ def claim(draft: Draft, vm: Vm, uuid: str) -> None:
 
 
 def change(draft: Draft, vm: Vm, uuid: str) -> None:
-    """Replace the UUID of an existing VM."""
+    """Replace the UUID of an existing VM, and its DEPLOY_ID if it has one.
+
+    Raises ``Failure`` if the UUID is taken, or the VM may have a domain or has system snapshots.
+    """
     if vm.lifecycle_state not in _WITHOUT_DOMAIN or "SNAPSHOT" in vm.spec:
         raise internal_error(
             "OS/UUID cannot be changed while the VM runs or has system snapshots. Power it off",
@@ -58,11 +64,13 @@ def change(draft: Draft, vm: Vm, uuid: str) -> None:
 
 
 def _row(_call: Call, vm: Vm) -> VmUuid | None:
+    """Return the VM's row for the UUID index, or None if it has ended or has no UUID."""
     uuid = hardware.section(vm, "OS").get("UUID", "")
     return VmUuid(vm.oid, uuid.lower()) if uuid and vm.lifecycle_state is not State.DONE else None
 
 
 def _index(draft: Draft, oid: int) -> None:
+    """Add an existing VM to the UUID index, as one step of the data migration."""
     if row := _row(draft.call, draft.call.load(Vm, oid)):
         draft.put(UUIDS, row)
 

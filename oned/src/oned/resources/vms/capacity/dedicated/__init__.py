@@ -1,5 +1,8 @@
 """Host resources that are dedicated to a VM: pinned CPUs, node memory, huge pages, PCI devices.
 
-``numa`` and ``pci`` read and write the VM's template, ``fitting`` chooses from what a host has
-free, and ``booking`` connects them to placements and the scheduler.
+A *booking* lists those that one VM holds on one host. A *cell* is a NUMA node of the guest, and a
+*node* is one of the host.
+
+Begin with ``booking``, which placements and the scheduler call. ``fitting`` chooses from a host's
+free resources, and ``numa`` and ``pci`` read and write the VM's template.
 """

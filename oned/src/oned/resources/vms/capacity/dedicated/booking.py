@@ -1,7 +1,8 @@
-"""Makes the booking of a placement, and tells the scheduler where that would fail.
+"""Computes a VM's *booking*: the pinned CPUs, NUMA memory and PCI devices it gets on a host.
 
-A running guest and a checkpoint both carry their domain XML to the next host. So while a VM keeps
-its memory, it needs the same nodes and CPUs there.
+A booking is passed around as JSON, and stored with the VM's *placement*, its reservation on that
+host. A running guest and a checkpoint both carry their domain XML to the next host. So while a VM
+keeps its memory, it needs the same nodes and CPUs there.
 """
 
 from __future__ import annotations
@@ -23,16 +24,17 @@ from oned.resources.vms.storage import stored_files
 
 
 def is_needed(vm: Vm) -> bool:
+    """Return True if the VM needs a booking, because it has NUMA nodes or PCI devices."""
     return numa.is_bound(vm) or "PCI" in vm.spec
 
 
 def make(draft: Draft, vm: Vm, host: Host, former: str = "", *, keeps_memory: bool = False) -> str:
-    """Return the booking for a placement; empty if the VM needs none.
+    """Return a VM's booking on a host as JSON, or "" if it needs none. The caller stores it.
 
     Args:
         draft: has the bookings that were made earlier in this change.
         vm: keeps the devices that it already has on the host.
-        host: the placement's.
+        host: the host of the new placement.
         former: the booking of the placement that the VM comes from.
         keeps_memory: its running guest moves without a reboot.
 
@@ -53,11 +55,15 @@ def make(draft: Draft, vm: Vm, host: Host, former: str = "", *, keeps_memory: bo
 
 
 def refusals(call: Call, vm: Vm, former: str, *, keeps_memory: bool) -> Callable[[Host], str]:
-    """Build the scheduler's test, which says why a host does not suit a VM. See ``make``."""
+    """Return a function that gives the reason why a host cannot take the VM, or "" if it can.
+
+    The scheduler uses it. ``former`` and ``keeps_memory`` are as in ``make``.
+    """
     is_pinned = numa.is_pinned(vm)
     needs_booking = is_needed(vm)
 
     def refusal(host: Host) -> str:
+        """Return why the host's PIN_POLICY or free resources do not suit the VM, or ""."""
         cluster = call.view(Cluster, host.cluster_id)
         if is_for_pinned_vms(host.template, cluster.template) != is_pinned:
             return "PIN_POLICY is not PINNED" if is_pinned else "Only pinned VMs may run"
@@ -73,14 +79,17 @@ def refusals(call: Call, vm: Vm, former: str, *, keeps_memory: bool) -> Callable
 
 
 def show(vm: Vm, text: str) -> None:
-    """Write the booking of the VM's home into its template, from which its domain is built."""
+    """Write the JSON booking ``text`` into the VM's NUMA_NODE and PCI attributes; "" clears it.
+
+    The VM's domain XML is built from these attributes.
+    """
     booking = Booking.parse(text)
     numa.show(vm, booking.cells)
     pci.show(vm, booking.devices)
 
 
 def _fixed(vm: Vm, former: str, keeps_memory: bool) -> Booking | None:
-    """The booking that the next host has to repeat, if any."""
+    """Return the ``former`` booking if the next host must provide exactly that, or else None."""
     has_memory = keeps_memory or stored_files.may_have_checkpoint(vm)
     return Booking.parse(former) if former and has_memory and "PCI" not in vm.spec else None
 
@@ -88,6 +97,10 @@ def _fixed(vm: Vm, former: str, keeps_memory: bool) -> Booking | None:
 def _fit(
     call: Call, vm: Vm, host: Host, rows: Iterable[BookingRow], fixed: Booking | None
 ) -> Booking:
+    """Return a booking for the VM beside the host's existing ``rows``, or raise ``NoFit``.
+
+    If ``fixed`` is given, only that booking is tried.
+    """
     others = {row.vm: row for row in rows}
     wanted = numa.topology(vm)
     own = Booking.parse(others.pop(vm.oid).body if vm.oid in others else "")

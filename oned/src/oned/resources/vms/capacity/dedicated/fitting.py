@@ -1,4 +1,8 @@
-"""Chooses a VM's devices, nodes and CPUs from what a host has free."""
+"""Chooses a VM's PCI devices, NUMA nodes and CPUs from a host's free ones.
+
+A *cell* is a NUMA node of the guest, and a *node* is one of the host. A *selector* describes the
+PCI devices that a VM accepts.
+"""
 
 from __future__ import annotations
 
@@ -14,25 +18,37 @@ _NEW = -1
 
 
 class NoFit(Exception):
-    """The text says what the host lacks."""
+    """The VM does not fit on the host. The message names the missing resource."""
 
 
 def choose_devices(
     host: Occupancy, wanted: Mapping[int, Selector], held: Mapping[int, Device], node: int
 ) -> dict[int, Device]:
-    """Find a device for each selector, preferably on ``node``. Those that are ``held`` stay."""
+    """Return a distinct host device for each selector, by PCI_ID, or raise ``NoFit``.
+
+    Devices that the VM already has (``held``) are kept. New ones are preferably on ``node``.
+    """
     kept = {number: device for number, device in held.items() if number in wanted}
     taken = {device["address"] for device in kept.values()}
-    free = sorted(host.free_devices(), key=lambda it: (it["node"] != str(node), it["address"]))
+    free = sorted(
+        host.free_devices(), key=lambda device: (device["node"] != str(node), device["address"])
+    )
     options = {
-        number: [it["address"] for it in free if each.matches(it) and it["address"] not in taken]
-        for number, each in wanted.items()
+        number: [
+            device["address"]
+            for device in free
+            if selector.matches(device) and device["address"] not in taken
+        ]
+        for number, selector in wanted.items()
         if number not in kept
     }
     owners: dict[str, int] = {}
 
     def assign(number: int, visited: set[str]) -> bool:
-        """Bipartite matching: a broad selector gives way to one that has no other choice."""
+        """Give selector ``number`` a device in ``owners``, and return False if none is left.
+
+        This is bipartite matching: other selectors are moved to their alternatives if necessary.
+        """
         for address in sorted(options[number], key=owners.__contains__):
             if address not in visited:
                 visited.add(address)
@@ -50,6 +66,7 @@ def choose_devices(
 
 
 def _shortage(host: Occupancy, selector: Selector) -> str:
+    """Return the reason why the host has no free device for a selector, for an error message."""
     if not (matching := list(filter(selector.matches, host.devices.values()))):
         return "no match among those that PCI_FILTER and PCI_SHORT_ADDRESS allow"
     if not any(device["group"] for device in matching):
@@ -58,19 +75,21 @@ def _shortage(host: Occupancy, selector: Selector) -> str:
 
 
 def choose_cells(host: Occupancy, wanted: Topology, near: Collection[str]) -> tuple[Cell, ...]:
-    """Place the largest cells first: on separate nodes, ``near`` devices, then on the emptiest.
+    """Choose a node and CPUs for each cell, mark them as used in ``host``, and return the cells.
 
-    The cells are added to ``host``.
+    The largest cells go first. Each prefers a node without other cells of the VM, then a node in
+    ``near``, which has the VM's devices, and then the emptiest. Raises ``NoFit`` if one does not
+    fit.
     """
     chosen: dict[int, Cell] = {}
-    for number, size in sorted(enumerate(wanted.cells), key=lambda it: it[1], reverse=True):
+    for number, size in sorted(enumerate(wanted.cells), key=lambda pair: pair[1], reverse=True):
         used = [cell.node for cell in chosen.values()]
         chosen[number] = min(
             _candidates(host, wanted, size),
-            key=lambda it: (
-                used.count(it.node),
-                str(it.node) not in near,
-                -host.free_kb(host.nodes[it.node], wanted.page_kb),
+            key=lambda candidate: (
+                used.count(candidate.node),
+                str(candidate.node) not in near,
+                -host.free_kb(host.nodes[candidate.node], wanted.page_kb),
             ),
         )
         host.add(_NEW, chosen[number], wanted.policy, wanted.page_kb)
@@ -91,6 +110,7 @@ def claim_cells(host: Occupancy, wanted: Topology, cells: Sequence[Cell]) -> Non
 
 
 def _candidates(host: Occupancy, wanted: Topology, size: CellSize) -> list[Cell]:
+    """Return a possible cell on each node that has room for ``size``, or raise ``NoFit``."""
     nodes = [node for oid, node in host.nodes.items() if wanted.affinity in (-1, oid)]
     if not nodes:
         raise _no_fit(f"no node {wanted.affinity}" if host.nodes else "no nodes are reported")
@@ -110,7 +130,10 @@ def _candidates(host: Occupancy, wanted: Topology, size: CellSize) -> list[Cell]
 
 
 def _choose_cpus(host: Occupancy, node: Node, wanted: Topology, count: int) -> list[int]:
-    """Return the CPUs in the order of the vCPUs; none if there are too few."""
+    """Return a node's CPUs for ``count`` vCPUs, in vCPU order, or [] if too few are free.
+
+    Without pinning, return all usable CPUs of the node.
+    """
     cores = _usable(host, node, wanted.policy)
     if wanted.policy == "NONE":
         return sorted(cpu for core in cores for cpu in core)
@@ -127,14 +150,16 @@ def _choose_cpus(host: Occupancy, node: Node, wanted: Topology, count: int) -> l
 
 
 def _usable(host: Occupancy, node: Node, policy: str) -> list[list[int]]:
-    """The CPUs of each core that a VM with this policy may take."""
+    """Return, for each core of a node, the CPUs that a VM with this PIN_POLICY may take."""
     cores = node["cores"]
     is_isolated = host.settings.is_isolated
     if policy == "NONE":
         return [[cpu for cpu in core if not is_isolated(cpu)] for core in cores]
     if policy == "CORE":
         return [
-            it[:1] for it in cores if not any(host.pinned[cpu] or is_isolated(cpu) for cpu in it)
+            core[:1]
+            for core in cores
+            if not any(host.pinned[cpu] or is_isolated(cpu) for cpu in core)
         ]
     return [
         [cpu for cpu in core if host.vacancies(core, cpu) and _NEW not in host.pinned[cpu]]

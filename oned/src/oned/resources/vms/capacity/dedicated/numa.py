@@ -1,4 +1,7 @@
-"""A VM's NUMA_NODE vectors. Their MEMORY is in MB in a template, and in KB in a VM."""
+"""Derives and updates a VM's NUMA_NODE attributes. Each is a *cell*: a NUMA node of the guest.
+
+Their MEMORY is in MB in a template, and in KB in a VM.
+"""
 
 from __future__ import annotations
 
@@ -30,19 +33,24 @@ class Topology(NamedTuple):
 
 
 def is_bound(vm: Vm) -> bool:
+    """Return True if the VM has NUMA_NODE attributes, so that it is bound to nodes of its host."""
     return "NUMA_NODE" in vm.spec
 
 
 def is_pinned(vm: Vm) -> bool:
+    """Return True if the VM's PIN_POLICY pins its vCPUs to CPUs of the host."""
     return hardware.section(vm, "TOPOLOGY").get("PIN_POLICY") in PINNING
 
 
 def settings(vm: Vm) -> dict[str, str]:
-    """The items of TOPOLOGY that apply. A legacy VM ignores them."""
+    """Return the effective items of the VM's TOPOLOGY, or {} for a legacy VM, which ignores
+    them.
+    """
     return {} if hardware.is_legacy(vm) else hardware.effective(vm, "TOPOLOGY")
 
 
 def topology(vm: Vm) -> Topology:
+    """Return the VM's NUMA requirements, from its TOPOLOGY and NUMA_NODE attributes."""
     items = settings(vm)
     return Topology(
         items.get("PIN_POLICY", "NONE"),
@@ -54,9 +62,13 @@ def topology(vm: Vm) -> Topology:
 
 
 def resolve(vm: Vm) -> None:
-    """Give a new VM its NUMA nodes, after ``hardware.resolve``."""
-    given = attributes.take(vm, "NUMA_NODE")
-    if given and not is_pinned(vm):
+    """Add NUMA_NODE to a new VM's ``spec`` if it uses pinning, node affinity or huge pages.
+
+    The nodes are moved from the user template, or derived from TOPOLOGY. Call this after
+    ``hardware.resolve``. Raises ``Failure`` for inconsistent settings.
+    """
+    nodes = attributes.take(vm, "NUMA_NODE")
+    if nodes and not is_pinned(vm):
         raise internal_error("NUMA_NODE needs a TOPOLOGY with PIN_POLICY = THREAD, CORE or SHARED")
     if "TOPOLOGY" not in vm.spec:
         return
@@ -67,14 +79,14 @@ def resolve(vm: Vm) -> None:
     if is_pinned(vm):
         if wanted.affinity >= 0:
             raise internal_error("NUMA node affinity cannot be set for pinned VMs")
-        sockets = _complete_topology(vm, len(given) or 1)
+        sockets = _complete_topology(vm, len(nodes) or 1)
     elif wanted.affinity < 0 and not wanted.page_kb:
         return
     for name, size in (("VCPU", vcpus), ("MEMORY", memory_mb)):
         if int(vm.spec.get(f"{name}_MAX") or 0) > size:
             raise internal_error(f"A VM that is bound to NUMA nodes cannot have {name}_MAX")
     _store(
-        vm, _given_cells(given, vcpus, memory_mb) if given else _split(vcpus, memory_mb, sockets)
+        vm, _given_cells(nodes, vcpus, memory_mb) if nodes else _split(vcpus, memory_mb, sockets)
     )
 
 
@@ -87,7 +99,7 @@ def resize(vm: Vm) -> None:
 
 
 def show(vm: Vm, booked: Sequence[Cell]) -> None:
-    """Write the host's node and CPUs into each NUMA_NODE, or remove them."""
+    """Write the booked host node and CPUs into each NUMA_NODE. An empty ``booked`` removes them."""
     vectors = vm.spec.vectors("NUMA_NODE")
     vm.spec.remove("NUMA_NODE")
     for number, vector in enumerate(vectors):
@@ -99,7 +111,11 @@ def show(vm: Vm, booked: Sequence[Cell]) -> None:
 
 
 def _complete_topology(vm: Vm, default_sockets: int) -> int:
-    """Derive the missing numbers now, so that the guest sees the same CPU on every host."""
+    """Fill in SOCKETS, CORES and THREADS of the VM's TOPOLOGY, and return the number of sockets.
+
+    They are fixed now so that the guest sees the same CPU on every host. Raises ``Failure`` if they
+    cannot match VCPU.
+    """
     items = hardware.section(vm, "TOPOLOGY")
     vcpus = hardware.vcpus(vm)
     sockets, cores, threads = (int(items.get(key, 0)) for key in attributes.TOPOLOGY)
@@ -125,13 +141,17 @@ def _complete_topology(vm: Vm, default_sockets: int) -> int:
     return sockets
 
 
-def _given_cells(given: list[dict[str, str]], vcpus: int, memory_mb: int) -> list[CellSize]:
-    if not all("TOTAL_CPUS" in it and "MEMORY" in it for it in given):
+def _given_cells(nodes: list[dict[str, str]], vcpus: int, memory_mb: int) -> list[CellSize]:
+    """Return the sizes of the user's NUMA nodes.
+
+    Raise ``Failure`` unless they add up to the VM's.
+    """
+    if not all("TOTAL_CPUS" in node and "MEMORY" in node for node in nodes):
         raise internal_error("Each NUMA_NODE needs TOTAL_CPUS and MEMORY")
-    cells = [CellSize(int(it["TOTAL_CPUS"]), int(it["MEMORY"]) * 1024) for it in given]
-    if sum(it.cpus for it in cells) != vcpus:
+    cells = [CellSize(int(node["TOTAL_CPUS"]), int(node["MEMORY"]) * 1024) for node in nodes]
+    if sum(cell.cpus for cell in cells) != vcpus:
         raise internal_error("Total CPUS of NUMA nodes is different from VM VCPU", attribute="VCPU")
-    if sum(it.memory_kb for it in cells) != memory_mb * 1024:
+    if sum(cell.memory_kb for cell in cells) != memory_mb * 1024:
         raise internal_error(
             "Total MEMORY of NUMA nodes is different from VM MEMORY", attribute="MEMORY"
         )
@@ -139,6 +159,10 @@ def _given_cells(given: list[dict[str, str]], vcpus: int, memory_mb: int) -> lis
 
 
 def _split(vcpus: int, memory_mb: int, count: int) -> list[CellSize]:
+    """Divide vCPUs and memory into ``count`` equal cells.
+
+    Raises ``Failure`` if the cells are too many, or the memory does not divide evenly.
+    """
     if count > CELLS_MAX:
         raise internal_error(f"A pinned VM has a NUMA node per socket, and at most {CELLS_MAX}")
     if memory_mb % count:
@@ -149,6 +173,10 @@ def _split(vcpus: int, memory_mb: int, count: int) -> list[CellSize]:
 
 
 def _scale(name: str, parts: list[int], total: int) -> list[int]:
+    """Divide ``total`` in the ratio of ``parts``.
+
+    Raise ``Failure`` for ``name`` if it is inexact.
+    """
     scaled = [part * total // sum(parts) for part in parts]
     if sum(scaled) != total:
         raise action_error(
@@ -158,6 +186,10 @@ def _scale(name: str, parts: list[int], total: int) -> list[int]:
 
 
 def _store(vm: Vm, cells: list[CellSize]) -> None:
+    """Replace the VM's NUMA_NODE attributes with ``cells``, and set a pinned VM's CPU to VCPU.
+
+    Raises ``Failure`` if a cell is not a multiple of HUGEPAGE_SIZE and THREADS.
+    """
     wanted = topology(vm)
     vm.spec.remove("NUMA_NODE")
     for cpus, memory_kb in cells:

@@ -29,7 +29,7 @@ OF_DEVICE = (*_ASSIGNED, *_SELECTORS, SELECTED_BY)
 
 
 class Selector(NamedTuple):
-    """Empty values match any device."""
+    """The vendor, device and class IDs and the address that a VM asks for. Empty ones match any."""
 
     ids: tuple[str, ...]
     address: str
@@ -39,7 +39,11 @@ class Selector(NamedTuple):
 
 
 def resolve(number: int, given: Mapping[str, str]) -> dict[str, str]:
-    """Resolve a validated PCI vector, except for its lease."""
+    """Return the items to store for a validated PCI vector, with ``number`` as its PCI_ID.
+
+    A PCI NIC's address is leased elsewhere. Raises ``Failure`` if the vector selects no device, or
+    has network items without TYPE = NIC.
+    """
     if not (keys := [key for key in _SELECTORS if key in given]):
         raise internal_error("SHORT_ADDRESS, DEVICE, VENDOR or CLASS must be defined for PCI.")
     if not is_nic(given) and given.keys() & {"NETWORK", "NETWORK_ID", "IP", "MAC"}:
@@ -53,27 +57,30 @@ def is_nic(device: Mapping[str, str]) -> bool:
 
 
 def nics(vm: Vm) -> list[Vector]:
+    """Return the VM's PCI vectors that have TYPE = NIC."""
     return list(filter(is_nic, vm.spec.vectors("PCI")))
 
 
 def selectors(vm: Vm) -> dict[int, Selector]:
+    """Return the user's criteria for each of the VM's PCI devices, by PCI_ID."""
     return {
-        int(it["PCI_ID"]): Selector(
-            tuple(it.get(key, "") for key in PCI_IDS), it.get("SHORT_ADDRESS", "")
+        int(device["PCI_ID"]): Selector(
+            tuple(device.get(key, "") for key in PCI_IDS), device.get("SHORT_ADDRESS", "")
         )
-        for it in map(_unassigned, vm.spec.vectors("PCI"))
+        for device in map(_unassigned, vm.spec.vectors("PCI"))
     }
 
 
 def ids_by_address(vm: Vm) -> dict[str, list[str]]:
-    """The vendor, device and class of each device that the VM has on its host."""
+    """Return the vendor, device and class IDs of the VM's devices, by their address on the host."""
     return {
-        f"{it['DOMAIN']}:{it['SHORT_ADDRESS']}": [it[key] for key in PCI_IDS]
-        for it in vm.spec.vectors("PCI")
+        f"{device['DOMAIN']}:{device['SHORT_ADDRESS']}": [device[key] for key in PCI_IDS]
+        for device in vm.spec.vectors("PCI")
     }
 
 
 def check_memory_can_be_saved(vm: Vm) -> None:
+    """Raise ``Failure`` if the VM has PCI devices, which prevent saving or migrating its memory."""
     if "PCI" in vm.spec:
         raise action_error(
             "The memory of a VM with PCI devices cannot be saved or migrated."
@@ -82,7 +89,10 @@ def check_memory_can_be_saved(vm: Vm) -> None:
 
 
 def show(vm: Vm, booked: Mapping[int, Device]) -> None:
-    """Write the host's device into each PCI vector, or remove it."""
+    """Write the ``booked`` host devices, by PCI_ID, into the VM's PCI vectors.
+
+    Other vectors lose their host device. The addresses in the guest are updated too.
+    """
     vectors = vm.spec.vectors("PCI")
     vm.spec.remove("PCI")
     for items in map(_unassigned, vectors):
@@ -111,5 +121,6 @@ def show_guest_addresses(vm: Vm) -> None:
 
 
 def _unassigned(device: Mapping[str, str]) -> dict[str, str]:
+    """Return a copy of a PCI vector without the items that describe its assigned device."""
     dropped = {*_ASSIGNED, *_SELECTORS}.difference(device[SELECTED_BY].split(","))
     return {key: value for key, value in device.items() if key not in dropped}
