@@ -24,7 +24,7 @@ from oned.model.tables.entry import Reader, Value
 
 _IDS_IN_STATEMENT_MAX = 20_000
 _NEEDED = {ObjectType[it] for it in ("NET", "SECGROUP", "IMAGE", "DATASTORE", "VMGROUP")}
-"""What a template or a VM refers to, so that the caller may never have seen its ID."""
+"""The types that a template or VM refers to. The caller may never have seen such an ID."""
 _VERBS = {
     Right.USE: "use",
     Right.MANAGE: "change",
@@ -74,12 +74,18 @@ def needs(
 
 
 def create(kind: Kind) -> AccessCheck:
-    """A new object belongs to the caller's primary group, so a rule for that group applies."""
+    """Build the check of the right to create objects of a kind.
+
+    A new object belongs to the caller's primary group, so a rule for that group applies.
+    """
     return AccessCheck(Right.CREATE, kind.type)
 
 
 def refusal(caller: Caller, check: AccessCheck, rules: Rules, *, is_removal: bool = False) -> str:
-    """Why ``caller`` does not have a right; empty when it does."""
+    """Return the reason why ``caller`` fails the check, or "" if access is allowed.
+
+    ``is_removal`` allows access to an object that was imported read-only.
+    """
     if check.read_only and not is_removal:
         return refusal(caller, check, rules, is_removal=True) or (
             f"{check.type.name} [{check.oid}] was imported read-only: {check.read_only}"
@@ -98,16 +104,21 @@ def refusal(caller: Caller, check: AccessCheck, rules: Rules, *, is_removal: boo
 def denied(
     caller: Caller, missing: Sequence[AccessCheck], rules: Rules, *, is_removal: bool
 ) -> Failure:
-    """Build the failure for the checks that have a ``refusal``. It is about the first object."""
-    texts = [refusal(caller, it, rules, is_removal=is_removal) for it in missing]
-    reasons = [_reason(caller, it, rules) or text for it, text in zip(missing, texts, strict=True)]
+    """Build the AUTHORIZATION failure that lists the failed checks in ``missing``.
+
+    Its ``attribute`` refers to the object of the first check.
+    """
+    texts = [refusal(caller, check, rules, is_removal=is_removal) for check in missing]
+    reasons = [
+        _reason(caller, check, rules) or text for check, text in zip(missing, texts, strict=True)
+    ]
     attribute = subjects.id_of(_word(missing[0])) if missing[0].oid >= 0 else ""
     reason = ". ".join(dict.fromkeys(reasons))
     return unauthorized(caller.uid, "; ".join(texts), attribute=attribute, reason=reason)
 
 
 def _reason(caller: Caller, check: AccessCheck, rules: Rules) -> str:
-    """Say in everyday words why a check fails; empty if its ``refusal`` does so already."""
+    """Return an everyday explanation of a failed check, or "" if its ``refusal`` text suffices."""
     noun = wording.noun(_word(check))
     what = f"{noun} {check.oid}" if check.oid >= 0 else f"{noun}s"
     # Without the right to use an object, the caller may not know its name.
@@ -129,10 +140,12 @@ def _reason(caller: Caller, check: AccessCheck, rules: Rules) -> str:
 
 
 def _word(check: AccessCheck) -> str:
+    """Return the word that messages use for the type of the checked object."""
     return MODELS[check.type].KIND.word if check.type in MODELS else str(check.type.name)
 
 
 def _permitted(caller: Caller, check: AccessCheck, rules: Rules) -> bool:
+    """Return True if the permission bits or an ACL rule grant the right. Locks are ignored."""
     permissions = check.permissions
     if check.oid >= 0:
         # A session restricted to one group has no owner rights in other groups.
@@ -165,30 +178,38 @@ def visible(
         return Condition()
     # A session restricted to one group has no owner rights in other groups.
     is_limited = caller.restricted and kind.type is not ObjectType.USER
-    mine = f"uid = ? AND gid IN ({numbers(caller.groups)})" if is_limited else "uid = ?"
+    owned = f"uid = ? AND gid IN ({numbers(caller.groups)})" if is_limited else "uid = ?"
     if only_own:
-        return Condition(mine, (caller.uid,))
-    ruled = rules.visible(caller, kind.type)
-    if ruled.everything and not kind.private_in:
+        return Condition(owned, (caller.uid,))
+    granted = rules.visible(caller, kind.type)
+    if granted.everything and not kind.private_in:
         return Condition()
-    texts = [mine, "other_u = 1", f"group_u = 1 AND gid IN ({numbers(caller.groups)})"]
-    public = " AND ".join(f"oid NOT IN (SELECT oid FROM {it})" for it in kind.private_in) or "1"  # noqa: S608
-    if ruled.everything:
-        texts.append(public)
-    elif members := frozenset[int]().union(*(_members(reader, kind, it) for it in ruled.clusters)):
-        texts.append(f"oid IN ({numbers(members)}) AND {public}")
-    if ruled.oids:
-        texts.append(f"oid IN ({numbers(ruled.oids)})")
-    if ruled.gids:
-        texts.append(f"gid IN ({numbers(ruled.gids)})")
-    return Condition(" OR ".join(texts), (caller.uid,))
+    conditions = [owned, "other_u = 1", f"group_u = 1 AND gid IN ({numbers(caller.groups)})"]
+    public = (
+        " AND ".join(f"oid NOT IN (SELECT oid FROM {table})" for table in kind.private_in) or "1"  # noqa: S608
+    )
+    if granted.everything:
+        conditions.append(public)
+    elif members := frozenset[int]().union(
+        *(_members(reader, kind, cluster_id) for cluster_id in granted.clusters)
+    ):
+        conditions.append(f"oid IN ({numbers(members)}) AND {public}")
+    if granted.oids:
+        conditions.append(f"oid IN ({numbers(granted.oids)})")
+    if granted.gids:
+        conditions.append(f"gid IN ({numbers(granted.gids)})")
+    return Condition(" OR ".join(conditions), (caller.uid,))
 
 
 def _members(reader: Reader, kind: Kind, cluster_id: int) -> set[int]:
+    """Return the IDs of the objects of ``kind`` in a cluster; none if the cluster is missing."""
     cluster = MODELS[ObjectType.CLUSTER].load(reader, cluster_id)
     return set(getattr(cluster, IN_CLUSTERS[kind.type])) if cluster else set()
 
 
 def numbers(ids: frozenset[int]) -> str:
-    """Format ids as an SQL list. There may be too many to pass as parameters."""
+    """Join the lowest ``_IDS_IN_STATEMENT_MAX`` IDs with commas, for an SQL ``IN`` list.
+
+    There may be too many to pass as parameters.
+    """
     return ", ".join([str(int(number)) for number in sorted(ids)[:_IDS_IN_STATEMENT_MAX]])

@@ -1,7 +1,10 @@
 """The context of a decision: the caller, the data it may read, and the resulting change.
 
-Decisions use no I/O or clock, so they are deterministic. They can be repeated after a conflict, and
-tested without a server.
+A *decision* is one run of a method's handler, and its *change* is the SQL statements that it wants
+replicated. Decisions use no I/O or clock, so they are deterministic. They can be repeated after a
+conflict, and tested without a server.
+
+The zone's *level* is a version number that determines which features and stored formats it may use.
 """
 
 from __future__ import annotations
@@ -47,7 +50,10 @@ _REMOVALS = (".delete", "one.vm.recover")
 
 
 class AuditEvent(NamedTuple):
-    """What a change's audit record says. Without a ``method``, it names the call's own."""
+    """The caller, method, arguments and error that a change's audit record reports.
+
+    Without a ``method``, the record has the call's own method and arguments.
+    """
 
     caller: Caller
     method: Method | None = None
@@ -56,7 +62,7 @@ class AuditEvent(NamedTuple):
 
 
 def _unrecorded() -> None:
-    pass
+    """Do nothing. This is the default of ``Call.reveal``."""
 
 
 class Servers(Protocol):
@@ -65,11 +71,11 @@ class Servers(Protocol):
     def status(self) -> RaftStatus: ...
 
     def configuration(self) -> Configuration:
-        """The latest configuration in the log, committed or not."""
+        """Return the latest Raft member set in the log, committed or not."""
         ...
 
     def successor(self) -> ServerId | None:
-        """Return the best transfer target; None if there is none or this server does not lead."""
+        """Return the best server to take over leadership; None if none can, or on a non-leader."""
         ...
 
     def follower(self, server_id: ServerId) -> Follower | None:
@@ -108,7 +114,10 @@ class Facts(Reader, Protocol):
         ...
 
     def ask(self, target: Target, query: Query) -> Result:
-        """A host's answer, for a call that writes; ``failed`` when it cannot be reached."""
+        """Return a host's reply to a query. Only calls that write may contact hosts.
+
+        The outcome is ``failed`` if the host cannot be reached.
+        """
         ...
 
     def last_id(self, table: str) -> int | None:
@@ -121,7 +130,8 @@ class LongWork(Protocol):
 
     def result(
         self, call: Call, key: Hashable, work: Callable[[Call], Steps[V]], *, is_exclusive: bool
-    ) -> V: ...
+    ) -> V:
+        """Return the result cached under ``key``, or start ``work``: see ``Call.sliced``."""
 
 
 class Call:
@@ -136,8 +146,8 @@ class Call:
         now: seconds since the epoch.
         fresh: 64 random hexadecimal digits, for one secret; or a function that makes them.
         level: the zone's level, if the caller has it cached.
-        member: the zone's membership, likewise.
-        is_time_sure: whether ``now`` may decide what cannot be undone.
+        member: the zone's ID and role in a federation, if the caller has them cached.
+        is_time_sure: returns whether ``now`` is reliable enough for irreversible actions.
         clock_offsets: how other times differ from ``now``, after the clocks have moved.
 
     Attributes:
@@ -146,7 +156,7 @@ class Call:
         configuration: the member set after it, if it changes.
         ids: the last id that it allocated, by table.
         effect: a side effect to run after the change.
-        long_work: set by a server that can pause; otherwise ``sliced`` works at once.
+        long_work: set by a server that can pause; otherwise ``sliced`` runs without pauses.
         replicates: its change copies shared rows, or changes the zone's role. The federation's log
             gets no record of it.
         warnings: for the caller, if the call succeeds.
@@ -209,15 +219,16 @@ class Call:
 
     @property
     def fresh(self) -> str:
-        """The call's random digits. Most calls never need them."""
+        """The call's 64 random hexadecimal digits, for one secret. Most calls never need them."""
         return self._fresh if isinstance(self._fresh, str) else self._fresh()
 
     @fresh.setter
     def fresh(self, digits: str) -> None:
+        """Replace the call's random digits."""
         self._fresh = digits
 
     def again(self) -> Call:
-        """Return a copy of the call without its changes."""
+        """Return a new call with the same context, but no changes, warnings or cached objects."""
         copy = Call(
             method=self.method,
             caller=self.caller,
@@ -239,14 +250,17 @@ class Call:
     def sliced(
         self, key: Hashable, work: Callable[[Call], Steps[V]], *, is_exclusive: bool = False
     ) -> V:
-        """Return the result of work that may need pauses: see ``slices``.
+        """Run a long computation, written as a generator, and return its result.
+
+        If it needs pauses, ``Unfinished`` ends this decision. The server completes the work, and
+        repeats the decision, which then gets the result: see ``slices``.
 
         The work must read through the call that it is given. The tables may change during its
         pauses and after it, and the decision is not repeated for that.
 
         Args:
             key: identifies the work, and its input, when the decision is repeated.
-            work: starts it.
+            work: creates the generator.
             is_exclusive: no other call with such work is decided until this one has ended.
         """
         if self.long_work is None:
@@ -254,12 +268,12 @@ class Call:
         return self.long_work.result(self, key, work, is_exclusive=is_exclusive)
 
     def warn(self, *texts: str) -> None:
-        """Tell the caller of input that is accepted, but does not apply as written."""
+        """Add warnings to the reply, about input that is accepted but not applied as written."""
         if texts:
             self.warnings = warnings.joined(self.warnings, texts)
 
     def warn_of(self, template: Template) -> None:
-        """Tell the caller the warnings that an object's template lists."""
+        """Add the warnings that are stored in an object's template to the reply."""
         if text := template.get(warnings.ATTRIBUTE):
             self.warn(*text.splitlines())
 
@@ -297,30 +311,37 @@ class Call:
         return self.membership.zone_id
 
     def load(self, model: type[T], oid: int) -> T:
-        """The object with this id.
+        """Load an object by its ID, as a new instance. No right is checked.
 
         Raises:
             Failure: NO_EXISTS.
         """
-        found = model.load(self.reader, oid) if oid >= 0 else None
-        if found is None:
+        loaded = model.load(self.reader, oid) if oid >= 0 else None
+        if loaded is None:
             raise not_found(model.KIND.word, oid)
-        return found
+        return loaded
 
     def view(self, model: type[T], oid: int) -> T:
-        """Like ``load``, but all readers in this call share the object: do not modify it."""
-        if (found := self.peek(model, oid)) is None:
+        """Return an object from the call's cache, loading it if necessary. Do not modify it.
+
+        Raises:
+            Failure: NO_EXISTS.
+        """
+        if (cached := self.peek(model, oid)) is None:
             raise not_found(model.KIND.word, oid)
-        return found
+        return cached
 
     def peek(self, model: type[T], oid: int) -> T | None:
-        """Like ``view``, but return None if there is no such object."""
+        """Return an object from the call's cache, loading it if necessary; None if it is missing.
+
+        All readers in this call share the object, so do not modify it.
+        """
         if (model, oid) not in self._views:
             self._views[model, oid] = model.load(self.reader, oid) if oid >= 0 else None
         return cast("T | None", self._views[model, oid])
 
     def assume(self, drafted: PoolObject) -> None:
-        """Let ``view`` and ``peek`` return an object of the draft instead of the stored one."""
+        """Put an unsaved object into the call's cache, so that ``view`` and ``peek`` return it."""
         self._views[type(drafted), drafted.oid] = drafted
 
     def load_authorized(self, model: type[T], oid: int, right: Right, *, lock: bool = True) -> T:
@@ -332,9 +353,9 @@ class Call:
         """
         if oid < 0:
             self.authorize(AccessCheck(right, model.KIND.type))
-        found = self.load(model, oid)
-        self.authorize(needs(right, found, model.KIND, lock=lock))
-        return found
+        loaded = self.load(model, oid)
+        self.authorize(needs(right, loaded, model.KIND, lock=lock))
+        return loaded
 
     def authorize(self, *wanted: AccessCheck) -> None:
         """Require all rights in ``wanted``.
@@ -357,10 +378,12 @@ class Call:
         return not access.refusal(self.caller, check, self.rules)
 
     def new_id(self, table: str) -> int:
-        """Allocate an id for ``Draft.new_id``, which also records it.
+        """Allocate and return a table's next ID.
+
+        Use ``Draft.new_id``, which also stores the counter.
 
         Raises:
-            Failure: there is none left.
+            Failure: no ID is left.
         """
         last = self.ids.get(table, self.reader.last_id(table))
         if last is None:
@@ -371,7 +394,7 @@ class Call:
         return oid
 
     def own(self, new: T) -> T:
-        """Make a new object the caller's, with the permissions of its umask."""
+        """Give ``new`` the caller's user, group and umask permissions, and return it."""
         caller = self.caller
         new.uid = caller.uid
         new.gid = caller.gid
@@ -385,6 +408,9 @@ class Call:
         return new
 
     def change(self, *statements: Statement) -> None:
-        """Take the statements that the call's one ``Draft`` has rendered."""
+        """Set ``changes`` to the statements that a ``Draft`` has rendered.
+
+        A call does this once.
+        """
         assert not self.changes, f"{self.method} makes a second change"
         self.changes = statements

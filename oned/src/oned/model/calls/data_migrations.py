@@ -68,10 +68,11 @@ class DataMigration:
     step: Callable[[Draft, Any], bool | None]
 
     def __post_init__(self) -> None:
+        """Register the migration in ``DECLARED``."""
         DECLARED[self.name] = self
 
     def is_done(self, call: Call) -> bool:
-        """Whether no row has the old format."""
+        """Return True if the zone has reached the migration's level, and all rows are converted."""
         return call.has(self.level) and not call.reader.rows(*_UNFINISHED(self.name))
 
     def start(self, reader: Reader) -> Progress | None:
@@ -80,7 +81,9 @@ class DataMigration:
         return Progress(self.name, "", 0, int(total)) if total else None
 
     def advance(self, call: Call, limit: int = BATCH_ROWS) -> None:
-        """Decide the next batch, of at most ``limit`` rows.
+        """Set the call's change to convert the next batch, of at most ``limit`` rows.
+
+        The change also updates the progress row. Nothing happens if the migration has finished.
 
         Raises:
             Failure: a row cannot be converted now.
@@ -96,6 +99,10 @@ class DataMigration:
         call.change(*statements)
 
     def _next_keys(self, reader: Reader, progress: Progress, limit: int) -> list[Value]:
+        """Return the keys of up to ``limit`` rows after the last converted one.
+
+        There are fewer if the bodies are large, but at least one if any row is left.
+        """
         table, (column,) = self.table.name, self.table.key
         after = [json.loads(progress.last_key)] if progress.last_key else []
         where = f"WHERE {column} > ?" if after else ""
@@ -111,6 +118,10 @@ class DataMigration:
         return keys
 
     def _convert(self, call: Call, progress: Progress, keys: list[Value]) -> tuple[Statement, ...]:
+        """Return the statements that convert these rows, and update or delete the progress row.
+
+        Conversion stops after a row that needs another log entry.
+        """
         draft = Draft(call)
         for key in keys:
             if self.step(draft, key):
@@ -124,4 +135,5 @@ class DataMigration:
 
 
 def _characters(statements: tuple[Statement, ...]) -> int:
+    """Return the total length of the statements' SQL and parameters."""
     return sum(len(str(part)) for sql, values in statements for part in (sql, *values))

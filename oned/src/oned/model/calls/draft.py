@@ -1,4 +1,10 @@
-"""Collects the changes of a decision as values, and renders the log entry's SQL from them."""
+"""Collects the writes of a method's handler in a ``Draft``, and renders them as SQL.
+
+The statements become the call's *change*, which is replicated as one log entry after the handler
+returns. A *reaction* is a callback by which one resource responds to an event of another, in the
+same draft. A *derived* row is computed from an object whenever the object is written. Generators of
+type ``Steps`` yield the cost of each step, so that the server can pause them.
+"""
 
 from __future__ import annotations
 
@@ -20,11 +26,11 @@ R = TypeVar("R", bound=Row)
 V = TypeVar("V")
 
 Reaction = Callable[["Draft", T], Steps[None] | None]
-"""One that edits many objects is a generator, which yields after each."""
+"""A callback for an event. If it edits many objects, it is a generator that yields after each."""
 
 
 class Reactions:
-    """Functions by which a resource follows an event of another, in the same log entry."""
+    """The callbacks that run in the same log entry as one event, by type of object."""
 
     def __init__(self) -> None:
         self._by_model: dict[type[PoolObject], list[Reaction[Any]]] = {}
@@ -33,18 +39,22 @@ class Reactions:
         """Return a decorator that registers a reaction to this event for ``model``."""
 
         def register(react: Reaction[T]) -> Reaction[T]:
+            """Register ``react`` for the model, and return it unchanged."""
             self._by_model.setdefault(model, []).append(react)
             return react
 
         return register
 
     def run(self, draft: Draft, subject: PoolObject) -> None:
+        """Run all reactions that are registered for the type of ``subject``, without pauses."""
         for react in self._by_model.get(type(subject), ()):
             for _ in react(draft, subject) or ():
                 pass
 
     def steps(self, draft: Draft, subject: PoolObject) -> Steps[None]:
-        """Like ``run``, for work that may pause."""
+        """Run all reactions that are registered for the type of ``subject``, and yield their
+        steps.
+        """
         for react in self._by_model.get(type(subject), ()):
             yield from react(draft, subject) or ()
 
@@ -75,19 +85,19 @@ def derive(
     *,
     unless: Callable[[T], bool] | None = None,
 ) -> None:
-    """Keep a row of ``table``, keyed by the object's id, in step with every write of an object.
+    """Register ``build`` to recompute a row of ``table`` whenever a ``model`` object is written.
 
-    The row is deleted with its object, or when ``build`` returns None. ``unless`` tells that
-    an object's change cannot affect the row.
+    The row's key is the object's ID. It is deleted with its object, or when ``build`` returns None.
+    It is left alone if ``unless`` returns True for the object.
     """
     _DERIVED.setdefault(model, []).append((table, build, unless))
 
 
 def save(call: Call, *changed: PoolObject) -> None:
-    """Make the call's change from objects that it has loaded and modified."""
+    """Set the call's change to store these objects, which it has loaded and modified."""
     with Draft(call) as draft:
-        for each in changed:
-            draft.update(each)
+        for modified in changed:
+            draft.update(modified)
 
 
 class Draft:
@@ -108,55 +118,68 @@ class Draft:
         return self
 
     def __exit__(self, error: type[BaseException] | None, *_: object) -> None:
+        """Commit the draft, unless the block has raised an exception."""
         if error is None:
             self.commit()
 
     def commit(self, *nested: Statement) -> None:
-        """Make this the call's change, followed by the change of a call that it has made."""
+        """Set the call's change to the draft's statements, followed by those of a nested call."""
         self._commit(*self.statements(), *nested)
 
     def commit_in_steps(self) -> Steps[None]:
-        """Like ``commit``, for work that may pause."""
+        """Set the call's change to the draft's statements, and yield while rendering them."""
         yield from self._write_objects()
         statements = []
-        for each in self._changed():
-            statements.append(each.statement())
+        for write in self._changed():
+            statements.append(write.statement())
             yield QUERY // 4
         self._commit(*statements, *self._counters())
 
     def _commit(self, *statements: Statement) -> None:
+        """Set the call's change, and add the template warnings of new objects to its reply."""
         self.call.change(*statements)
         for new in self._inserted:
             self.call.warn_of(new.template)
 
     def changes(self) -> list[Write]:
-        """Return the change of each row so far, without the rows that stay as they are."""
+        """Serialize the edited objects, and return the draft's row writes so far.
+
+        Writes that change nothing are omitted. If that leaves none, one may be kept: see
+        ``_changed``.
+        """
         for _ in self._write_objects():
             pass
         return self._changed()
 
     def _write_objects(self) -> Steps[None]:
+        """Turn the edited objects, and the values of ``row``, into row writes of this draft.
+
+        For each object, this runs the ``WRITTEN`` reactions, updates its reference and derived
+        rows, and yields the cost.
+        """
         for value, write in list(self._rows.values()):
             write(value)
-        for (model, oid), found in self._objects.items():
-            WRITTEN.run(self, found)
-            self._set_references(found)
-            self._set(model.KIND.rows, (oid,), row := found.row())
-            self._set_derived(model, oid, found)
+        for (model, oid), edited in self._objects.items():
+            WRITTEN.run(self, edited)
+            self._set_references(edited)
+            self._set(model.KIND.rows, (oid,), row := edited.row())
+            self._set_derived(model, oid, edited)
             yield OBJECT + len(str(row[2]))
 
     def _changed(self) -> list[Write]:
-        writes = [each for table in self._writes.values() for each in table.values()]
-        changed = [each for each in writes if each.before != each.after]
+        """Return the writes that change a row; if there are none, at most one redundant update."""
+        writes = [write for table in self._writes.values() for write in table.values()]
+        changed = [write for write in writes if write.before != write.after]
         # A call that sets what is already stored still commits an entry: a deposed leader with
         # outdated rows must not report success.
-        return changed or [each for each in writes if each.after not in (None, each.key)][:1]
+        return changed or [write for write in writes if write.after not in (None, write.key)][:1]
 
     def statements(self) -> tuple[Statement, ...]:
-        """Render the changes, and the counters of the allocated ids."""
-        return (*[each.statement() for each in self.changes()], *self._counters())
+        """Return the SQL for the draft's writes and ID counters, without committing it."""
+        return (*[write.statement() for write in self.changes()], *self._counters())
 
     def _counters(self) -> list[Statement]:
+        """Return the statements that raise the ID counters to the last IDs that the draft used."""
         return [counters.raise_to(table, oid) for table, oid in self._last_ids.items()]
 
     def edit(self, model: type[T], oid: int) -> T:
@@ -165,11 +188,15 @@ class Draft:
         Raises:
             Failure: NO_EXISTS, also if this draft has removed it.
         """
-        found = self._objects.get((model, oid))
-        return self.update(self.call.load(model, oid)) if found is None else cast("T", found)
+        edited = self._objects.get((model, oid))
+        return self.update(self.call.load(model, oid)) if edited is None else cast("T", edited)
 
     def update(self, found: T) -> T:
-        """Add an object that the call has loaded; it may still be modified."""
+        """Mark a loaded object to be stored at commit, and return it. It may still be modified.
+
+        Raises:
+            Failure: NO_EXISTS, if this draft has removed the object.
+        """
         slot = (type(found), found.oid)
         kind = found.KIND
         if slot not in self._objects and (found.oid,) in self._writes[kind.rows]:
@@ -179,7 +206,10 @@ class Draft:
         return found
 
     def insert(self, new: T) -> T:
-        """Add a new object and allocate its id; it may still be modified."""
+        """Give a new object its ID, add it to the draft, and return it.
+
+        It may still be modified.
+        """
         new.oid = self.new_id(new.KIND.table)
         self._objects[type(new), new.oid] = new
         self._inserted.append(new)
@@ -187,7 +217,10 @@ class Draft:
         return new
 
     def reinstate(self, recorded: T) -> T:
-        """Add an object under the id that it has, in place of any version in the zone or draft."""
+        """Add an object under its existing ID, replacing any stored or drafted one, and return it.
+
+        The ID counter is raised if necessary.
+        """
         kind = recorded.KIND
         oid = recorded.oid
         self._objects[type(recorded), oid] = recorded
@@ -202,21 +235,21 @@ class Draft:
         self._set_derived(type(found), found.oid, None)
 
     def get(self, table: Table[R], *key: Value) -> R | None:
-        """Like ``Table.get``, with the changes of this draft."""
+        """Return the row with this key, taking the draft's writes into account; None if absent."""
         write = self._writes[table].get(key)
         return table.get(self.call.reader, *key) if write is None else cast("R | None", write.after)
 
     def find(self, table: Table[R], /, **where: Value) -> list[R]:
-        """Like ``Table.find``, with the changes of this draft."""
+        """Return the rows whose columns equal ``where``, taking the draft's writes into account."""
         stored = table.find(self.call.reader, limit=None, **where)
         writes = self._writes[table]
         width = len(table.key)
         if not writes:
             return stored
         written = [
-            cast("R", each.after)
-            for each in writes.values()
-            if each.after and all(getattr(each.after, name) == where[name] for name in where)
+            cast("R", write.after)
+            for write in writes.values()
+            if write.after and all(getattr(write.after, name) == where[name] for name in where)
         ]
         return sorted([*(row for row in stored if row[:width] not in writes), *written])
 
@@ -229,7 +262,10 @@ class Draft:
         self._set(table, key, None)
 
     def replace(self, table: Table[R], key: Row, before: R | None, after: R | None) -> None:
-        """Put or delete a row whose stored value the call has read as part of a range."""
+        """Write ``after`` under ``key``, or delete the row if that is None, without reading it.
+
+        ``before`` is the stored row, which the call has already read as part of a range.
+        """
         self._writes[table][key] = Write(table, key, before, after)
 
     def overwrite(self, table: Table[R], row: R) -> None:
@@ -246,13 +282,21 @@ class Draft:
         self._writes[table][prefix] = Write(table, prefix, UNREAD, None)
 
     def row(self, key: Hashable, read: Callable[[], V], write: Callable[[V], None]) -> V:
-        """Return a mutable value that is read at its first use. ``write`` puts it at the end."""
+        """Return the mutable value cached under ``key``, which ``read`` loads at the first use.
+
+        ``write`` is called with the value when the draft is rendered, and must put it into the
+        draft.
+        """
         if key not in self._rows:
             self._rows[key] = read(), write
         value: V = self._rows[key][0]
         return value
 
     def _set(self, table: Layout, key: Row, after: Row | None, *, is_new: bool = False) -> None:
+        """Record ``after`` as a row's new value; None deletes it.
+
+        The first write of a key reads the stored row for comparison, unless ``is_new``.
+        """
         assert after is None or self.call.has(table.level), f"the zone has no {table.name} yet"
         writes = self._writes[table]
         if key in writes:
@@ -262,6 +306,10 @@ class Draft:
         writes[key] = Write(table, key, before, after)
 
     def _set_references(self, owner: PoolObject) -> None:
+        """Write the rows for IDs that were added to or removed from the owner's reference sets.
+
+        If the zone's level has no table for them yet, added IDs go into the owner's body instead.
+        """
         for relation, members in owner.reference_sets().items():
             if not self.call.has(REFERENCES.level):
                 members.inline |= members.added
@@ -271,10 +319,11 @@ class Draft:
             for member in sorted(members.removed):
                 self.delete(REFERENCES, relation, owner.oid, member)
 
-    def _set_derived(self, model: type[PoolObject], oid: int, found: PoolObject | None) -> None:
+    def _set_derived(self, model: type[PoolObject], oid: int, owner: PoolObject | None) -> None:
+        """Recompute an object's derived rows in the draft, or delete them if ``owner`` is None."""
         for table, build, unless in _DERIVED.get(model, ()):
-            if self.call.has(table.level) and not (found and unless and unless(found)):
-                row = None if found is None else build(self.call, found)
+            if self.call.has(table.level) and not (owner and unless and unless(owner)):
+                row = None if owner is None else build(self.call, owner)
                 self._set(table, (oid,), row, is_new=self.is_new(model, oid))
 
     def is_new(self, model: type[PoolObject], oid: int) -> bool:
@@ -290,6 +339,6 @@ class Draft:
             self._last_ids[table] = call.ids[table] = oid
 
     def new_id(self, table: str) -> int:
-        """Allocate an id from a counter."""
+        """Allocate and return a table's next ID. The draft also stores the raised counter."""
         self._last_ids[table] = oid = self.call.new_id(table)
         return oid

@@ -1,4 +1,9 @@
-"""Failures of a call: OpenNebula's codes and its texts."""
+"""Defines ``Failure``, and builds the common failures with OpenNebula's codes and texts.
+
+The builders return the exception, and the caller raises it. A failure's *kind* tells the client
+whether to retry, its *attribute* names the input at fault, and its *reason* is an everyday
+explanation for the console.
+"""
 
 from __future__ import annotations
 
@@ -73,7 +78,9 @@ class Failure(Exception):
         self.reason = reason or text
 
     def restated(self, code: Code, text: str, object_id: int = -1) -> Failure:
-        """Return it with another code or text, but the same kind, attribute and reason."""
+        """Return a copy with a new code, text and object ID, but the same kind, attribute and
+        reason.
+        """
         return Failure(
             code, text, object_id, kind=self.kind, attribute=self.attribute, reason=self.reason
         )
@@ -117,6 +124,7 @@ def lost(reason: str, *, writes: bool) -> Failure:
 def action_error(
     text: str, object_id: int = -1, *, attribute: str = "", reason: str = ""
 ) -> Failure:
+    """Build a refusal with the code ACTION: the requested action cannot be performed."""
     return Failure(Code.ACTION, text, object_id, attribute=attribute, reason=reason)
 
 
@@ -141,11 +149,12 @@ def dated(message: str, now: int) -> str:
 
 
 def wrong_parameter(text: str, *, attribute: str = "", reason: str = "") -> Failure:
+    """Build a refusal with the code RPC_API: an argument is invalid."""
     return Failure(Code.RPC_API, text, attribute=attribute, reason=reason)
 
 
 def not_found(word: str, oid: int) -> Failure:
-    """The object, or for the id -1 any object of its kind, does not exist."""
+    """Build the NO_EXISTS failure for an object of the kind ``word``. The ID -1 means its pool."""
     where = "Pool" if oid == -1 else f"[{oid}]"
     text = f"Error getting {word} {where}."
     reason = f"There is no {word} {oid}"
@@ -153,19 +162,24 @@ def not_found(word: str, oid: int) -> Failure:
 
 
 def from_template(error: TemplateError, code: Code = Code.INTERNAL, prefix: str = "") -> Failure:
-    """Translate the refusal of an attribute, or else of a template as a whole."""
+    """Convert a ``TemplateError`` to a failure about its attribute, or else the entire template."""
     attribute = error.attribute or subjects.TEMPLATE
     return Failure(code, f"{prefix}{error}", attribute=attribute, reason=error.reason)
 
 
 def zone_disabled() -> Failure:
+    """Build the failure with which a disabled zone refuses a call."""
     reason = "The zone is disabled, and takes no changes"
     return internal_error(ZONE_DISABLED, reason=reason)
 
 
 @contextmanager
 def referenced() -> Iterator[None]:
-    """Look up objects that a template names. NO_EXISTS would say that the call's own is gone."""
+    """Change the code of a NO_EXISTS failure that the block raises to INTERNAL.
+
+    Use this to look up objects that a template refers to. NO_EXISTS would tell the client that the
+    call's own object is gone.
+    """
     try:
         yield
     except Failure as failure:
@@ -186,7 +200,7 @@ def unauthorized(
 def from_query(
     result: Result, code: Code, text: str, *, attribute: str = "", reason: str = ""
 ) -> Failure:
-    """Build the failure for a query that a host did not answer as wanted."""
+    """Build the failure for an unsuccessful host query. It is transient if the host was busy."""
     if result.get("is_busy"):
         return transient(text, code)
     return Failure(code, text, attribute=attribute, reason=reason)

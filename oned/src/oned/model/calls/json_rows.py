@@ -1,4 +1,8 @@
-"""Typed values in ``system_attributes``, for facts that a zone must store at every level."""
+"""Stores typed values as JSON in ``system_attributes``, a table that every zone level has.
+
+A ``JsonRows`` is like a dictionary: each value is a row, whose name is a common prefix plus the
+key.
+"""
 
 from __future__ import annotations
 
@@ -29,21 +33,27 @@ class JsonRows(Generic[V]):
         self._decoder = msgspec.json.Decoder(value_type)
 
     def name(self, key: object) -> str:
+        """Return the name of the row for ``key``."""
         return f"{self._prefix}{key}"
 
     def get(self, reader: Reader, key: object = "") -> V | None:
+        """Return the value stored under ``key``, or None."""
         return self._decode(attributes.ROWS.get(reader, self.name(key)))
 
     def keys(self, reader: Reader) -> list[str]:
+        """Return all stored keys, without the prefix. This does not wait for pending changes."""
         names = reader.rows(*_NAMES(self.name(""), self.name("~")))
         return [str(name).removeprefix(self._prefix) for (name,) in names]
 
     def values(self, reader: Reader) -> list[V]:
+        """Return all stored values. This does not wait for pending changes."""
         bodies = reader.rows(*_BODIES(self.name(""), self.name("~")))
         return [self._decoder.decode(str(body)) for (body,) in bodies]
 
     def drafted(self, draft: Draft, key: object = "") -> V | None:
-        """Like ``get``, with the changes of a draft."""
+        """Return the value under ``key``, taking the draft's writes into account; None if
+        absent.
+        """
         return self._decode(draft.get(attributes.ROWS, self.name(key)))
 
     def put(self, draft: Draft, key: object, value: V | None) -> None:

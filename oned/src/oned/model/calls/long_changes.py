@@ -1,7 +1,8 @@
-"""Decides a change of many objects with pauses, and still writes it in one log entry.
+"""Computes a change of many objects with pauses, and still writes it in one log entry.
 
-The work records what it reads. Its outcome counts only if the decision gets the same answers, which
-takes far less time than the work. Otherwise the work starts again.
+The tables may change during a pause, so a ``_Recorder`` records every read of the work. Afterwards
+the reads are repeated, which takes far less time than the work. If a result differs, the work
+starts again.
 """
 
 from __future__ import annotations
@@ -25,19 +26,20 @@ T = TypeVar("T", bound=PoolObject)
 _Work = Callable[[Call], Steps[None]]
 
 ATTEMPTS = 3
-"""After so many, the objects change too often, and the work is done without pauses."""
+"""The most attempts with pauses. If each finds its reads outdated, the work runs without pauses."""
 
 
 def method(steps: Callable[..., Steps[None]], *, is_long: bool = True) -> Callable[..., int]:
-    """Return a handler that answers with its first argument, an object's ID.
+    """Wrap a generator function as a handler that returns its first argument, an object's ID.
 
     Args:
-        steps: take the handler's arguments, and end with ``Draft.commit_in_steps``. They read only
-            through their call, and ask no host.
-        is_long: False if they need no pauses.
+        steps: takes the handler's arguments, and ends with ``Draft.commit_in_steps``. It must read
+            only through its call, and query no host.
+        is_long: False if the generator needs no pauses.
     """
 
     def handle(call: Call, oid: int, *others: object) -> int:
+        """Run ``steps`` to set the call's change, with pauses if possible. Return ``oid``."""
         if not (is_long and _decide(call, lambda own: steps(own, oid, *others))):
             for _ in steps(call, oid, *others):
                 pass
@@ -47,17 +49,23 @@ def method(steps: Callable[..., Steps[None]], *, is_long: bool = True) -> Callab
 
 
 def _decide(call: Call, work: _Work) -> bool:
-    """Return whether an attempt has made the call's change."""
+    """Run ``work`` with pauses, and copy its change to ``call`` if its reads are still current.
+
+    Return True after that, and False if the call cannot pause or all attempts were outdated. An
+    error of the work is raised only if its reads are current.
+    """
     for attempt in range(ATTEMPTS if call.long_work else 0):
         key = ("change", attempt, call.caller, levels.of(call.reader))
-        done, read, error = call.sliced(key, partial(_attempt, work, call.reader.last_id))
-        if read.is_current(call.reader):
-            call.charges = done.charges
+        finished_call, recorder, error = call.sliced(
+            key, partial(_attempt, work, call.reader.last_id)
+        )
+        if recorder.is_current(call.reader):
+            call.charges = finished_call.charges
             if error:
                 raise error
-            call.ids |= done.ids
-            call.change(*done.changes)
-            call.warn(*done.warnings)
+            call.ids |= finished_call.ids
+            call.change(*finished_call.changes)
+            call.warn(*finished_call.warnings)
             return True
     return False
 
@@ -65,7 +73,7 @@ def _decide(call: Call, work: _Work) -> bool:
 def for_each(
     call: Call, model: type[T], oids: Iterable[int], change: Callable[[T], None]
 ) -> Steps[None]:
-    """Load each of these objects that exists, and pass it to ``change``, one in a step."""
+    """Load each of these objects that exists, pass it to ``change``, and yield the step's cost."""
     for oid in sorted(oids):
         if row := model.KIND.rows.read(call.reader, (oid,)):
             change(call.load(model, oid))
@@ -73,7 +81,7 @@ def for_each(
 
 
 class _Recorder:
-    """Facts that give the same answer to the same question, as if there were no pauses."""
+    """Wraps ``Facts`` and records the reads. A repeated query returns its first result."""
 
     def __init__(self, facts: Facts, last_id: Callable[[str], int | None]) -> None:
         self.observed = facts.observed
@@ -85,15 +93,18 @@ class _Recorder:
         self._is_current = True
 
     def rows(self, sql: str, parameters: tuple[Value, ...] = ()) -> list[Row]:
+        """Return the recorded result of a query. At its first use, run and record it."""
         if (sql, parameters) not in self._answers:
             self._answers[sql, parameters] = self._facts.rows(sql, parameters)
         return self._answers[sql, parameters]
 
     def scan(self, sql: str, parameters: tuple[Value, ...] = ()) -> Generator[Row, None, None]:
+        """Yield the rows of a query, and record them as ``rows`` does."""
         yield from self.rows(sql, parameters)
 
     @property
     def rules(self) -> Rules:
+        """The ACL rules as they were when the work began."""
         return self._rules
 
     @property
@@ -101,12 +112,18 @@ class _Recorder:
         return self._facts.cipher
 
     def ask(self, target: Target, query: Query) -> Result:
+        """Pass a host query to the wrapped reader, and return the reply without recording it."""
         return self._facts.ask(target, query)
 
     def last_id(self, table: str) -> int | None:
+        """Return and record the leader's last allocated ID for a table, as of the first request."""
         return self._ids.setdefault(table, self._last_id(table))
 
     def is_current(self, facts: Facts) -> bool:
+        """Return True if ``facts`` still has the recorded rules, IDs and rows.
+
+        Once False, it stays False.
+        """
         self._is_current = (
             self._is_current
             and facts.rules.rules == self._rules.rules
@@ -122,10 +139,14 @@ class _Outcome(NamedTuple):
     error: Exception | None = None
 
 
-def _attempt(work: _Work, last_id: Callable[[str], int | None], own: Call) -> Steps[_Outcome]:
-    own.reader = read = _Recorder(own.reader, last_id)
+def _attempt(work: _Work, last_id: Callable[[str], int | None], call: Call) -> Steps[_Outcome]:
+    """Run ``work`` on ``call``, whose reader is replaced by a recorder, and yield its steps.
+
+    Return the call, the recorder and any exception that the work has raised.
+    """
+    call.reader = recorder = _Recorder(call.reader, last_id)
     try:
-        yield from work(own)
+        yield from work(call)
     except Exception as error:  # noqa: BLE001  # It may come from rows of different moments.
-        return _Outcome(own, read, error)
-    return _Outcome(own, read)
+        return _Outcome(call, recorder, error)
+    return _Outcome(call, recorder)

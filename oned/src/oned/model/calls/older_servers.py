@@ -41,21 +41,25 @@ _WRONG_MASTER_PASSWORD = (rf"(?:{_NOT_ADMITTED}\S+ )?oneadmin has another passwo
 
 
 def kind_by_wording(code: int, text: str) -> FailureKind:
-    """Return the kind of a failure whose reply does not state it."""
+    """Infer from its code and text whether a failure is final, transient or of unknown outcome."""
     if code == Code.REPLICATION or _starts_with(_UNKNOWN, text):
         return FailureKind.UNKNOWN
     return FailureKind.TRANSIENT if _starts_with(_TRANSIENT, text) else FailureKind.REFUSED
 
 
 def attribute_by_wording(text: str) -> str:
-    """Return the attribute of such a failure, in the one case in which a caller needs it."""
+    """Return "password" if the text says that the master zone has another password, or else "".
+
+    This is the only case in which a caller needs to know which input was at fault.
+    """
     return "password" if _starts_with(_WRONG_MASTER_PASSWORD, text) else ""
 
 
 def is_lasting(text: str) -> bool:
-    """Whether the text of an HTTP 503 without a kind is a refusal, although the status is not."""
+    """Return True if the text of an HTTP 503 says that the zone is disabled: a retry is useless."""
     return text == _ZONE_DISABLED
 
 
 def _starts_with(patterns: tuple[str, ...], text: str) -> bool:
+    """Return True if a pattern matches the start of ``text``, after any ``[method]`` prefix."""
     return bool(re.match(rf"(?:\[[\w.]+\] )?(?:{'|'.join(patterns)})", text))

@@ -1,4 +1,4 @@
-"""Builds orders, which hosts get once the entry that stores them is applied."""
+"""Builds orders: units of work for a host, sent once the log entry that stores them is applied."""
 
 from __future__ import annotations
 
@@ -19,9 +19,10 @@ def build(
     timeout_seconds: int,
     purpose: str,
 ) -> OpenOrder:
-    """Number a new order.
+    """Return a new order for ``target`` to do ``work`` on ``subject``. The caller stores it.
 
-    ``created`` is the object's creation time, needed because a restored database reuses ids.
+    Its sequence number is allocated in the draft. ``created`` is the object's creation time, needed
+    because a restored database reuses IDs.
     """
     kind = subject.KIND.root
     sequence = draft.new_id(orders.TABLE)

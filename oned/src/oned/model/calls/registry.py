@@ -67,22 +67,27 @@ class Parameter:
 
 
 def string(name: str, *, secret: bool = False, most: int = LENGTH_MAX) -> Parameter:
+    """Declare a string parameter of up to ``most`` characters. A ``secret`` one is not logged."""
     return Parameter(name, Type.STRING, secret=secret, most=most)
 
 
 def template(name: str, *, secret: bool = False, most: int = WHOLE_REQUEST) -> Parameter:
+    """Declare a string parameter that the handler receives parsed, as a ``TemplateArgument``."""
     return Parameter(name, Type.STRING, secret=secret, is_template=True, most=most)
 
 
 def integer(name: str) -> Parameter:
+    """Declare a required integer parameter."""
     return Parameter(name, Type.INT)
 
 
 def boolean(name: str) -> Parameter:
+    """Declare a required boolean parameter."""
     return Parameter(name, Type.BOOLEAN)
 
 
 def long(name: str) -> Parameter:
+    """Declare a required 64-bit integer parameter."""
     return Parameter(name, Type.LONG)
 
 
@@ -145,7 +150,7 @@ class Method:
         )
 
     def bind(self, values: Sequence[Value]) -> list[Any]:
-        """Typed and complete arguments from the parameters after the session.
+        """Validate the values after the session string, and return them with defaults added.
 
         Extra parameters are ignored, as in OpenNebula.
 
@@ -168,7 +173,9 @@ class Method:
         return bound
 
     def loggable(self, values: Sequence[Value], length: int) -> list[object]:
-        """The parameters after the session with secrets hidden and long strings cut."""
+        """Return the arguments for a log: secret and extra ones masked, strings cut to
+        ``length``.
+        """
         shown: list[object] = []
         for position, value in enumerate(values):
             is_known = position < len(self.parameters)
@@ -180,13 +187,22 @@ class Method:
 
     @property
     def signatures(self) -> list[list[str]]:
-        """One signature for each number of parameters: result first, then the session."""
+        """The XML-RPC signatures, one for each allowed number of arguments.
+
+        Each lists the type names of the result, the session and the parameters.
+        """
         required = sum(parameter.is_required for parameter in self.parameters)
         types = [parameter.type.value for parameter in self.parameters]
         return [["array", "string", *types[:count]] for count in range(required, len(types) + 1)]
 
 
 def _typed(parameter: Parameter, position: int, value: Value) -> Any:
+    """Validate an argument, and return it unchanged. ``position`` is for the error message.
+
+    Raises:
+        Fault: the type is wrong.
+        Failure: the string is too long.
+    """
     match parameter.type:
         case Type.STRING:
             valid = isinstance(value, str)
@@ -224,6 +240,7 @@ _SUPPOSED = {
 
 
 def _kind(value: Value) -> str:
+    """Return the name of a value's XML-RPC type, for an error message."""
     match value:
         case Unsupported():
             return value.type
@@ -310,6 +327,10 @@ class Registry:
         )
 
     def _add(self, method: Method) -> None:
+        """Register a method.
+
+        Assert that its name is new, and that optional parameters come last.
+        """
         assert method.name not in self._methods, method.name
         optional = [not parameter.is_required for parameter in method.parameters]
         assert optional == sorted(optional), f"{method.name}: only trailing ones have defaults"
@@ -327,6 +348,7 @@ class Registry:
         return method
 
     def names(self) -> list[str]:
+        """Return the sorted names of all methods, including the ``system.*`` ones."""
         return sorted([*self._methods, *INTROSPECTION])
 
     def introspect(self, name: str, values: Sequence[Value]) -> Answer:

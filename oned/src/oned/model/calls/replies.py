@@ -1,6 +1,8 @@
-"""What a reply says beside its body: warnings, or a failure's kind, attribute and reason.
+"""Encodes and decodes the HTTP headers of a reply: its warnings, or the details of a failure.
 
-They are HTTP headers, because programs that unpack the result array would fail on another element.
+A failure's *kind* tells whether to retry, its *attribute* names the input at fault, and its
+*reason* is an everyday explanation. They are headers, because programs that unpack the result array
+would fail on another element.
 """
 
 from __future__ import annotations
@@ -37,6 +39,7 @@ class FailedReply(bytes):
 def failed(
     response: bytes, kind: FailureKind, attribute: str = "", reason: str = ""
 ) -> FailedReply:
+    """Return the response bytes with a failure's details attached, for ``headers_of``."""
     reply = FailedReply(response)
     reply.kind = kind
     reply.attribute = attribute
@@ -54,6 +57,7 @@ def headers_of(response: bytes) -> list[tuple[str, str]]:
 
 
 def failure_headers(kind: FailureKind, attribute: str = "", reason: str = "") -> dict[str, str]:
+    """Return the headers for a failure. An empty or overlong attribute or reason is omitted."""
     headers = {KIND_HEADER: kind.value}
     if 0 < len(encoded := quote(attribute, errors="replace")) <= ATTRIBUTE_MAX:
         headers[ATTRIBUTE_HEADER] = encoded
@@ -63,14 +67,21 @@ def failure_headers(kind: FailureKind, attribute: str = "", reason: str = "") ->
 
 
 def kind_by_status(status: int) -> FailureKind:
-    """Return what an HTTP error of a server means. A proxy's 503 promises less."""
+    """Return the failure kind for a server's HTTP error status.
+
+    A 503 counts as transient, but only a server's own guarantees that nothing was changed. A
+    proxy's does not.
+    """
     if status in (429, 503):
         return FailureKind.TRANSIENT
     return FailureKind.UNKNOWN if status in (408, 500, 502, 504) else FailureKind.REFUSED
 
 
 def received(code: int, text: str, kind: str | None = None, attribute: str = "") -> Failure:
-    """Rebuild another server's failure. If that server states no kind, the text must tell."""
+    """Build a ``Failure`` from another server's reply.
+
+    If the reply states no kind, the kind and the attribute are inferred from the text.
+    """
     if (known := read_kind(kind)) is None:
         known = kind_by_wording(code, text)
         attribute = attribute_by_wording(text)
@@ -78,12 +89,15 @@ def received(code: int, text: str, kind: str | None = None, attribute: str = "")
 
 
 def received_over_http(code: int, text: str, header: Callable[[str], str | None]) -> Failure:
-    """Like ``received``, with a function that looks up the response's headers."""
+    """Build a ``Failure`` from another server's reply, whose HTTP headers ``header`` looks up."""
     return received(code, text, header(KIND_HEADER), read_attribute(header(ATTRIBUTE_HEADER)))
 
 
 def read_kind(value: str | None) -> FailureKind | None:
-    """Parse ``KIND_HEADER``. A kind that a later release has added promises nothing: unknown."""
+    """Parse ``KIND_HEADER``.
+
+    Return None if it is absent, and UNKNOWN for a later release's kind.
+    """
     if not value:
         return None
     try:

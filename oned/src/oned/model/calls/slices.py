@@ -41,6 +41,7 @@ class Paced(Generic[T]):
         self._steps = steps
 
     def __iter__(self) -> Iterator[None]:
+        """Run the steps, yield whenever their costs add up to ``SLICE``, and set ``result``."""
         spent = 0
         while True:
             try:
@@ -62,7 +63,9 @@ class Unfinished(Exception):
 
 
 def at_once(steps: Steps[T]) -> T:
-    """Do the work without pauses, where no event loop waits for it."""
+    """Run ``steps`` without pauses and return their result, where no event loop must stay
+    responsive.
+    """
     for _ in (paced := Paced(steps)):
         pass
     return paced.result

@@ -1,6 +1,6 @@
-"""Translates what a failure is about into the part of the call that gave it.
+"""Maps the attribute that a failure names to the argument of the call that supplied it.
 
-Code that refuses something seldom knows the method. It names an attribute, such as ``NAME`` or
+Code that refuses a value seldom knows the method. It names an attribute, such as ``NAME`` or
 ``HOST_ID``, and ``in_call`` finds the parameter, if the method has one for it.
 """
 
@@ -37,17 +37,20 @@ _IN_DEVICES = {
 
 
 def id_of(word: str) -> str:
-    """Name the attribute for an object's ID, given its kind's word or the noun of its methods."""
+    """Return the name of the ID attribute for a kind of object, such as ``VM_ID``.
+
+    ``word`` is the kind's name in messages ("virtual machine") or in methods ("vm").
+    """
     return f"{_KINDS.get(word) or word.replace(' ', '').upper()}_ID"
 
 
 def in_template(attribute: str) -> str:
-    """Name an attribute that ``in_call`` must not take for a parameter."""
+    """Prefix ``attribute`` with a slash, so that ``in_call`` never maps it to a parameter."""
     return f"/{attribute}"
 
 
 class Declared(Protocol):
-    """A ``registry.Method``, whose module needs this one."""
+    """The parts of ``registry.Method`` that are used here. Importing it would be circular."""
 
     @property
     def name(self) -> str: ...
@@ -57,7 +60,10 @@ class Declared(Protocol):
 
 
 def in_call(method: Declared, attribute: str) -> str:
-    """Return the parameter or template attribute by which a call gave ``attribute``, if any."""
+    """Return the name of the parameter or template attribute that supplies ``attribute``.
+
+    Return "" if ``method`` has neither a matching parameter nor a template.
+    """
     if not attribute or attribute.startswith("/"):
         return attribute[1:]
     names: list[str] = [it.name for it in method.parameters]

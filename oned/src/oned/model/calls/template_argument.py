@@ -19,10 +19,12 @@ class TemplateArgument:
     __slots__ = ("_found",)
 
     def __init__(self, found: Template | TemplateError) -> None:
+        """Wrap a parsed template, or the error that parsing it has raised."""
         self._found = found
 
     @classmethod
     def parse(cls, text: str) -> TemplateArgument:
+        """Parse ``text``. A syntax error is stored, and raised when the template is read."""
         try:
             return cls(Template.parse(text))
         except TemplateError as error:
@@ -30,21 +32,25 @@ class TemplateArgument:
 
     @property
     def notes(self) -> Sequence[str]:
-        """Warnings about its text."""
+        """The parser's warnings; none if parsing failed."""
         return () if isinstance(self._found, TemplateError) else self._found.notes
 
     def read(self) -> Template:
-        """The template, which the caller may change.
+        """Return a copy of the template, which the caller may change.
 
         Raises:
-            TemplateError: with the parser's text.
+            TemplateError: the text could not be parsed.
         """
         if isinstance(self._found, TemplateError):
             raise self._found
         return self._found.copy()
 
     def accept(self, *, prefix: str = "") -> Template:
-        """See ``read``; a bad template is an INTERNAL failure."""
+        """Return a copy of the template, which the caller may change.
+
+        Raises:
+            Failure: INTERNAL, with ``prefix`` before the message, if the text could not be parsed.
+        """
         try:
             return self.read()
         except TemplateError as error:

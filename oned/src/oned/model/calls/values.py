@@ -58,6 +58,7 @@ class Warned(bytes):
 
 
 def with_warnings(response: bytes, warnings: Sequence[str]) -> bytes:
+    """Return the response as ``Warned`` bytes that carry the warnings; unchanged without any."""
     if not warnings:
         return response
     warned = Warned(response)

@@ -52,12 +52,14 @@ _MB_IN_GB = 1024
 
 
 def size(megabytes: float) -> str:
+    """Format a size in MB or GB, such as "1.5 GB"."""
     if megabytes < _MB_IN_GB:
         return f"{megabytes:g} MB"
     return f"{round(megabytes / _MB_IN_GB, 2):.10g} GB"
 
 
 def is_size(metric: str) -> bool:
+    """Return True if a quota metric is an amount of memory or disk space."""
     return metric.endswith(("MEMORY", "SIZE"))
 
 
@@ -71,18 +73,21 @@ def quota_name(item: str, key: str, metric: str) -> str:
 
 
 def noun(word: str) -> str:
-    """Name a kind of object, given OpenNebula's word for it."""
+    """Return the everyday name of a kind of object, such as "VM" for "virtual machine"."""
     return _NOUNS.get(word, word)
 
 
 @cache
 def state(name: str) -> str:
-    """Name the state of a VM, given OpenNebula's name for it."""
-    found = next((it for start, it in _STATES.items() if name.startswith(start)), name.capitalize())
-    return f"{found} failed" if name.endswith("_FAILURE") else found
+    """Return the everyday name of a VM's state, such as "Powered off" for POWEROFF."""
+    label = next(
+        (words for start, words in _STATES.items() if name.startswith(start)), name.capitalize()
+    )
+    return f"{label} failed" if name.endswith("_FAILURE") else label
 
 
 def in_state(name: str) -> str:
+    """Return the message that an action is impossible in the VM state ``name``."""
     return f"This cannot be done while the state is “{state(name)}”"
 
 

@@ -1,4 +1,9 @@
-"""The XML elements of a body, each declared once for writing and for reading."""
+"""Declares how each attribute of an object is written to and read from its stored XML *body*.
+
+The functions that declare an element take the attribute's ``name``, and most take the XML ``tag``,
+which defaults to the name in capitals. An element's *usual form* is the exact XML that a server
+writes for ordinary values, which a regular expression can read without a parser.
+"""
 
 from __future__ import annotations
 
@@ -21,8 +26,8 @@ class Usual(NamedTuple):
     """The form in which a server writes an element, unless its value is unusual.
 
     Attributes:
-        pattern: matches the whole element and nothing else. Its first bracket is its only group.
-        read: the value for that group.
+        pattern: matches the whole element and nothing else. Its first ``(`` opens its only group.
+        read: converts the text of that group to the value.
         is_escaped: no user's text in the element can look like markup, in any form.
     """
 
@@ -32,7 +37,10 @@ class Usual(NamedTuple):
 
     @classmethod
     def of(cls, *forms: str, read: Callable[[list[str]], Any]) -> Usual:
-        """For an element of fixed shapes, with ``{}`` for each text. No text is empty."""
+        """Build a usual form that matches any of ``forms``, in which ``{}`` is a non-empty text.
+
+        ``read`` converts the list of the element's texts to its value.
+        """
         text = r"[^<>&\r]++"
         either = "|".join(forms).replace("{}", text)
         texts = re.compile(f">({text})").findall
@@ -45,9 +53,9 @@ class Element(NamedTuple):
     Attributes:
         name: of the attribute; empty for a constant.
         tag: of its XML element.
-        write: the whole element for a value.
-        read: the value in a body.
-        is_column: it also has a column of its own, which lists are chosen by. A number.
+        write: renders a value as the complete element.
+        read: extracts the value from a parsed body.
+        is_column: the value is also stored in an integer column, by which lists are filtered.
         has_rows: its value is a ``ReferenceSet``.
         usual: lets ``paths`` read it without a parser, with the same result as ``read``.
         is_immutable: copies of an object may share its value.
@@ -67,7 +75,7 @@ class Element(NamedTuple):
     is_repeated: bool = False
 
     def parse(self, stored: str) -> Any:
-        """Return the value for the element's own XML, which is empty if a body lacks it."""
+        """Parse the XML of this element alone, and return its value. Pass "" if a body lacks it."""
         return self.read(Body(f"<BODY>{stored}</BODY>"))
 
 
@@ -75,10 +83,11 @@ def writer(elements: Sequence[Element]) -> Callable[[object], str]:
     """Return a function that renders these elements of an object. There must be several."""
     writes = [it.write for it in elements]
     values = attrgetter(*[it.name or "oid" for it in elements])
-    return lambda found: "".join(map(call, writes, values(found)))
+    return lambda instance: "".join(map(call, writes, values(instance)))
 
 
 def number(name: str, tag: str = "", *, column: bool = False) -> Element:
+    """Declare an integer element. With ``column``, the value also gets a table column."""
     tag = tag or name.upper()
     return Element(
         name,
@@ -91,7 +100,7 @@ def number(name: str, tag: str = "", *, column: bool = False) -> Element:
 
 
 def flag(name: str, tag: str = "") -> Element:
-    """A boolean, as 1 or 0."""
+    """Declare a boolean element, written as 1 or 0."""
     tag = tag or name.upper()
     return Element(
         name,
@@ -103,7 +112,7 @@ def flag(name: str, tag: str = "") -> Element:
 
 
 def text(name: str, tag: str = "") -> Element:
-    """A text with XML entities, as OpenNebula writes names."""
+    """Declare a text element that is escaped with XML entities, as OpenNebula writes names."""
     tag = tag or name.upper()
     return Element(
         name,
@@ -115,7 +124,7 @@ def text(name: str, tag: str = "") -> Element:
 
 
 def quoted(name: str, tag: str = "", *, default: str = "") -> Element:
-    """A text in CDATA."""
+    """Declare a text element that is written as CDATA. A missing one reads as ``default``."""
     tag = tag or name.upper()
     return Element(
         name,
@@ -127,19 +136,21 @@ def quoted(name: str, tag: str = "", *, default: str = "") -> Element:
 
 
 def ids(name: str, tag: str = "") -> Element:
-    """A set of ids of other objects that stays small."""
+    """Declare a small set of object IDs, stored in the body as ``<ID>`` children."""
     tag = tag or name.upper()
     return Element(
         name,
         tag,
         lambda value: xml.ids(tag, value),
         lambda body: body.integers(tag),
-        usual=Usual(f"<{tag}>([<>/ID0-9]*)</{tag}>", lambda it: {*map(int, _DIGITS.findall(it))}),
+        usual=Usual(
+            f"<{tag}>([<>/ID0-9]*)</{tag}>", lambda content: {*map(int, _DIGITS.findall(content))}
+        ),
     )
 
 
 def references(name: str) -> Element:
-    """A set of ids that grows with the cloud. Its members are rows of their own."""
+    """Declare a set of IDs that may grow large: a ``ReferenceSet``, with a row for each member."""
     tag = name.upper()
     return Element(
         name,
@@ -151,14 +162,17 @@ def references(name: str) -> Element:
 
 
 def constant(tag: str, content: str = "") -> Element:
-    """An element that clients expect, and that is the same in all objects."""
+    """Declare an element that clients expect, and that is the same in all objects."""
     written = f"<{tag}>{content}</{tag}>" if content else f"<{tag}/>"
     usual = Usual(f"({re.escape(written)})", lambda _: content)
     return Element("", tag, lambda _: written, lambda _: content, usual=usual)
 
 
 def attributes(name: str, tag: str = "") -> Element:
-    """A template. It has a usual form only at the end of a body, where no search is needed."""
+    """Declare an element that holds a ``Template``.
+
+    Its usual form matches only at the end of a body, where its end tag needs no search.
+    """
     tag = tag or name.upper()
     return Element(
         name,

@@ -29,7 +29,11 @@ class AttributeCipher:
     """Encrypts and signs with one key. It also decrypts with the ``former`` ones."""
 
     def __init__(self, one_key: str | bytes, former: Iterable[bytes] = ()) -> None:
-        """Raise ``ValueError`` if the key is too short."""
+        """Encrypt and sign with ``one_key``, and also decrypt with the ``former`` keys.
+
+        Raises:
+            ValueError: ``one_key`` is too short.
+        """
         key = (one_key.encode() if isinstance(one_key, str) else one_key)[:KEY_LENGTH]
         if len(key) < KEY_LENGTH:
             raise ValueError(f"a key has {KEY_LENGTH} characters at least")
@@ -71,13 +75,13 @@ class AttributeCipher:
 
 def values(template: Template, paths: Iterable[str]) -> list[str]:
     """Return the values at ``paths`` (``NAME`` or ``VECTOR/ITEM``), without empty ones."""
-    found = []
+    texts = []
     for path in paths:
         name, _, item = path.partition("/")
         for value in template.values(name):
             text = value.get(item, "") if isinstance(value, Vector) else "" if item else value
-            found += [text] if text else []
-    return found
+            texts += [text] if text else []
+    return texts
 
 
 def seal(template: Template, paths: Iterable[str], cipher: AttributeCipher) -> bool:
@@ -91,6 +95,10 @@ def unseal(template: Template, paths: Iterable[str], cipher: AttributeCipher) ->
 
 
 def _change(template: Template, paths: Iterable[str], change: Callable[[str], str]) -> bool:
+    """Apply ``change`` to the template's values at ``paths``, in place.
+
+    Return True if any changed.
+    """
     is_changed = False
     for path in paths:
         name, _, item = path.partition("/")
@@ -105,6 +113,10 @@ def _change(template: Template, paths: Iterable[str], change: Callable[[str], st
 
 
 def _changed(value: Value, item: str, change: Callable[[str], str]) -> Value:
+    """Return ``value`` with ``change`` applied to its vector item ``item``, or else to its text.
+
+    The value is returned unchanged if it lacks that item, or is a vector while ``item`` is empty.
+    """
     if isinstance(value, Vector):
         return Vector({**value, item: change(value[item])}) if item and item in value else value
     return value if item else change(value)

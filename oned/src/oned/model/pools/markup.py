@@ -1,9 +1,11 @@
-"""Finds elements in stored XML without parsing it. Others use it through ``paths``.
+"""Finds elements in stored XML without parsing it. Other modules use this through ``paths``.
 
 Users' text can look like markup, in two ways. A CDATA section may hold anything except its own end,
-even the beginning of another: only ``find`` knows how to look past that. And users name the
-elements in templates and vectors, so a name alone identifies nothing: ``element_at`` steps over
-whole elements, whatever they hold.
+even the beginning of another, so ``find`` skips these sections. And users name the elements in
+templates and vectors, so a name alone identifies nothing: ``element_at`` steps over complete
+elements, whatever they contain.
+
+A ``Span`` is four offsets: an element's start, the start and end of its content, and its end.
 """
 
 from __future__ import annotations
@@ -17,7 +19,7 @@ Span: TypeAlias = tuple[int, int, int, int]
 """The positions of an element: its start, the start and the end of its content, and its end."""
 
 USUAL_CDATA = r"<!\[CDATA\[([^\]\r]*+)\]\]>"
-"""A pattern that is exact and quick, because it leaves every text with a bracket to ``find``."""
+"""Matches and captures CDATA without ``]`` or a carriage return. Other sections need ``find``."""
 
 _OPEN = "<![CDATA["
 _CLOSE = "]]>"
@@ -37,12 +39,18 @@ def find(body: str, markup: str, start: int = 0, end: int | None = None) -> int:
 
 
 def is_text(body: str, at: int, start: int = 0) -> bool:
-    """Whether a position is in a CDATA section, given an earlier one that is not."""
+    """Return True if offset ``at`` is in a CDATA section.
+
+    ``start`` is an earlier one that is not.
+    """
     return body.find(_OPEN, max(start, body.rfind(_CLOSE, start, at)), at) >= 0
 
 
 def is_literal(body: str) -> bool:
-    """Whether no text has a bracket, or needs decoding. Then all that looks like markup is."""
+    """Return True if no text in the body contains ``<`` or ``]``, or needs decoding.
+
+    Then everything that looks like a tag is one, and a plain search is safe.
+    """
     return not (_ODD_CDATA.search(body) or "&" in body or "\r" in body) and (
         body.count("]") == 2 * body.count(_CLOSE)
     )
@@ -75,13 +83,13 @@ def element_at(body: str, at: int) -> tuple[str, Span] | None:
 
 
 def descendants(body: str, opening: re.Pattern[str]) -> Iterator[Span]:
-    """Yield the elements, at any depth, that have a certain start tag."""
+    """Yield the spans of the elements, at any depth, whose start tag matches ``opening``."""
     at = 0
     while tag := opening.search(body, at):
         if is_text(body, start := tag.start(), at):
             at = body.index(_CLOSE, start)
-        elif found := element_at(body, start):
-            yield found[1]
+        elif element := element_at(body, start):
+            yield element[1]
             at = start + 1
 
 
@@ -97,12 +105,20 @@ def text(content: str) -> str:
     return "".join([quoted or _REFERENCE.sub(_character, rest) for quoted, rest in pieces])
 
 
-def _character(found: re.Match[str]) -> str:
-    return chr(int(found[2], 16 if found[1] else 10)) if found[2] else unescape(found[0])
+def _character(reference: re.Match[str]) -> str:
+    """Decode a matched XML entity or character reference, such as ``&amp;`` or ``&#10;``."""
+    return (
+        chr(int(reference[2], 16 if reference[1] else 10))
+        if reference[2]
+        else unescape(reference[0])
+    )
 
 
 def spliced(body: str, changes: Iterable[tuple[int, int, str]]) -> str:
-    """Replace stretches of a body, each given by start, end and new XML, in ascending order."""
+    """Return the body with ranges replaced, each given as (start, end, new XML).
+
+    The ranges must be in ascending order. One that starts inside the previous range is skipped.
+    """
     parts = list[str]()
     at = 0
     for start, end, new in changes:
@@ -122,7 +138,7 @@ def content(element: str) -> str:
 
 
 def extended(element: str, more: str) -> str:
-    """Add children at the end of an element that has an end tag."""
+    """Return the element's XML with ``more`` inserted before its end tag, which it must have."""
     end = element.rindex("</")
     return f"{element[:end]}{more}{element[end:]}"
 
@@ -138,9 +154,14 @@ def count_values(stored: str) -> int:
 
 
 def split_vectors(stored: str, name: str, key: str) -> tuple[list[str], list[str]] | None:
-    """Split a run of vectors called ``name``. Also return the number in each one's item ``key``.
+    """Split the XML of consecutive vector attributes called ``name``.
 
-    Both patterns contain the end of a CDATA section, which no value does. None for any other form.
+    Users' text cannot confuse this: both patterns contain the end of a CDATA section, which no
+    value does.
+
+    Returns:
+        The XML of each vector, and the digits in each one's item ``key``. None if ``stored`` has
+        any other form.
     """
     *parts, rest = re.split(rf"(\]\]></\w++></{name}>)", stored)
     vectors = list(map(str.__add__, parts[::2], parts[1::2]))

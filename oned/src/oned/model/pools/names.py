@@ -11,13 +11,14 @@ _FORBIDDEN_IN_PASSWORD = frozenset(" \t\n\v\f\r")
 
 
 class Flaw(str):
-    """What is wrong with a name in OpenNebula's words, and as a failure's ``reason``."""
+    """OpenNebula's error message for an invalid name, with an everyday version in ``reason``."""
 
     __slots__ = ("reason",)
     reason: str
 
     @classmethod
     def of(cls, text: str, reason: str) -> Flaw:
+        """Build a flaw from OpenNebula's error message and an everyday explanation."""
         flaw = cls(text)
         flaw.reason = reason
         return flaw
@@ -27,7 +28,10 @@ _SHORTER = f"Use at most {NAME_LENGTH_MAX} characters"
 
 
 def check_name(name: str, *, also_forbidden: str = "") -> Flaw | None:
-    """Why ``name`` cannot be an object's name, in OpenNebula's words; None when it can."""
+    """Return an error message if ``name`` is empty, too long or has a forbidden character.
+
+    Return None for a valid name.
+    """
     if not name:
         return Flaw.of("Invalid NAME, it cannot be empty", "A name is needed")
     for character in name[: NAME_LENGTH_MAX + 1]:
@@ -40,14 +44,20 @@ def check_name(name: str, *, also_forbidden: str = "") -> Flaw | None:
 
 
 def check_length(name: str) -> Flaw | None:
-    """The same for kinds whose new objects may have any name."""
+    """Return an error message if ``name`` is too long, or else None.
+
+    This replaces ``check_name`` for the kinds whose new objects may have any name.
+    """
     if len(name) > NAME_LENGTH_MAX:
         return Flaw.of(f"NAME is too long; max length is {NAME_LENGTH_MAX} chars.", _SHORTER)
     return None
 
 
 def check_password(password: str) -> str | None:
-    """Why ``password`` cannot be set, without repeating it; None when it can."""
+    """Return an error message if the password is empty, too long or contains whitespace.
+
+    Return None for a valid password. The message never quotes the password.
+    """
     if not password:
         return "Invalid password, it cannot be empty"
     if len(password) > PASSWORD_LENGTH_MAX:

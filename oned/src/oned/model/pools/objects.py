@@ -24,7 +24,7 @@ from oned.model.tables.table import Layout
 from oned.template import Template
 
 NO_OID = -1
-"""Of an object that has not been inserted yet."""
+"""The ID of an object that has not been inserted yet."""
 
 READ_ONLY = "READ_ONLY"
 """The element that says why an imported object is kept, but cannot be used or changed."""
@@ -43,10 +43,10 @@ class Kind:
     """The fixed facts of a resource.
 
     Attributes:
-        type: how rules name it.
-        root: element of one object, and with ``_POOL`` of a list.
+        type: its type in ACL rules.
+        root: the root XML tag of one object. A list's root has ``_POOL`` appended.
         elements: an object's body, in OpenNebula's order.
-        same: attributes that have no element, and those that they are equal to.
+        same: pairs of an attribute that has no element, and the attribute whose value it copies.
         taken_by: how ``NAME is already taken by …`` names it; empty if names need not be unique.
         per_owner: names are unique only among the objects of one user.
         last_id: the counter's value in a new zone. OpenNebula's built-in objects are below 100.
@@ -88,39 +88,46 @@ class Kind:
 
     @property
     def live_rows(self) -> str:
-        """The SQL after FROM that visits no ended object. Add conditions with AND."""
+        """The SQL after FROM that selects all objects but ended ones, such as terminated VMs.
+
+        It ends in a WHERE clause, so add conditions with AND.
+        """
         index = "live" if self.live else "access"
         return f"{self.table} INDEXED BY {self.table}_{index} WHERE {self.live or 1}"
 
     @property
     def word(self) -> str:
-        """How messages name it (``objname``)."""
+        """The kind's name in messages, such as "virtual machine" (OpenNebula's ``objname``)."""
         return self.called or self.root.lower()
 
     @cached_property
     def table(self) -> str:
+        """The name of the table that stores the objects."""
         return self.stored_in or f"{self.root.lower()}_pool"
 
     @cached_property
     def usual_bodies(self) -> UsualBodies:
+        """The fast reader that parses this kind's ordinary bodies with one regular expression."""
         return UsualBodies(self.root, self.elements, self.mostly_same)
 
     @cached_property
     def write(self) -> Callable[[PoolObject], str]:
-        """Renders the elements of an object."""
+        """A function that renders an object's elements as XML, without the root tag."""
         return writer(self.elements)
 
     @property
     def setting_prefix(self) -> str:
+        """The prefix of this kind's settings in oned.conf."""
         return self.configured_as or self.root
 
     @property
     def pool_root(self) -> str:
+        """The root XML tag of a list of these objects."""
         return f"{self.root}_POOL"
 
     @cached_property
     def columns(self) -> tuple[str, ...]:
-        """Those beside the columns that every table has."""
+        """The names of this kind's extra columns, beyond those that every object table has."""
         return tuple(element.name for element in self.elements if element.is_column)
 
     @cached_property
@@ -133,7 +140,9 @@ class Kind:
 
     @cached_property
     def relations(self) -> dict[str, Element]:
-        """The elements that are reference sets, by the name under which their rows are stored."""
+        """The elements whose ID sets are stored as separate rows, by a name such as
+        ``IMAGE/VMS``.
+        """
         return {f"{self.root}/{each.tag}": each for each in self.elements if each.has_rows}
 
     @cached_property
@@ -183,6 +192,7 @@ class PoolObject:
     unknown_xml: str = ""
 
     def __init_subclass__(cls) -> None:
+        """Register a subclass that has a ``KIND`` in ``MODELS``."""
         if hasattr(cls, "KIND"):
             MODELS[cls.KIND.type] = cls
 
@@ -193,12 +203,12 @@ class PoolObject:
 
     @property
     def is_private(self) -> bool:
-        """Whether access rules on all objects, or on those of a cluster, leave it out."""
+        """Whether ACL rules for all objects, or for a cluster's objects, exclude this object."""
         return False
 
     @property
     def read_only(self) -> str:
-        """Why an import has kept it read-only; empty for all other objects."""
+        """The reason why the object was imported read-only, or "" if it was not."""
         if not self.unknown_xml:
             return ""
         return Body(f"<BODY>{self.unknown_xml}</BODY>").text(READ_ONLY)
@@ -209,7 +219,7 @@ class PoolObject:
 
     @classmethod
     def first(cls) -> tuple[Self, ...]:
-        """The objects that a zone begins with, or gets with the level of their kind."""
+        """Return the built-in objects, which a zone gets when it first supports this kind."""
         return ()
 
     def body(self) -> str:
@@ -229,19 +239,20 @@ class PoolObject:
         else:
             is_long = len(text) > _PARSED_WHOLE_MAX and "TEMPLATE" in kind.tags
             body = Body(text, has_vm_templates=is_long or "USER_TEMPLATE" in kind.tags)
-            values = {each.name: each.read(body) for each in kind.elements if each.name}
+            values = {element.name: element.read(body) for element in kind.elements if element.name}
             values["unknown_xml"] = body.other_than(kind.tags)
         for name, other in kind.same:
             values[name] = values[other]
         return cls(**values)
 
     def reference_sets(self) -> dict[str, ReferenceSet]:
+        """Return the object's ID sets that are stored as separate rows, by relation name."""
         if not (relations := self.KIND.relations):
             return {}
-        return {name: getattr(self, each.name) for name, each in relations.items()}
+        return {name: getattr(self, element.name) for name, element in relations.items()}
 
     def row(self) -> Row:
-        """Return the columns of its row."""
+        """Serialize the object, and return the column values of its table row."""
         mode = self.permissions.mode
         return (
             self.oid,
@@ -264,30 +275,38 @@ class PoolObject:
         return self.KIND.rows.update(self.row())
 
     def delete(self) -> Statement:
+        """Render the DELETE statement for the object's row."""
         return self.KIND.rows.delete((self.oid,))
 
     @classmethod
     def load(cls, reader: Reader, oid: int) -> Self | None:
-        found = cls.KIND.rows.read(reader, (oid,))
-        return cls._loaded(reader, str(found[2])) if found else None
+        row = cls.KIND.rows.read(reader, (oid,))
+        return cls._loaded(reader, str(row[2])) if row else None
 
     @classmethod
     def load_all(cls, reader: Reader, oids: Collection[int]) -> list[Self]:
         """Load objects with one read, in the order of their IDs."""
-        found = reader.rows(*rows.select_all(cls.KIND.table)(str(sorted(oids)))) if oids else []
-        return [cls._loaded(reader, str(body)) for _, body in found]
+        stored_rows = (
+            reader.rows(*rows.select_all(cls.KIND.table)(str(sorted(oids)))) if oids else []
+        )
+        return [cls._loaded(reader, str(body)) for _, body in stored_rows]
 
     @classmethod
     def _loaded(cls, reader: Reader, body: str) -> Self:
-        found = cls.parse(body)
-        for relation, members in found.reference_sets().items():
-            members.bind(reader, relation, found.oid)
-        return found
+        """Parse a body into an object whose reference sets read their rows through ``reader``."""
+        instance = cls.parse(body)
+        for relation, members in instance.reference_sets().items():
+            members.bind(reader, relation, instance.oid)
+        return instance
 
 
 @lru_cache(maxsize=128)
 def _parse_shared(of: ObjectType, text: str) -> tuple[dict[str, Any], list[tuple[str, _Maker]]]:
-    """Return the immutable values of a body, and what makes the others for each copy."""
+    """Parse a body into cached parts, from which independent objects can be built.
+
+    Returns:
+        The immutable values by attribute name, and a (name, factory) pair for each mutable one.
+    """
     kind = MODELS[of].KIND
     body = Body(text)
     fixed = {"unknown_xml": body.other_than(kind.tags)}
@@ -306,7 +325,10 @@ def _parse_shared(of: ObjectType, text: str) -> tuple[dict[str, Any], list[tuple
 
 @cache
 def path_in(of: ObjectType, path: str) -> BodyPath:
-    """Return a path in the bodies of a kind, for code that serves several kinds."""
+    """Return the cached ``BodyPath`` for an XML path in objects of the type ``of``.
+
+    This is for code that serves several kinds.
+    """
     return BodyPath(MODELS[of].KIND, path)
 
 
@@ -315,7 +337,10 @@ def exists(reader: Reader, kind: Kind, oid: int) -> bool:
 
 
 def read_body(reader: Reader, kind: Kind, oid: int) -> tuple[Header, str] | None:
-    """Columns and body of one object, without parsing it: what an ``info`` needs."""
+    """Return an object's header and unparsed XML, as ``info`` needs them; None if it is missing.
+
+    The header has only the ID, owner, group and USE permissions.
+    """
     if (row := kind.rows.read(reader, (oid,))) is None:
         return None
     uid, gid, owner_u, group_u, other_u = [int(column or 0) for column in row[3:8]]
@@ -324,9 +349,12 @@ def read_body(reader: Reader, kind: Kind, oid: int) -> tuple[Header, str] | None
 
 
 def named(reader: Reader, kind: Kind, name: str, uid: int = NO_OID) -> int | None:
-    """Id of the object called ``name``; of user ``uid``, where names are unique per owner."""
+    """Return the ID of the object called ``name``, or None.
+
+    If the kind's names are unique per owner, only the objects of user ``uid`` count.
+    """
     if kind.per_owner:
-        found = reader.rows(*rows.select_owned(kind.table)(name, uid))
+        matches = reader.rows(*rows.select_owned(kind.table)(name, uid))
     else:
-        found = reader.rows(*rows.select(kind.table, "oid", by="name")(name))
-    return int(found[0][0] or 0) if found else None
+        matches = reader.rows(*rows.select(kind.table, "oid", by="name")(name))
+    return int(matches[0][0] or 0) if matches else None

@@ -1,8 +1,38 @@
-"""Reads and replaces parts of stored bodies without parsing them. No other code may search a body.
+"""Reads and replaces parts of *bodies*, the stored XML of objects, without parsing them.
 
-A kind's declaration becomes patterns that step over its elements in their usual form. Whatever else
-a body holds, such as the elements of another release, is walked by ``markup``, with equal results.
-Without the patterns, the writes of 64 clients in ``benchmarks.together`` cost 30 % more CPU time.
+No other code may search a body, because users' text can look like markup. A path consists of
+*steps*, the tags between its slashes. An element's *usual form* is the exact XML that a server
+writes for ordinary values. A ``Span`` is four offsets: an element's start, the start and end of its
+content, and its end.
+
+For speed, regular expressions are generated from the elements that a kind declares. For example,
+take a kind with the elements ID, NAME and TEMPLATE, and this body, which is stored as one line::
+
+    <VM><ID>7</ID><NAME>web</NAME><TEMPLATE>
+    <CPU><![CDATA[1]]></CPU><MEMORY><![CDATA[512]]></MEMORY></TEMPLATE></VM>
+
+``BodyPath(kind, "TEMPLATE/MEMORY").text(body)`` returns "512" after one match of ``_first_text``.
+That pattern joins the following pieces, which are slightly simplified here::
+
+    piece                             built by      matches in the example
+    <[^>]*>                           _lead         <VM>
+    (?:<ID>-?[0-9]+</ID>|<ID/>|)      _skipping     <ID>7</ID>
+    (?:<NAME>[^<&]*</NAME>|<NAME/>|)  _skipping     <NAME>web</NAME>
+    (?:(?!<TEMPLATE>)SIBLING)*        _others       nothing
+    <TEMPLATE>                        _first_text   <TEMPLATE>
+    (?:(?!<MEMORY>)SIBLING)*          _others       <CPU><![CDATA[1]]></CPU>
+    <MEMORY>                          _first_text   <MEMORY>
+    (?:CDATA|([^<&]*))</              _first_text   <![CDATA[512]]></
+
+CDATA stands for ``markup.USUAL_CDATA``, which captures the text. SIBLING stands for a complete
+element that holds either text, or one level of children with text. Siblings are consumed entirely,
+so a ``<MEMORY>`` inside a user's text or a vector is never mistaken for the wanted one. A real VM's
+pattern has over a thousand characters, because each element before TEMPLATE adds a piece.
+Possessive quantifiers (``*+``) and atomic groups (``(?>...)``) limit backtracking.
+
+If a pattern does not match, for example because a value contains ``]`` or another release has added
+nested elements, ``markup`` walks the body instead, with equal results. Without the patterns, the
+writes of 64 clients in ``benchmarks.together`` cost 30 % more CPU time.
 """
 
 from __future__ import annotations
@@ -20,7 +50,7 @@ from oned.template import Template
 
 _ANY_DEPTH = "**/"
 _TRAIL_MAX = 4096
-"""Over more characters, searching is quicker than a pattern."""
+"""How many characters at a body's end ``_from_end`` examines. Beyond that, searching is faster."""
 _SHARED_MAX = 1024
 """The longest element that is kept parsed."""
 
@@ -36,11 +66,12 @@ class Declared(Protocol):
 
 
 def _uncaptured(pattern: str) -> str:
+    """Return the pattern with its first group made non-capturing."""
     return pattern.replace("(", "(?:", 1)
 
 
 def _pattern(element: Element) -> str:
-    """Match an element in its usual form, with one group."""
+    """Return a pattern, with one group, for an element's usual form or else its ordinary XML."""
     if element.usual:
         return element.usual.pattern
     # Outside of CDATA, the next mention of its name must be its end tag.
@@ -50,21 +81,35 @@ def _pattern(element: Element) -> str:
 
 
 def _skipping(elements: Sequence[Element]) -> str:
-    """Match those of the elements that come next, as far as they have their usual form."""
-    forms = ((it, f"{_uncaptured(_pattern(it))}|<{it.tag}/>") for it in elements)
-    return "".join(f"(?:{form})*" if it.is_repeated else f"(?:{form}|)" for it, form in forms)
+    """Return a pattern that skips these elements in order, as far as they have their usual form.
+
+    Each element is optional, and nothing is captured.
+    """
+    forms = (
+        (element, f"{_uncaptured(_pattern(element))}|<{element.tag}/>") for element in elements
+    )
+    return "".join(
+        f"(?:{form})*" if element.is_repeated else f"(?:{form}|)" for element, form in forms
+    )
 
 
 def _position(kind: Declared, tag: str) -> int:
-    for at, each in enumerate(kind.elements):
-        if each.tag == tag:
-            return at
+    """Return the index of ``tag`` among the kind's elements.
+
+    Raise ``ValueError`` if it is absent.
+    """
+    for index, element in enumerate(kind.elements):
+        if element.tag == tag:
+            return index
     raise ValueError(f"{kind.root} declares no element {tag}")
 
 
 @cache
 def _others(step: str) -> str:
-    """Match the siblings that a step does not name, as far as they are usual values or vectors."""
+    """Return a pattern that skips sibling elements, up to one whose tag matches ``step``.
+
+    It also stops at an element that is not an ordinary text value, or a vector of such values.
+    """
     start, end = "<[A-Z][^>]*+(?<!/)>", "</[^>]*+>"  # Several times as quick as \w.
     value = rf"(?:{_uncaptured(markup.USUAL_CDATA)}|[^<]*+){end}"
     return rf"(?>(?:(?!<(?:{step})>){start}(?:{value}|(?:{start}{value})+{end}))*)"
@@ -94,57 +139,75 @@ class BodyPath:
 
     @cached_property
     def _lead(self) -> re.Pattern[str]:
-        """Matches the elements before the first step's, up to a template, where searching wins."""
+        """A pattern for the root's start tag and the elements before the path's first step.
+
+        It stops at a template, which is faster to skip by searching.
+        """
         before = takewhile(lambda it: not it.is_template, self._elements[: self._at])
         return re.compile(rf"(?:<[^>]*+>(?>{_skipping([*before])}))?")
 
     @cached_property
     def _trail(self) -> re.Pattern[str]:
-        """Matches from the first step's element to the end of the body."""
+        """A pattern from the first step's element, which it captures, to the end of the body."""
         element, *after = self._elements[self._at :]
         own = rf"{_uncaptured(_pattern(element))}|<{element.tag}/>"
         return re.compile(rf"({own}){_skipping(after)}</\w++>\Z")
 
     @cached_property
     def _skips(self) -> list[Any]:
+        """For each step, a ``match`` function that skips the siblings with other tags."""
         return [re.compile(_others(step)).match for step in self._steps]
 
     @cached_property
     def _first_text(self) -> re.Pattern[str]:
-        """Matches up to the path's first text, if all before it is usual."""
+        """A pattern that captures the path's first text, if everything before has its usual form.
+
+        Group 1 is the text if it is CDATA, and group 2 otherwise. The module's docstring has an
+        example.
+        """
         steps = "".join(f"{_others(step)}<(?:{step})>" for step in self._steps)
         lead = "" if self._is_behind else f"(?>{self._lead.pattern})"
         return re.compile(rf"{lead}{steps}(?:{markup.USUAL_CDATA}|([^<&\r]*+))</")
 
     @cached_property
     def _literals(self) -> re.Pattern[str]:
+        """A pattern that captures the text after the first step's start tag, at any depth.
+
+        It is only safe for a body that passes ``markup.is_literal``.
+        """
         return re.compile(rf"<(?:{self._steps[0]})>(?:<!\[CDATA\[)?+([^<\]]*+)")
 
     def _from_end(self, body: str) -> re.Match[str] | None:
-        """Find the first step's element behind the templates, without reading these."""
+        """Find the first step's element from the body's end, to avoid scanning the templates.
+
+        Return a match whose group 1 is the element, or None if this shortcut fails.
+        """
         at = body.rfind(self._opening[:-1], -_TRAIL_MAX)
-        found = self._trail.match(body, at) if at >= 0 else None
-        return None if found is None or markup.is_text(body, at) else found
+        match = self._trail.match(body, at) if at >= 0 else None
+        return None if match is None or markup.is_text(body, at) else match
 
     def _start(self, body: str) -> int:
-        """Return a position among the root's children that is not behind the first step's."""
-        found = self._from_end(body) if self._is_behind else None
-        return found.start() if found else self._lead.match(body).end()  # type: ignore[union-attr]
+        """Return an offset between the root's children, at or before the first step's element."""
+        match = self._from_end(body) if self._is_behind else None
+        return match.start() if match else self._lead.match(body).end()  # type: ignore[union-attr]
 
     def _walk(self, body: str, at: int, depth: int, last: int) -> Iterator[Span]:
-        """Follow the steps from one on, among siblings, until no match can follow ``last``."""
+        """Yield the spans that match the path from step ``depth`` on, among the siblings at ``at``.
+
+        The search ends beyond the offset ``last``, after which no match can start.
+        """
         skip = self._skips[depth]
         names = self._names[depth]
         is_deepest = depth + 1 == len(self._steps)
-        while at <= last and (found := markup.element_at(body, skip(body, at).end())):
-            name, (_, inner, _, at) = found
+        while at <= last and (element := markup.element_at(body, skip(body, at).end())):
+            name, (_, inner, _, at) = element
             if name in names and is_deepest and (inner < at or self._is_top):
-                yield found[1]
+                yield element[1]
             elif name in names and inner < at:
                 yield from self._walk(body, inner, depth + 1, last)
 
     def spans(self, body: str) -> Iterable[Span]:
-        """Return the places of the elements, in the body's order."""
+        """Return the spans of all elements at this path, in document order."""
         if self._is_top:
             return [span] if (span := self.first(body)) else []
         if len(self._openings) == 1 and self._openings[0] not in body:
@@ -159,11 +222,12 @@ class BodyPath:
         return self._walk(body, at, 0, last)
 
     def first(self, body: str) -> Span | None:
+        """Return the span of the first element at this path, or None."""
         if not self._is_top:
             return next(iter(self.spans(body)), None)
         size = len(self._opening)
-        if self._is_behind and (found := self._from_end(body)):
-            at, end = found.span(1)
+        if self._is_behind and (match := self._from_end(body)):
+            at, end = match.span(1)
             close = end - size - 1
             return (at, at + size, close, end) if close > at else (at, end, end, end)
         at = self._lead.match(body).end()  # type: ignore[union-attr]
@@ -174,17 +238,20 @@ class BodyPath:
         if body.endswith(self._ending):
             close = len(body) - len(self._ending)
             return at, at + size, close, close + size + 1
-        return found_at[1] if (found_at := markup.element_at(body, at)) else None
+        return element[1] if (element := markup.element_at(body, at)) else None
 
     def may_be_in(self, stored: str) -> bool:
-        """A quick test of any piece of stored XML. Only the answer False is certain."""
+        """Return True if the last step's start tag occurs anywhere in ``stored``.
+
+        This is a quick test for any piece of XML. Only False is certain.
+        """
         for opening in self._openings:  # noqa: SIM110  # Twice as quick as ``any``.
             if opening in stored:
                 return True
         return False
 
     def texts(self, body: str) -> list[str]:
-        """Return the texts that are not empty."""
+        """Return the decoded, non-empty texts of all elements at this path."""
         if not self._is_top and not self.may_be_in(body):
             return []
         if self._anywhere and markup.is_literal(body):
@@ -193,21 +260,22 @@ class BodyPath:
         return [text for _, start, end, _ in spans if (text := markup.text(body[start:end]))]
 
     def text(self, body: str) -> str:
-        """Return the first text that is not empty, if any."""
+        """Return the first non-empty text at this path, or ""."""
         at = 0 if not self._is_behind else last.start() if (last := self._from_end(body)) else -1
-        found = at >= 0 and not self._anywhere and self._first_text.match(body, at)
-        text = (found[1] or found[2]) if found else ""
+        match = at >= 0 and not self._anywhere and self._first_text.match(body, at)
+        text = (match[1] or match[2]) if match else ""
         return text or next(iter(self.texts(body)), "")
 
     def number(self, body: str, default: int = -1) -> int:
+        """Return the first non-empty text at this path as an integer, or ``default``."""
         return int(self.text(body) or default)
 
     def elements(self, body: str) -> Iterator[str]:
-        """Yield the XML of each element."""
+        """Yield the XML of each element at this path."""
         return (body[span[0] : span[3]] for span in self.spans(body))
 
     def replace(self, body: str, new: str) -> str:
-        """Put XML in the place of the first element. A body without one stays as it is."""
+        """Return the body with the first element at this path, if any, replaced by ``new``."""
         span = self.first(body)
         return f"{body[: span[0]]}{new}{body[span[3] :]}" if span else body
 
@@ -217,14 +285,22 @@ class BodyPath:
         return body[:start] + body[end:], body[start:end]
 
     def rewrite(self, body: str, new: str, *, except_for: str = "") -> str:
-        """Put XML in the place of each element, except for those with the given XML."""
-        found = [
-            (it[0], it[3], new) for it in self.spans(body) if body[it[0] : it[3]] != except_for
+        """Return the body with each element at this path replaced by ``new``.
+
+        Elements whose XML equals ``except_for`` are kept.
+        """
+        replacements = [
+            (span[0], span[3], new)
+            for span in self.spans(body)
+            if body[span[0] : span[3]] != except_for
         ]
-        return markup.spliced(body, found) if found else body
+        return markup.spliced(body, replacements) if replacements else body
 
     def substitute(self, body: str, old: str, new: str) -> str | None:
-        """Replace a known piece of XML in the first element. None if it is not there."""
+        """Return the body with ``old`` replaced once by ``new``, in the first element at this path.
+
+        Return None if ``old`` is not there.
+        """
         at = body.find(old, start := self._start(body))
         closing = self._opening.replace("<", "</")
         if at < 0 or not body.startswith(self._opening, start) or closing in body[start:at]:
@@ -234,9 +310,10 @@ class BodyPath:
         return f"{body[:at]}{new}{body[at + len(old) :]}"
 
     def insert(self, body: str, *, first: str = "", last: str = "", behind: str = "") -> str:
-        """Add children before and after those that the first element has.
+        """Return the body with children added to the first element at this path, if there is one.
 
-        The children whose names sort before ``behind`` stay ahead of ``first``.
+        The XML ``first`` goes before the existing children, and ``last`` after them. Leading
+        children whose tags sort before ``behind`` stay ahead of ``first``.
         """
         if not (first or last) or not (span := self.first(body)):
             return body
@@ -246,12 +323,15 @@ class BodyPath:
             return f"{body[:start]}<{name}>{first}{last}</{name}>{body[end:]}"
         if first and behind:
             at = re.compile(_others(rf"[{behind[0]}-z]\w*")).match(body, at).end()  # type: ignore[union-attr]
-            while (found := markup.element_at(body, at)) and found[0] < behind:
-                at = found[1][3]
+            while (child := markup.element_at(body, at)) and child[0] < behind:
+                at = child[1][3]
         return f"{body[:at]}{first}{body[at:close]}{last}{body[close:]}"
 
     def written(self, value: Any) -> str:
-        """Return XML that a body contains if the path has this value. Others may contain it too."""
+        """Return the XML of the path's last element with this value, as a text to search for.
+
+        A body may also contain that text elsewhere, so a hit must be verified.
+        """
         element = self._elements[self._at]
         name = self._names[-1][0]
         if len(self._steps) == 1:
@@ -260,7 +340,12 @@ class BodyPath:
         return f"<{name}>{encode(str(value))}</{name}>"
 
     def number_in_sql(self, column: str) -> str:
-        """Return an SQL expression for a number that no user's markup can precede."""
+        """Return an SQL expression that extracts this path's integer from the body in ``column``.
+
+        Raises:
+            ValueError: the path is nested, or a user's text that looks like its tag could precede
+                it.
+        """
         forms = [it.usual for it in self._elements[: self._at + 1]]
         if len(self._steps) > 1 or not all(it and it.is_escaped for it in forms):
             raise ValueError("SQL cannot tell this element from a user's text")
@@ -272,6 +357,7 @@ class BodyFields:
     """Several children of the root, which one pattern reads or replaces. Name them in order."""
 
     def __init__(self, kind: Declared, *tags: str) -> None:
+        """Select children of the root by their ``tags``, in the order that the kind declares."""
         self._paths = [BodyPath(kind, tag) for tag in tags]
         places = [_position(kind, tag) for tag in tags]
         self._elements = [kind.elements[at] for at in places]
@@ -281,28 +367,37 @@ class BodyFields:
 
     @cached_property
     def _values(self) -> re.Pattern[str]:
+        """A pattern that captures each selected element's value, and skips the other elements."""
         pairs = zip(self._gaps, map(_pattern, self._elements), strict=True)
-        return re.compile(r"<\w++>" + "".join(f"(?>{gap}){it}" for gap, it in pairs))
+        return re.compile(r"<\w++>" + "".join(f"(?>{gap}){pattern}" for gap, pattern in pairs))
 
     @cached_property
     def _between(self) -> re.Pattern[str]:
+        """A pattern that captures the root's start tag, and the XML before each selected
+        element.
+        """
         pairs = zip(self._gaps, map(_pattern, self._elements), strict=True)
-        return re.compile(r"(<\w++>)" + "".join(f"((?>{a})){_uncaptured(b)}" for a, b in pairs))
+        return re.compile(
+            r"(<\w++>)" + "".join(f"((?>{gap})){_uncaptured(pattern)}" for gap, pattern in pairs)
+        )
 
     def read(self, body: str) -> list[Any]:
-        """Return the values that the parsed object would have."""
-        if found := self._values.match(body):
-            return [read(it) for read, it in zip(self._readers, found.groups(), strict=True)]
+        """Return the values of the selected elements in order, as the parsed object has them."""
+        if match := self._values.match(body):
+            return [read(text) for read, text in zip(self._readers, match.groups(), strict=True)]
         pairs = zip(self._elements, self._paths, strict=True)
         return [element.parse("".join(path.elements(body))) for element, path in pairs]
 
     def replace(self, body: str, *new: str) -> str:
-        """Put XML in the place of each element that the body has."""
-        if found := self._between.match(body):
-            root, *gaps = found.groups()
-            return "".join((root, *map(str.__add__, gaps, new), body[found.end() :]))
-        for path, each in zip(self._paths, new, strict=True):
-            body = path.replace(body, each)
+        """Return the body with each selected element replaced by the corresponding XML in ``new``.
+
+        Elements that the body lacks are skipped.
+        """
+        if match := self._between.match(body):
+            root, *gaps = match.groups()
+            return "".join((root, *map(str.__add__, gaps, new), body[match.end() :]))
+        for path, replacement in zip(self._paths, new, strict=True):
+            body = path.replace(body, replacement)
         return body
 
 
@@ -315,11 +410,15 @@ class UsualBodies:
     def __init__(
         self, root: str, elements: Sequence[Element], mostly_same: Collection[str] = ()
     ) -> None:
+        """Compile one pattern for entire bodies, if all elements have a usual form.
+
+        The tags in ``mostly_same`` need none: their elements are parsed, and the results cached.
+        """
         self._cut = {it.tag: it.name for it in elements[:-1] if it.is_template}
         forms = [_form(it) if it.tag in mostly_same else it.usual for it in elements]
-        for at, each in enumerate(elements):
-            if each.tag in self._cut:
-                forms[at] = Usual(f"({xml.CUT.format(each.tag)})", str)
+        for at, element in enumerate(elements):
+            if element.tag in self._cut:
+                forms[at] = Usual(f"({xml.CUT.format(element.tag)})", str)
         pairs = list(zip(elements, filter(None, forms), strict=False))
         self._readers = [(at, it.name, form.read) for at, (it, form) in enumerate(pairs, 1)]
         self._pattern = None
@@ -331,16 +430,19 @@ class UsualBodies:
         if self._pattern is None:
             return None
         rest, contents = xml.split_templates(body) if self._cut else (body, {})
-        if not (found := self._pattern.fullmatch(rest)) or contents.keys() != self._cut.keys():
+        if not (match := self._pattern.fullmatch(rest)) or contents.keys() != self._cut.keys():
             return None
-        values = {name: read(found[at]) for at, name, read in self._readers if name}
+        values = {name: read(match[at]) for at, name, read in self._readers if name}
         for tag, content in contents.items():
             values[self._cut[tag]] = Template.from_stored_xml(content)
         return values
 
 
 def _form(element: Element) -> Usual:
+    """Build a usual form that captures an element's entire XML, and parses it with a cache."""
+
     def read(stored: str) -> Any:
+        """Parse the element's XML and return its value. Short XML is parsed through a cache."""
         is_short = len(stored) <= _SHARED_MAX
         return element.read(_parsed(stored)) if is_short else element.parse(stored)
 
@@ -349,4 +451,5 @@ def _form(element: Element) -> Usual:
 
 @lru_cache(maxsize=64)
 def _parsed(stored: str) -> xml.Body:
+    """Parse an XML fragment as the children of a body, and cache the result."""
     return xml.Body(f"<BODY>{stored}</BODY>")

@@ -1,4 +1,7 @@
-"""Sets of ids that grow with the cloud, such as the VMs of an image: one row for each member.
+"""Sets of IDs that may grow large, such as the VMs of an image, with one row for each member.
+
+A set is identified by its *relation*, such as ``IMAGE/VMS``, and the ID of its *owner*, here the
+image. Zones below level 4 keep the members *inline*, in the owner's XML.
 
 A resource declares ``elements.references(name)`` and a field of type ``ReferenceSet``. ``Draft``
 writes the rows, and ``oned.model.common.joins`` puts them into the XML that clients get.
@@ -33,23 +36,25 @@ _NEWEST = rows.loose(REFERENCES.name, f"{_OF_OWNER} ORDER BY member_id DESC LIMI
 
 
 def members(reader: Reader, relation: str, owner_id: int) -> set[int]:
-    """Return the members that have a row."""
+    """Return the IDs in an owner's set, without the inline ones."""
     return {int(member or 0) for (member,) in reader.rows(*_ALL(relation, owner_id))}
 
 
 def count(reader: Reader, relation: str, owner_id: int) -> int:
-    """Count the members that have a row."""
+    """Count the IDs in an owner's set, without the inline ones."""
     return int(reader.rows(*_COUNT(relation, owner_id))[0][0] or 0)
 
 
 def sizes(reader: Reader, relation: str, owner_ids: Sequence[int]) -> Counter[int]:
-    """Estimate the characters that the rows add to these owners' XML."""
-    found = reader.rows(
+    """Estimate how many characters the set's rows add to each owner's XML, by owner ID."""
+    counts = reader.rows(
         "SELECT owner_id, count(*) FROM object_references WHERE relation = ?"
         " AND owner_id IN (SELECT value FROM json_each(?)) GROUP BY owner_id",
         (relation, str(list(owner_ids))),
     )
-    return Counter({int(oid or 0): int(count or 0) * len("<ID>12345</ID>") for oid, count in found})
+    return Counter(
+        {int(oid or 0): int(count or 0) * len("<ID>12345</ID>") for oid, count in counts}
+    )
 
 
 class ReferenceSet(MutableSet[int]):
@@ -75,7 +80,7 @@ class ReferenceSet(MutableSet[int]):
         self._owner = ("", -1)
 
     def bind(self, reader: Reader, relation: str, owner_id: int) -> None:
-        """Include the rows of a stored owner."""
+        """Attach the set to an owner's stored rows, which it then reads on demand."""
         self._reader = reader
         self._owner = (relation, owner_id)
 
@@ -102,6 +107,7 @@ class ReferenceSet(MutableSet[int]):
         return len(self._all())
 
     def _all(self) -> set[int]:
+        """Return all stored and inline members, with unsaved additions and removals applied."""
         stored = set() if self._reader is None else members(self._reader, *self._owner)
         return (stored - self.removed) | self.added | self.inline
 

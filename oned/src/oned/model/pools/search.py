@@ -1,4 +1,6 @@
-"""Finds objects by what their bodies say. SQL only narrows the search, and the object decides."""
+"""Finds objects by their content: SQL searches the XML for a text, and a predicate verifies
+hits.
+"""
 
 from __future__ import annotations
 
@@ -21,13 +23,13 @@ def matching(
     among: Collection[int] | None = None,
     form: Callable[[str, str], rows.Form] = rows.search,
 ) -> Iterator[T]:
-    """Yield objects in the order of their IDs.
+    """Yield the objects whose XML contains ``stored`` and that pass ``is_wanted``, in ID order.
 
     Args:
         reader: the tables.
         model: what to find.
         stored: text that each wanted body contains, such as ``BodyPath.written`` returns.
-        is_wanted: decides, because a user may have written that text anywhere.
+        is_wanted: verifies each hit, because a user may have written that text anywhere.
         among: the IDs to look at, instead of all.
         form: ``rows.loose`` if the search must not wait for changes of the table.
     """
@@ -36,5 +38,5 @@ def matching(
     chosen = " AND oid IN (SELECT value FROM json_each(?))" if ids else ""
     sql = f"SELECT oid FROM {table} WHERE instr(body, ?){chosen} ORDER BY oid"  # noqa: S608
     for (oid,) in reader.rows(*form(table, sql)(stored, *ids)):
-        if (found := model.load(reader, int(oid or 0))) and is_wanted(found):
-            yield found
+        if (candidate := model.load(reader, int(oid or 0))) and is_wanted(candidate):
+            yield candidate

@@ -1,4 +1,7 @@
-"""Object bodies as OpenNebula writes them: one line, no declaration, no namespaces.
+"""Renders and parses *bodies*, the stored XML of objects.
+
+They have OpenNebula's format: one line, no declaration, no namespaces. A ``Body`` gives access to
+the children of a parsed body's root by their tag.
 
 Bodies come from our own tables, so reading one only has to be fast and exact. Untrusted XML is
 parsed in ``oned.template`` and ``oned.api.xmlrpc``.
@@ -24,64 +27,74 @@ _PARSER = etree.XMLParser(
 )
 
 CUT = '<{} cut=""/>'
-"""What ``split_templates`` leaves of a template."""
+"""The placeholder that ``split_templates`` leaves for a template."""
 
 
 def escape(text: str) -> str:
-    """``text`` as the content of an element."""
+    """Escape ``&``, ``<`` and ``>``, for the content of an element."""
     return text.replace("&", "&amp;").replace("<", "&lt;").replace(">", "&gt;")
 
 
 def cdata(text: str) -> str:
-    """``text`` in CDATA; a ``]]>`` inside is split over two sections."""
+    """Wrap ``text`` in CDATA. A ``]]>`` inside is split over two sections."""
     return f"<![CDATA[{text.replace(']]>', ']]]]><![CDATA[>')}]]>"
 
 
 def printable(text: str, length: int = 4000) -> str:
-    """The beginning of a text from a host, as a template's value can hold it."""
+    """Return the first ``length`` characters of a host's text, made safe for a template value.
+
+    Unprintable characters other than newlines become spaces, and ``]]>`` is broken up.
+    """
     kept = [char if char.isprintable() or char == "\n" else " " for char in text[:length]]
     return "".join(kept).replace("]]>", "]] >")
 
 
 def leaves(body: str) -> dict[str, list[str]]:
-    """The texts in a body by their paths: absolute, and from each element above them.
+    """Return the texts of all childless elements in a body, by path.
 
-    Where two elements have the same short path, it stands for the first one.
+    Each is listed under its absolute path, such as ``/VM/TEMPLATE/CPU``, and its suffixes,
+    ``TEMPLATE/CPU`` and ``CPU``. A suffix that several paths share stands for the first one.
     """
-    found: dict[str, list[str]] = {}
+    by_path: dict[str, list[str]] = {}
 
     def visit(parent: etree._Element, above: str) -> None:
+        """Add the texts below ``parent``, whose path is ``above``, to the result, recursively."""
         for child in parent:
             path = f"{above}/{child.tag!s}"
             if len(child):
                 visit(child, path)
-            elif path in found:
-                found[path].append(child.text or "")
+            elif path in by_path:
+                by_path[path].append(child.text or "")
             else:
-                found[path] = texts = [child.text or ""]
+                by_path[path] = texts = [child.text or ""]
                 short = path[1:]
                 while short := short.partition("/")[2]:
-                    found.setdefault(short, texts)
+                    by_path.setdefault(short, texts)
 
     root = etree.fromstring(body, _PARSER)
     visit(root, f"/{root.tag!s}")
-    return found
+    return by_path
 
 
 def ids(name: str, numbers: Iterable[int]) -> str:
-    """A set of ids, ascending: ``<USERS><ID>0</ID>…</USERS>``."""
+    """Render IDs in ascending order, as in ``<USERS><ID>0</ID>…</USERS>``."""
     inner = "".join([f"<ID>{number}</ID>" for number in sorted(numbers)])
     return f"<{name}>{inner}</{name}>"
 
 
 def record(name: str, fields: Mapping[str, object], children: str = "") -> str:
-    """An element with a child for each field, named in capitals, and then further children."""
-    inner = [f"<{key.upper()}>{escape(str(it))}</{key.upper()}>" for key, it in fields.items()]
+    """Render an element with a child for each field, named in capitals, and then ``children``."""
+    inner = [
+        f"<{key.upper()}>{escape(str(value))}</{key.upper()}>" for key, value in fields.items()
+    ]
     return f"<{name}>{''.join(inner)}{children}</{name}>"
 
 
 def split_templates(text: str) -> tuple[str, dict[str, str]]:
-    """Replace each template whose tags occur only once by a marked, empty element."""
+    """Cut TEMPLATE and USER_TEMPLATE out of a body, each only if its tags occur just once.
+
+    Return the body with ``CUT`` placeholders, and the removed contents by tag.
+    """
     contents = {}
     for name in ("USER_TEMPLATE", "TEMPLATE"):
         head, *others = text.split(f"<{name}>", 2)
@@ -91,7 +104,11 @@ def split_templates(text: str) -> tuple[str, dict[str, str]]:
 
 
 def _parse_around_templates(text: str) -> tuple[etree._Element, dict[str, str]]:
-    """Parse a body, but return its templates as text: most decisions never read them."""
+    """Parse a body except for its templates, which most calls never read.
+
+    Return the root, and the templates' unparsed contents by tag. If they cannot be cut out safely,
+    everything is parsed, and the dictionary is empty.
+    """
     rest, contents = split_templates(text)
     with suppress(etree.XMLSyntaxError):
         root = etree.fromstring(rest, _PARSER)
@@ -109,7 +126,8 @@ class Body:
     def __init__(self, text: str, *, has_vm_templates: bool = False) -> None:
         """Parse ``text``; raise ``ValueError`` if it is not XML.
 
-        ``has_vm_templates``, or others that may be as large, which are then left unparsed.
+        Set ``has_vm_templates`` if the templates may be as large as a VM's. They are then left
+        unparsed until they are read.
         """
         try:
             root, self._templates = (
@@ -135,46 +153,58 @@ class Body:
         )
 
     def elements(self, name: str) -> Iterable[etree._Element]:
+        """Return the root's children with the tag ``name``."""
         return self._children.get(name, ())
 
     def text(self, name: str, default: str = "") -> str:
-        found = self._children.get(name)
-        return (found[0].text or "") if found else default
+        """Return the text of the first child ``name``, or ``default`` if there is no such child."""
+        children = self._children.get(name)
+        return (children[0].text or "") if children else default
 
     def integer(self, name: str, default: int = 0) -> int:
-        found = self._children.get(name)
-        return int(found[0].text or default) if found else default
+        """Return the first child ``name`` as an integer, or ``default`` if it is missing or
+        empty.
+        """
+        children = self._children.get(name)
+        return int(children[0].text or default) if children else default
 
     def integers(self, name: str) -> set[int]:
-        """The numbers of an id set."""
-        found = self._children.get(name)
-        return {int(item.text or 0) for item in found[0]} if found else set()
+        """Return the numbers that the first child ``name`` lists, as in ``<ID>`` elements."""
+        children = self._children.get(name)
+        return {int(item.text or 0) for item in children[0]} if children else set()
 
     def fields(self, name: str) -> dict[str, str] | None:
-        """Names and texts of the grandchildren in the first ``name``; None without one."""
-        found = self._children.get(name)
-        return {str(item.tag): item.text or "" for item in found[0]} if found else None
+        """Return the texts inside the first child ``name``, by tag; None if there is no such
+        child.
+        """
+        children = self._children.get(name)
+        return {str(item.tag): item.text or "" for item in children[0]} if children else None
 
     def repeated(self, name: str) -> list[dict[str, str]]:
-        """``fields`` of every ``name``."""
+        """Return a dictionary of texts by tag for each child called ``name``."""
         return [
             {str(item.tag): item.text or "" for item in element}
             for element in self._children.get(name, ())
         ]
 
     def nested(self, name: str) -> list[dict[str, str]]:
-        """Fields of every child of the first ``name``: ``SERVER_POOL`` and its servers."""
-        found = self._children.get(name)
-        if not found:
+        """Return a dictionary of texts by tag for each element inside the first child ``name``.
+
+        For example, ``SERVER_POOL`` gives one dictionary for each server.
+        """
+        children = self._children.get(name)
+        if not children:
             return []
-        return [{str(item.tag): item.text or "" for item in child} for child in found[0]]
+        return [{str(item.tag): item.text or "" for item in child} for child in children[0]]
 
     def template(self, name: str = "TEMPLATE") -> Template:
-        """The attributes in ``name``, which are parsed when they are first read."""
+        """Return the child ``name`` as a lazily parsed ``Template``; an empty one if it is
+        missing.
+        """
         if content := self._templates.get(name):
             return Template.from_stored_xml(content)
-        found = self._children.get(name)
-        if not found or not len(found[0]):
+        children = self._children.get(name)
+        if not children or not len(children[0]):
             return Template()
-        text = etree.tostring(found[0], encoding="unicode", with_tail=False)
+        text = etree.tostring(children[0], encoding="unicode", with_tail=False)
         return Template.from_stored_xml(markup.content(text))
