@@ -130,21 +130,23 @@ class Planner:
         peers, others = self._peers(host)
         used = {need["id"]: need for store in shared.datastores if (need := store.on_hypervisors)}
         served = {it["id"]: it for it in self._served_by(host.name)}
-        logins = {it.name: "VMs cannot migrate" for it in peers} | {
-            it.login: f"Datastore {it.on_storage_hosts['id']}"
-            for it in shared.datastores
-            if it.login
+        logins = {peer.name: "VMs cannot migrate" for peer in peers} | {
+            datastore.login: f"Datastore {datastore.on_storage_hosts['id']}"
+            for datastore in shared.datastores
+            if datastore.login
         }
         subjects = Subjects(
             role=host.role,
             location=str(call.config.datastore_location),
             datastores=list((used | served).values()),
             logins=logins,
-            fence_agents=sorted({it.fence_agent for it in peers if it.fence_agent}),
-            stamps=[it["place"] for it in used.values() if it["place"] and peers],
+            fence_agents=sorted({peer.fence_agent for peer in peers if peer.fence_agent}),
+            stamps=[
+                used_need["place"] for used_need in used.values() if used_need["place"] and peers
+            ],
         )
         twins = self._devices[host.device] if host.device else ()
-        twin = next((self.hosts[it].name for it in twins if it != oid), "")
+        twin = next((self.hosts[twin_id].name for twin_id in twins if twin_id != oid), "")
         needs_device = shared.needs_devices and bool(peers)
         basis = _digest(shared.digest, subjects, host.name, host.device, bool(twin), needs_device)
         skipped = [f"migration to {others} more hosts of its cluster"] if others else []

@@ -1,4 +1,15 @@
-"""Hosts: the machines that run VMs."""
+"""Hosts: the machines that run VMs.
+
+Each host's agent sends a periodic *report* of its capacity, load and domains. A host's *share* is
+its capacity and the part that VMs have booked. To *fence* a failed host is to power it off, or to
+cut it off from storage.
+
+- ``model``, ``methods``: the stored object and its API. Begin here.
+- ``reports``: updates a host from its report.
+- ``outlines``: reads a few fields of a host cheaply.
+- ``inventory``, ``inventory_xml``: NUMA nodes and PCI devices.
+- ``fences``, ``findings``, ``records``: the state of fencing, check results, and other rows.
+"""
 
 from oned.resources.hosts.methods import RESOURCE, register
 from oned.resources.hosts.model import Host

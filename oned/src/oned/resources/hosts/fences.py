@@ -55,9 +55,11 @@ class Job(Struct):
 
     @property
     def has_orders(self) -> bool:
+        """Whether a host has an order for this job, or has yet to confirm withdrawing one."""
         return self.executor is not None or bool(self.withdrawing)
 
     def has_done(self, action: str) -> bool:
+        """Return True if ``action`` is the job's current action, and has succeeded."""
         return self.action == action and self.is_done
 
 
@@ -84,6 +86,7 @@ class Fence(Struct):
 
     @property
     def jobs(self) -> tuple[Job, Job]:
+        """The job that controls the host's power, and the one that edits storage blocklists."""
         return self.power, self.blocklist
 
     @property
@@ -93,6 +96,7 @@ class Fence(Struct):
 
     @property
     def phase(self) -> Phase:
+        """The stage that the fencing has reached, which the host shows as FENCE_STATE."""
         if self.is_returning:
             return Phase.RETURNING
         if self.is_declared or self.power.has_done(POWER_OFF):
@@ -109,10 +113,12 @@ FENCES = Table("host_fences", _Row, level=Level.OPERATIONS, shared=False)
 
 
 def parse(body: str) -> Fence:
+    """Decode a ``Fence`` from the JSON in its row."""
     return msgspec.json.decode(body, type=Fence)
 
 
 def load(reader: Reader, host_id: int) -> Fence | None:
+    """Return a host's fencing state, or None if it is in normal service."""
     row = FENCES.get(reader, host_id)
     return parse(row.body) if row else None
 
@@ -124,7 +130,7 @@ def is_off(reader: Reader, host_id: int) -> bool:
 
 
 def save(draft: Draft, fence: Fence) -> None:
-    """Store the state, unless it is unchanged."""
+    """Store a fencing state and apply it to its host with ``show``, unless it is unchanged."""
     row = _Row(fence.host_id, msgspec.json.encode(fence).decode())
     if draft.get(FENCES, fence.host_id) != row:
         draft.put(FENCES, row)
@@ -132,7 +138,10 @@ def save(draft: Draft, fence: Fence) -> None:
 
 
 def show(host: Host, fence: Fence | None) -> None:
-    """Copy the state into the host's template, and keep the scheduler from using the host."""
+    """Set FENCE_STATE and FENCE_ERROR in the host's template; remove them if ``fence`` is None.
+
+    With a fence, a MONITORED host goes to ERROR, so that the scheduler does not use it.
+    """
     shown = {
         "FENCE_STATE": fence and fence.phase.value,
         "FENCE_ERROR": fence and "; ".join(job.error for job in fence.jobs if job.error),

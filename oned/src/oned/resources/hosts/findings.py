@@ -1,4 +1,7 @@
-"""What the last check of a host found. Its WARNING lists that after the warnings of its report."""
+"""Stores the findings (warnings) of the last check of a host's setup.
+
+The host's WARNING attribute lists them after the warnings of its latest monitoring report.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,7 @@ from oned.model.tables.table import Table
 from oned.resources.hosts.model import Host
 
 CHARACTERS_MAX = 8000
-"""Of the findings of one check. Further ones are counted."""
+"""The size limit for the findings of one check. Further findings are only counted."""
 
 
 class Findings(Struct, frozen=True):
@@ -44,12 +47,16 @@ FINDINGS = Table("host_findings", _Row, level=Level.SAFEGUARDS, shared=False)
 
 
 def load(call: Call, oid: int) -> Findings:
+    """Return the stored findings of host ``oid``; empty ones if it was never checked."""
     row = FINDINGS.get(call.reader, oid) if call.has(FINDINGS.level) else None
     return msgspec.json.decode(row.body, type=Findings) if row else Findings()
 
 
 def record(call: Call, oid: int, found: Findings, reported: Sequence[str]) -> None:
-    """Store the result of a check, unless it is unchanged. ``reported`` is as for ``show``."""
+    """Store a check's findings and update the host's WARNING, unless they are unchanged.
+
+    Lines that the latest report has too (``reported``) are not stored.
+    """
     host = Host.load(call.reader, oid)
     # A report withdraws its warning as soon as the cause is gone, which a copy would prevent.
     lines = _limited([it for it in dict.fromkeys(found.lines) if it not in reported])
@@ -63,7 +70,7 @@ def record(call: Call, oid: int, found: Findings, reported: Sequence[str]) -> No
 
 
 def show(host: Host, found: Findings, reported: Sequence[str]) -> None:
-    """Set a host's WARNING. ``reported`` are the warnings of its latest report."""
+    """Set or remove a host's WARNING: the ``reported`` warnings, followed by the findings."""
     if host.vm_mad == DUMMY:  # It may have been a real host when it was checked.
         found = Findings()
     lines = [*xml.printable("\n".join(reported)).splitlines()]
@@ -75,6 +82,7 @@ def show(host: Host, found: Findings, reported: Sequence[str]) -> None:
 
 
 def _limited(lines: Sequence[str]) -> tuple[str, ...]:
+    """Return the leading lines within ``CHARACTERS_MAX``, plus one that counts any others."""
     total = 0
     for count, line in enumerate(lines):
         if (total := total + len(line)) > CHARACTERS_MAX:

@@ -68,6 +68,7 @@ class Booking(msgspec.Struct, frozen=True):
 
     @staticmethod
     def parse(text: str) -> Booking:
+        """Decode a booking from JSON. An empty text gives an empty booking."""
         return msgspec.json.decode(text or "{}", type=Booking)
 
     def to_json(self) -> str:
@@ -85,18 +86,19 @@ class Occupancy:
     """
 
     def __init__(self, inventory: str, settings: Settings, rows: Iterable[BookingRow]) -> None:
-        found = Inventory(nodes=[], devices=[])
+        """Combine a host's inventory (JSON, or "" for none) with the bookings of its VMs."""
+        parsed = Inventory(nodes=[], devices=[])
         if inventory:
-            found = msgspec.json.decode(inventory, type=Inventory)
+            parsed = msgspec.json.decode(inventory, type=Inventory)
         self.settings = settings
-        self.nodes = {node["id"]: node for node in found["nodes"]}
-        self.devices = {it["address"]: it for it in found["devices"] if settings.allows(it)}
+        self.nodes = {node["id"]: node for node in parsed["nodes"]}
+        self.devices = {it["address"]: it for it in parsed["devices"] if settings.allows(it)}
         self.holders: dict[str, tuple[Device, int]] = {}
         self.pinned = defaultdict[int, list[int]](list)
         self.used_kb = Counter[tuple[int, int]]()
         self._whole_cores: set[int] = set()
         # IOMMU groups may be renumbered when the host boots.
-        present = {it["address"]: it for it in found["devices"]}
+        present = {it["address"]: it for it in parsed["devices"]}
         for row in rows:
             booking = Booking.parse(row.body)
             for device in booking.devices.values():
@@ -105,6 +107,7 @@ class Occupancy:
                 self.add(row.vm, cell, booking.policy, booking.page_kb)
 
     def add(self, vm: int, cell: Cell, policy: str, page_kb: int) -> None:
+        """Count a cell's memory as used, and pin the VM to its CPUs unless ``policy`` is NONE."""
         self.used_kb[cell.node, page_kb] += cell.memory_kb
         for cpu in () if policy == "NONE" else cell.cpus:
             self.pinned[cpu].append(vm)
@@ -112,6 +115,7 @@ class Occupancy:
             self._whole_cores.update(cell.cpus)
 
     def is_dedicated(self, core: list[int]) -> bool:
+        """Return True if a VM with PIN_POLICY CORE has this core, given as its CPU numbers."""
         return not self._whole_cores.isdisjoint(core)
 
     def vacancies(self, core: list[int], cpu: int) -> int:
@@ -121,12 +125,16 @@ class Occupancy:
         return max(self.settings.vms_per_thread - len(self.pinned[cpu]), 0)
 
     def free_kb(self, node: Node, page_kb: int) -> int:
+        """Return a node's unbooked memory in huge pages of ``page_kb``; ordinary memory for 0."""
         pools = {size: size * count for size, count in node["pages"]}
         total = pools.get(page_kb, 0) if page_kb else node["memory_kb"] - sum(pools.values())
         return total - self.used_kb[node["id"], page_kb]
 
     def free_devices(self) -> list[Device]:
-        """VFIO needs an IOMMU group, and gives each group to a single VM."""
+        """Return the allowed PCI devices that are in an IOMMU group which no VM uses.
+
+        VFIO needs an IOMMU group, and gives each group to a single VM.
+        """
         taken = {"", *(device["group"] for device, _ in self.holders.values())}
         return [device for device in self.devices.values() if device["group"] not in taken]
 
@@ -148,7 +156,10 @@ def record(call: Call, oid: int, reported: Inventory) -> None:
 
 
 def _is_valid(device: Device) -> bool:
-    """These values reach the templates and domains of VMs."""
+    """Return True if a reported device's address, IDs, node and SR-IOV role are well-formed.
+
+    These values end up in the templates and libvirt domains of VMs.
+    """
     has_node = re.fullmatch(r"[0-9]{0,4}", device["node"]) and device["sriov"] in ("pf", "vf", "no")
     return bool(
         has_node

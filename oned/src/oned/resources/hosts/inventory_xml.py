@@ -29,14 +29,17 @@ _BOOKINGS = (
 
 
 def fill(call: Call, oid: int, body: str) -> str:
-    """Complete a host's body."""
+    """Return a host's XML with its PCI devices and NUMA nodes, if it has reported any."""
     if not (stored := inventory.load(call, oid)):
         return body
     return _Filler(call).fill(body, stored, BOOKINGS.find(call.reader, host_id=oid))
 
 
 def fill_all(call: Call, oids: Sequence[int], bodies: list[str]) -> list[str]:
-    """Complete the bodies of a list, with two queries for all of them. Not for decisions."""
+    """Return the XML of several hosts with their PCI devices and NUMA nodes.
+
+    Inventories and bookings take two queries in all. Use this only in read calls.
+    """
     if not call.has(INVENTORIES.level):
         return bodies
     span = (min(oids), max(oids))
@@ -59,6 +62,7 @@ class _Filler:
         self._of_clusters: dict[int, Settings] = {}
 
     def fill(self, body: str, stored: str, bookings: Sequence[BookingRow]) -> str:
+        """Return a host's XML with its inventory (``stored``, as JSON) and bookings inserted."""
         (cluster,) = _CLUSTER.read(body)
         if _SETTING.first(body):
             settings = self._settings(xml.Body(body).template(), cluster)
@@ -69,11 +73,13 @@ class _Filler:
         return _SHARE.substitute(body, NO_INVENTORY, _render(stored, settings, *bookings)) or body
 
     def _settings(self, own: Template, cluster: int) -> Settings:
+        """Return the PCI and pinning settings from a host's ``own`` template and its cluster's."""
         return Settings.read(own, self._call.view(Cluster, cluster).template)
 
 
 @lru_cache(maxsize=2048)  # A list reads every host, so a cache that is too small never hits.
 def _render(stored: str, settings: Settings, *bookings: BookingRow) -> str:
+    """Render PCI_DEVICES and NUMA_NODES from an inventory in JSON and the VMs' bookings."""
     host = Occupancy(stored, settings, bookings)
     shown = {address: (it, _FREE) for address, it in host.devices.items()} | host.holders
     devices = "".join(_device(*shown[address]) for address in sorted(shown))
@@ -82,6 +88,7 @@ def _render(stored: str, settings: Settings, *bookings: BookingRow) -> str:
 
 
 def _device(device: Device, vm: int) -> str:
+    """Render a device's ``<PCI>`` element. ``vm`` is the VM that uses it, or -1."""
     items = inventory.device_items(device)
     items.update(zip(("VENDOR_NAME", "DEVICE_NAME", "CLASS_NAME"), device["names"], strict=True))
     items.update(TYPE=":".join(device["ids"]), VMID=str(vm), IFNAME="-")
@@ -89,6 +96,7 @@ def _device(device: Device, vm: int) -> str:
 
 
 def _node(host: Occupancy, node: Node) -> str:
+    """Render a NUMA node's ``<NODE>`` element, with its cores, huge pages and memory."""
     used = {size: kb for (oid, size), kb in host.used_kb.items() if oid == node["id"]}
     parts = [_core(host, number, core) for number, core in enumerate(node["cores"])]
     parts += [
@@ -98,7 +106,7 @@ def _node(host: Occupancy, node: Node) -> str:
     ]
     # OpenNebula lists the IDs of the nodes, the nearest first.
     nearest = " ".join(
-        str(it) for _, it in sorted(zip(node["distances"], host.nodes, strict=False))
+        str(node_id) for _, node_id in sorted(zip(node["distances"], host.nodes, strict=False))
     )
     memory = {"DISTANCE": nearest, "TOTAL": node["memory_kb"], "USAGE": sum(used.values())}
     parts.append(xml.record("MEMORY", memory))
@@ -106,6 +114,7 @@ def _node(host: Occupancy, node: Node) -> str:
 
 
 def _core(host: Occupancy, number: int, core: list[int]) -> str:
+    """Render a ``<CORE>`` element, with the VMs that are pinned to each of its CPUs."""
     users = (
         f"{cpu}:{vm}"
         for cpu in core

@@ -41,6 +41,7 @@ _SCHEMA = replace(
 
 
 def _name_fault(name: str) -> Flaw | None:
+    """Return why ``name`` is not a valid host name, or None if it is valid."""
     if _NAME.fullmatch(name):
         return None
     rule = (
@@ -50,6 +51,7 @@ def _name_fault(name: str) -> Flaw | None:
 
 
 def _delete_blocker(call: Call, host: Host) -> str | None:
+    """Return why a host cannot be deleted (it is being fenced, or has VMs), or None."""
     if fence := fences.load(call.reader, host.oid):
         if any(job.has_orders for job in fence.jobs):
             return f"Can not remove a host while it is being fenced: see 'onehost show {host.oid}'"
@@ -57,6 +59,7 @@ def _delete_blocker(call: Call, host: Host) -> str | None:
 
 
 def _cascade(draft: Draft, host: Host) -> None:
+    """Remove a deleted host from its cluster, and delete its rows in other tables."""
     draft.edit(Cluster, host.cluster_id).hosts.discard(host.oid)
     if draft.call.has(fences.FENCES.level):
         for table in (fences.FENCES, records.LEFTOVERS, records.BOOTS, records.ADDRESSES):
@@ -67,6 +70,7 @@ def _cascade(draft: Draft, host: Host) -> None:
 
 
 def _updated(call: Call, host: Host, old: Template) -> None:
+    """Validate a host's new template, restore its fencing state, and recompute its capacity."""
     defaults.check(call, host, old)
     ha_settings.check_host(call, host.template, old)
     dedication_settings.check_level(call, host.template, old)
@@ -75,10 +79,12 @@ def _updated(call: Call, host: Host, old: Template) -> None:
 
 
 def _show(call: Call, oid: int, body: str) -> str:
+    """Return a host's XML with its latest monitoring sample, PCI devices and NUMA nodes."""
     return inventory_xml.fill(call, oid, reports.with_sample(call, oid, body))
 
 
 def _show_all(call: Call, oids: list[int], bodies: list[str]) -> list[str]:
+    """Return each host's XML with its latest monitoring sample, PCI devices and NUMA nodes."""
     filled = inventory_xml.fill_all(call, oids, bodies)
     return [reports.with_sample(call, *each) for each in zip(oids, filled, strict=True)]
 
@@ -121,6 +127,7 @@ def register(registry: Registry) -> None:
 
 
 def _allocate(call: Call, name: str, im_mad: str, vm_mad: str, cluster_id: int) -> int:
+    """Create a host in a cluster (the default one if negative), and return its ID."""
     wanted = [create(Host.KIND)]
     cluster = call.load(Cluster, DEFAULT if cluster_id < 0 else cluster_id)
     if cluster_id >= 0:
@@ -144,6 +151,7 @@ def _allocate(call: Call, name: str, im_mad: str, vm_mad: str, cluster_id: int) 
 
 
 def _check(name: str, im_mad: str, vm_mad: str) -> None:
+    """Refuse an invalid host name or an empty driver name."""
     if fault := _name_fault(name):
         raise internal_error(fault, attribute="NAME", reason=fault.reason)
     for driver, value in (("IM_MAD", im_mad), ("VMM_MAD", vm_mad)):
@@ -152,6 +160,10 @@ def _check(name: str, im_mad: str, vm_mad: str) -> None:
 
 
 def _status(call: Call, oid: int, status: int) -> int:
+    """Enable (0) or disable (1) a host, or take it offline (2), and return ``oid``.
+
+    Going offline resets the host's CPU and memory capacity to zero.
+    """
     host = call.load_authorized(Host, oid, Right.ADMIN)
     if status != 0 and status not in _STATUS:
         raise internal_error("Wrong status code", attribute="STATUS")

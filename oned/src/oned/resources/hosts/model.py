@@ -34,10 +34,10 @@ DISABLED = 4
 OFFLINE = 8
 
 DRIVERS = {"kvm": SSH, "qemu": SSH, "dummy": DUMMY}
-"""By VM_MAD."""
+"""How the leader reaches a host, by its VM_MAD."""
 
 NO_INVENTORY = "<PCI_DEVICES/><NUMA_NODES/>"
-"""As stored. ``inventory_xml`` replaces it for clients."""
+"""The placeholder in a stored body. ``inventory_xml`` replaces it for clients."""
 
 _CAPACITY = ("MEM_USAGE", "CPU_USAGE", "TOTAL_MEM", "TOTAL_CPU", "MAX_MEM", "MAX_CPU")
 _SHARE = (*_CAPACITY, "RUNNING_VMS", "VMS_THREAD")
@@ -61,10 +61,12 @@ def target_of(name: str, vm_mad: str) -> Target | None:
 
 
 def _write_share(share: dict[str, int]) -> str:
+    """Render a host's capacity and usage counters as ``HOST_SHARE`` XML."""
     return _SHARE_XML.format(*map(share.__getitem__, _NO_CAPACITY))
 
 
 def _read_share(body: Body) -> dict[str, int]:
+    """Parse the capacity and usage counters in ``HOST_SHARE``. Missing ones are 0."""
     fields = body.fields("HOST_SHARE") or {}
     for inner in body.nested("HOST_SHARE"):
         fields |= inner
@@ -72,7 +74,7 @@ def _read_share(body: Body) -> dict[str, int]:
 
 
 class Capacity(NamedTuple):
-    """CPU is in hundredths of a core."""
+    """An amount of CPU (in hundredths of a core), memory and disk space."""
 
     cpu: int
     memory_kb: int
@@ -111,36 +113,45 @@ class Host(PoolObject):
 
     @property
     def target(self) -> Target | None:
+        """The driver and name by which the leader reaches the host; None for an unknown VM_MAD."""
         return target_of(self.name, self.vm_mad)
 
     @property
     def free(self) -> Capacity:
-        """Disks are sparse, so their free space is measured and not counted."""
+        """The CPU and memory that no VM has booked, and the measured free disk space.
+
+        Disk space is measured instead of counted, because disks are sparse.
+        """
         cpu, memory = (self.share[f"MAX_{it}"] - self.share[f"{it}_USAGE"] for it in ("CPU", "MEM"))
         return Capacity(cpu, memory, self.share["FREE_DISK"])
 
     def book(self, vm_id: int, needs: Capacity, *, arrives: bool) -> None:
-        """Give capacity to a VM, or take it back."""
+        """Add a VM and its ``needs`` to the host's usage if it ``arrives``, else remove them."""
         (self.vms.add if arrives else self.vms.remove)(vm_id)
         self.share["RUNNING_VMS"] = len(self.vms)
         for name, amount in zip(("CPU_USAGE", "MEM_USAGE", "DISK_USAGE"), needs, strict=True):
             self.share[name] += amount if arrives else -amount
 
     def follow(self, cluster: Cluster) -> None:
-        """Take its cluster's name, and compute MAX_* by RESERVED_*: its own, or the cluster's."""
+        """Set the host's cluster ID and name, and recompute MAX_CPU, MAX_MEM and VMS_THREAD.
+
+        RESERVED_* and VMS_THREAD are read from the host's template, or else from the cluster's.
+        """
         self.cluster_id = cluster.oid
         self.cluster = cluster.name
         for kind in ("CPU", "MEM"):
             name = f"RESERVED_{kind}"
             total = self.share[f"TOTAL_{kind}"]
-            given = self.template.get(name) or cluster.template.get(name)
-            reserved = RESERVED[name].part_of(total, given) if given and total else 0
+            setting = self.template.get(name) or cluster.template.get(name)
+            reserved = RESERVED[name].part_of(total, setting) if setting and total else 0
             self.share[f"MAX_{kind}"] = max(total - reserved, 0)
         per_thread = self.template.get("VMS_THREAD") or cluster.template.get("VMS_THREAD")
         self.share["VMS_THREAD"] = VMS_THREAD.read(per_thread, 1) or 1
 
     def normalize_template(self) -> None:
-        """Keep the drivers in the template: an update may change them, but not remove them."""
+        """Take the drivers from the template's IM_MAD and VM_MAD, and restore any that is
+        missing.
+        """
         self.im_mad = _DRIVER.canonical(self.template.get("IM_MAD") or self.im_mad)
         self.vm_mad = _DRIVER.canonical(self.template.get("VM_MAD") or self.vm_mad)
         self.template.set("IM_MAD", self.im_mad)

@@ -27,17 +27,21 @@ class Outline(NamedTuple):
 
     @property
     def vms(self) -> list[int]:
+        """The sorted IDs of the host's VMs."""
         return sorted(_VMS.read(self.body)[0])
 
     @property
     def target(self) -> Target | None:
+        """The driver and name by which the leader reaches the host; None for an unknown VM_MAD."""
         return target_of(self.name, self.vm_mad)
 
 
 def parse(body: str) -> Outline:
+    """Extract the name, state, driver and cluster from a host's XML body."""
     return Outline._make((*_HEAD.read(body), body))
 
 
 def load(reader: Reader, oid: int) -> Outline | None:
-    found = Host.KIND.rows.read(reader, (oid,))
-    return parse(str(found[2])) if found else None
+    """Return the outline of host ``oid``, or None if it does not exist."""
+    row = Host.KIND.rows.read(reader, (oid,))
+    return parse(str(row[2])) if row else None

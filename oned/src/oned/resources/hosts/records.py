@@ -43,7 +43,11 @@ ADDRESSES_MAX = 256
 
 
 def record_addresses(call: Call, oid: int, reported: list[str]) -> None:
-    """Store a host's addresses. An incomplete list would not fence it, so it counts as empty."""
+    """Store a host's IP addresses, if they have changed.
+
+    If there are too many, or one is invalid, none is stored: blocklisting only some of them would
+    not fence the host.
+    """
     row = Addresses(call.load(Host, oid).oid, "")
     if len(reported) <= ADDRESSES_MAX:
         with suppress(ValueError):
@@ -55,5 +59,5 @@ def record_addresses(call: Call, oid: int, reported: list[str]) -> None:
 
 def own_addresses(call: Call, oid: int) -> set[str]:
     """Return a host's addresses without those that another has too, such as that of virbr0."""
-    found = {row.host_id: set(row.body.split()) for row in ADDRESSES.find(call.reader)}
-    return found.pop(oid, set()).difference(*found.values())
+    by_host = {row.host_id: set(row.body.split()) for row in ADDRESSES.find(call.reader)}
+    return by_host.pop(oid, set()).difference(*by_host.values())

@@ -1,4 +1,4 @@
-"""Updates a host from its report, or from the lack of one."""
+"""Updates a host from its agent's periodic monitoring report, or from the lack of one."""
 
 from __future__ import annotations
 
@@ -40,7 +40,10 @@ SOURCES = (Cluster.KIND.table, findings.FINDINGS.name, fences.FENCES.name)
 
 
 def essence(host: Host, report: Report) -> tuple[object, ...]:
-    """Return what ``record`` takes from a report. The load, which always differs, is not stored."""
+    """Return the parts of a report that ``record`` stores, to detect reports with no news.
+
+    The load is left out: it always differs, and is not stored.
+    """
     return (
         *(report["total_cpu"], report["total_memory_kb"]),
         report["space"] if _has_other_space(host, report) else None,
@@ -50,7 +53,10 @@ def essence(host: Host, report: Report) -> tuple[object, ...]:
 
 
 def record(call: Call, oid: int, report: Report) -> None:
-    """Store the capacity, attributes and problems of a report."""
+    """Store a report's capacity, attributes, warnings and errors, and update the host's state.
+
+    Writes nothing if the host is offline or unchanged.
+    """
     host = call.load(Host, oid)
     before = host.body()
     space = report["space"]
@@ -85,29 +91,36 @@ def sample(oid: int, time: int, report: Report) -> HostSample:
     traffic = (usage["received"], usage["sent"]) if usage else (0, 0)
     nodes = tuple(
         NodeSample(
-            it["id"], it["free_kb"], it["used_kb"], tuple(it["free_pages"][:_PAGE_SIZES_MAX])
+            node["id"],
+            node["free_kb"],
+            node["used_kb"],
+            tuple(node["free_pages"][:_PAGE_SIZES_MAX]),
         )
-        for it in (usage.get("nodes", [])[:NODES_MAX] if usage else ())
+        for node in (usage.get("nodes", [])[:NODES_MAX] if usage else ())
     )
     return HostSample(oid, time, *free, cpu, memory, *traffic, nodes)
 
 
 def with_sample(call: Call, oid: int, body: str) -> str:
-    """Add the current sample to a host's body, or else the load in its last report."""
+    """Return a host's XML with its current monitoring sample, or else its last report's load."""
     observed = call.reader.observed
-    found = observed.samples.hosts.get(oid)
-    if found is None and oid in observed.hosts:
-        found = sample(oid, *observed.hosts[oid])
-    return _MONITORING.replace(body, found.to_xml()) if found else body
+    latest = observed.samples.hosts.get(oid)
+    if latest is None and oid in observed.hosts:
+        latest = sample(oid, *observed.hosts[oid])
+    return _MONITORING.replace(body, latest.to_xml()) if latest else body
 
 
 def _has_other_space(host: Host, report: Report) -> bool:
+    """Return True if the reported and stored free space differ by more than ``DISK_CHANGE``."""
     free_mb = report["space"]["free_mb"]
     return abs(free_mb - host.share["FREE_DISK"]) > DISK_CHANGE * free_mb
 
 
 def _orphans(call: Call, directories: list[str], vm_ids: set[str]) -> list[str]:
-    """Return the directories of VMs that are not on the host. Those with backups are none."""
+    """Return the ``<datastore>/<VM>`` directories whose VM is not in ``vm_ids``, sorted.
+
+    Directories of backup datastores are left out.
+    """
     strays = [name for name in directories if name.partition("/")[2] not in vm_ids]
     stores = {name.partition("/")[0] for name in strays}
     ids = {int(store) for store in stores if _ID.fullmatch(store)}
@@ -118,7 +131,11 @@ def _orphans(call: Call, directories: list[str], vm_ids: set[str]) -> list[str]:
 
 
 def _list_strays(call: Call, host: Host, report: Report) -> None:
-    """List the domains and directories that the zone does not know. They are never deleted."""
+    """Set ZOMBIES, WILDS and ORPHANS, and their totals, in the host's template.
+
+    They name the domains and directories that belong to no VM of this host. Those are never
+    deleted.
+    """
     ids = {str(oid) for oid in host.vms}
     domains = sorted(set(report["domains"] or ()) - {f"one-{oid}" for oid in ids})
     strays = {
@@ -126,12 +143,16 @@ def _list_strays(call: Call, host: Host, report: Report) -> None:
         "WILDS": [name for name in domains if not name.startswith("one-")],
         "ORPHANS": _orphans(call, report["directories"], ids),
     }
-    for name, found in strays.items():
-        _put(host, name, ", ".join(found))
-        _put(host, f"TOTAL_{name}", str(len(found) or ""))
+    for name, names in strays.items():
+        _put(host, name, ", ".join(names))
+        _put(host, f"TOTAL_{name}", str(len(names) or ""))
 
 
 def _write(call: Call, host: Host, before: str, error: str) -> None:
+    """Set a host's ERROR and state from ``error``, and save it if it differs from ``before``.
+
+    Does nothing for an offline host. A disabled one stays disabled.
+    """
     if host.state == OFFLINE:
         return
     _put(host, "ERROR", error)
@@ -143,6 +164,7 @@ def _write(call: Call, host: Host, before: str, error: str) -> None:
 
 
 def _put(host: Host, name: str, value: str) -> None:
+    """Set an attribute in the host's template, or remove it if ``value`` is empty."""
     if value:
         host.template.set(name, xml.printable(value))
     else:

@@ -1,4 +1,17 @@
-"""Images: the files in a datastore that the disks of VMs are copied from."""
+"""Images: the files or volumes in a datastore from which the disks of VMs are made.
+
+A *persistent* image keeps the changes of the one VM that uses it. Backups are images too. Servers
+never touch the data: they store an *order* for a storage host, and apply its result later.
+
+- ``model``, ``methods``, ``attributes``: the stored object, its API and template. Begin here.
+- ``creation``, ``origins``, ``uploads``, ``urls``: new images, and where their data comes from.
+- ``files``, ``progress``: the orders that create and delete the data.
+- ``disks``: how VMs acquire and release images.
+- ``snapshots``, ``snapshot_tree``: snapshots.
+- ``backups``, ``increments``: backup images.
+- ``adoption``: takes over the images of an imported OpenNebula.
+- ``restore_guard``: protects images after a restore of the zone.
+"""
 
 from oned.resources.images.creation import clone
 from oned.resources.images.disks import acquire, acquire_file, find, location, release

@@ -1,4 +1,4 @@
-"""The order that takes over an image of OpenNebula, and its result."""
+"""Adopts an image imported from OpenNebula: a storage host converts it to OneZone's layout."""
 
 from __future__ import annotations
 
@@ -19,7 +19,11 @@ FAILED = "Error adopting image: "
 
 
 def order(draft: Draft, image: Image, front_ends: Sequence[str]) -> None:
-    """Lock an image until its storage host has it in our form."""
+    """Store the order that adopts an image, and lock the image unless it is disabled or broken.
+
+    The file may have to be fetched from one of OpenNebula's ``front_ends``. Does nothing for
+    backups, dummy images and images without a SOURCE.
+    """
     datastore = draft.call.view(Datastore, image.datastore_id)
     if datastore.is_dummy or datastore.is_backup or not image.source:
         return
@@ -40,6 +44,7 @@ def order(draft: Draft, image: Image, front_ends: Sequence[str]) -> None:
 
 
 def finish(draft: Draft, sent: OpenOrder, result: Result) -> None:
+    """Apply an adoption's result: unlock the image, or put it in ERROR."""
     image = draft.edit(Image, sent.oid)
     if result["outcome"] != "done":
         if not image.has_failed:  # It was broken before: its file may never have existed.
@@ -49,4 +54,5 @@ def finish(draft: Draft, sent: OpenOrder, result: Result) -> None:
 
 
 def has_failed(image: Image) -> bool:
+    """Return True if the image is in ERROR because its adoption failed."""
     return image.has_failed and FAILED in image.template.get("ERROR")

@@ -12,6 +12,7 @@ from oned.template.schema import Schema
 
 class _Size(types.Size):
     def parse(self, text: str) -> int:
+        """Parse a size in MB, and report a bad value in OpenNebula's words."""
         try:
             return super().parse(text)
         except types.BadValue as error:
@@ -63,25 +64,28 @@ TEMPLATE = Schema(
 
 
 def check_level(call: Call, values: checks.Values, stored: checks.Values) -> None:
-    """Refuse the new attributes that a server of level 3 would ignore."""
+    """Refuse changed attributes that servers of zone level 3 ignore, until all are upgraded."""
     for name in ("MD5", "SHA1", "PERSISTENT_TYPE", MEMBER, UPLOAD):
         if types.bare(text := values.get(name, "")) and text != stored.get(name, ""):
             call.require(Level.OPERATIONS, name)
 
 
 def check_size(size_mb: int) -> None:
+    """Refuse a size above the maximum for an image."""
     if size_mb > SIZE.most:
         raise internal_error(f"An image has {SIZE.most} MB at most", attribute="SIZE")
 
 
 def is_immutable(values: checks.Values) -> bool:
+    """Return True if PERSISTENT_TYPE is IMMUTABLE."""
     return _PERSISTENT_TYPE.read(values.get("PERSISTENT_TYPE", ""), "") == "IMMUTABLE"
 
 
 def stays_writable(values: checks.Values) -> bool:
-    """Whether an image or DISK asks for read-only IDE in a spelling that level 3 reads as NO.
+    """Return True for an IDE disk whose READONLY is true, but not spelled "YES".
 
-    Such a disk cannot be read-only. It stays writable, with a warning.
+    An IDE disk cannot be read-only. Servers of zone level 3 read such spellings as NO, so the disk
+    stays writable, with a warning.
     """
     device = types.bare(values.get("TARGET", "") or values.get("DEV_PREFIX", ""))
     return (

@@ -1,4 +1,4 @@
-"""Where the files of a backup image are, and who reads them."""
+"""Locates the files of a backup image, and checks whether it may be restored or deleted."""
 
 from __future__ import annotations
 
@@ -36,7 +36,10 @@ def of_vm(tables: Reader, vm: int) -> set[int]:
 
 
 def hold(call: Call, image: Image) -> str:
-    """Say why a backup must not be extended, merged or deleted; empty if it may."""
+    """Return why a backup must not be extended, merged or deleted, or "" if it may.
+
+    After a restore of the zone, each backup must first be reconciled with its datastore.
+    """
     if unverified.differs(call.reader, image.oid):
         return f"Backup {image.oid} has changed since the restored point. See 'onezone reclaim'"
     datastore = image.datastore_id
@@ -48,20 +51,25 @@ def hold(call: Call, image: Image) -> str:
 
 
 def saved_vm(image: Image) -> int:
+    """Return the ID of the VM that this image is a backup of, or -1."""
     return min(image.vms, default=-1)
 
 
 def is_dummy(image: Image) -> bool:
-    """Whether a dummy host made it, so that it has no files."""
+    """Return True if a dummy host made the backup, so that it has no files."""
     return image.source == DUMMY_SOURCE
 
 
 def repository(call: Call, image: Image) -> Repository:
+    """Return how hosts reach the directory with a backup's files, without credentials."""
     return repositories.repository(call.view(Datastore, image.datastore_id), directory(call, image))
 
 
 def directory(call: Call, image: Image) -> str:
-    """Each VM has its own. In OpenNebula, the VMs of a backup job share a restic repository."""
+    """Return the name of a backup's directory in its datastore: the VM's ID, or ``job_<ID>``.
+
+    The latter is because in OpenNebula, the VMs of a backup job share a restic repository.
+    """
     datastore = call.view(Datastore, image.datastore_id)
     job = types.Integer().read(image.template.get("BACKUP_JOB_ID"), None)
     is_shared = datastore.ds_mad == "restic" and job is not None
@@ -106,11 +114,11 @@ def load_readable(call: Call, oid: int, increment: int) -> Image:
 
 
 def reader(call: Call, image: Image) -> str:
-    """Name what is being restored from a backup; empty if nothing is."""
+    """Return "image N" or "VM N" if that is being restored from this backup, else ""."""
     if image.clones:
         return f"image {min(image.clones)}"
-    found = call.reader.rows(*_RESTORING(f'%"image_id":{image.oid},%'))
-    return f"VM {found[0][0]}" if found else ""
+    restoring = call.reader.rows(*_RESTORING(f'%"image_id":{image.oid},%'))
+    return f"VM {restoring[0][0]}" if restoring else ""
 
 
 def check_unused(call: Call, image: Image) -> None:
@@ -125,5 +133,6 @@ def check_unused(call: Call, image: Image) -> None:
 
 
 def deletion(call: Call, image: Image, links: list[Link]) -> Delete:
+    """Build the host action that deletes the backups ``links`` of an image."""
     sources = [each["source"] for each in links]
     return Delete(action="delete-backups", repository=repository(call, image), sources=sources)

@@ -1,4 +1,7 @@
-"""New images: imported, empty, registered or cloned."""
+"""Creates images: imported from a PATH, uploaded, empty, registered by SOURCE, or cloned.
+
+A new image is LOCKED until a storage host has carried out the *order* that creates its file.
+"""
 
 from __future__ import annotations
 
@@ -49,7 +52,10 @@ _PATH_MAX = 4096
 
 
 def allocate(draft: Draft, template: Template, datastore_id: int, *, check_space: bool) -> Image:
-    """Create an image from a user's template."""
+    """Create and return an image from a user's template, and order its file if it needs one.
+
+    Checks rights and charges quotas. Only administrators can turn ``check_space`` off.
+    """
     call = draft.call
     datastore = draft.edit(Datastore, datastore_id)
     call.authorize(create(Image.KIND), needs(Right.USE, datastore, Datastore.KIND))
@@ -60,13 +66,13 @@ def allocate(draft: Draft, template: Template, datastore_id: int, *, check_space
             call.caller.uid, "Template includes a restricted attribute SOURCE", attribute="SOURCE"
         )
     export = exports.begin(draft, template)
-    given = Template.stored(template)
+    original = Template.stored(template)
     with verbs.creating(Image.KIND):
         image = _from_template(call, template, datastore, is_app=export is not None)
         target = datastores.required_target(call, datastore)
     _check_quotas(call, datastore, max(image.size, 1))
     origin = origins.origin(call, datastore, image)
-    length = checks.optional(given, UPLOAD, attributes.UPLOAD_BYTES, None)
+    length = checks.optional(original, UPLOAD, attributes.UPLOAD_BYTES, None)
     if export:
         export.complete(origin)
         image.size = max(_app_size(call, target, origin, export), 1)
@@ -76,7 +82,7 @@ def allocate(draft: Draft, template: Template, datastore_id: int, *, check_space
             _ask_size(call, target, origin) if length is None else megabytes(length), 1
         )
         _check_quotas(call, datastore, image.size)
-    if warning := " ".join(_without_effect(image, given, datastore)):
+    if warning := " ".join(_without_effect(image, original, datastore)):
         template.set("WARNING", warning)
     check_space = check_space or not call.caller.is_admin
     if check_space and not image.source:
@@ -95,6 +101,7 @@ def allocate(draft: Draft, template: Template, datastore_id: int, *, check_space
 
 
 def _ask_size(call: Call, target: Target, origin: Origin) -> int:
+    """Ask a host for the size in MB of the disk at ``origin``. Refuse if it fails or is too big."""
     result = call.reader.ask(target, Stat(query="stat", origin=origin))
     if result["outcome"] != "done":
         reason = result.get("message", "")
@@ -110,7 +117,11 @@ def _ask_size(call: Call, target: Target, origin: Origin) -> int:
 
 
 def _app_size(call: Call, target: Target, origin: Origin, export: exports.Export) -> int:
-    """Other apps may state the size of their file, which is less than that of their disk."""
+    """Return the size in MB of a marketplace app's disk.
+
+    Unless OneZone has published the app, a host is asked, because the app may state only the size
+    of its file. If that fails, the stated size is used, if there is one.
+    """
     if export.is_exact or target.driver == DUMMY:
         return export.app.size
     try:
@@ -124,7 +135,9 @@ def _app_size(call: Call, target: Target, origin: Origin, export: exports.Export
 def clone(
     draft: Draft, oid: int, name: str, datastore_id: int = -1, *, persistent: bool | None = None
 ) -> Image:
-    """Copy an image for the caller, by default in the same datastore.
+    """Create and return a locked clone for the caller, and order a host to copy the data.
+
+    By default, the clone is in the original's datastore.
 
     Raises:
         Failure: rights, name, quota, space or the image's state forbid it.
@@ -189,7 +202,10 @@ def reserve_for_disk(
     *,
     persistent: bool | None = None,
 ) -> Image:
-    """Create a locked image beside image ``oid``, for a VM to save that image's disk to."""
+    """Create and return a locked image, to which a VM will save its disk of image ``oid``.
+
+    It is in the same datastore, and is charged to the caller's quotas.
+    """
     call = draft.call
     original = draft.call.load(Image, oid)
     datastore = draft.edit(Datastore, original.datastore_id)
@@ -220,7 +236,11 @@ def reserve_for_disk(
 
 
 def insert_copy(draft: Draft, image: Image, original: Image, datastore_id: int) -> None:
-    """Add a locked image of the caller. ``original`` stays until the image's order has ended."""
+    """Check rights, name and space, and insert ``image`` as the caller's clone of ``original``.
+
+    That keeps ``original`` from being deleted until the image's order, which is not stored here,
+    ends.
+    """
     call = draft.call
     datastore = draft.edit(Datastore, datastore_id)
     call.authorize(create(Image.KIND), needs(Right.USE, datastore, Datastore.KIND))
@@ -233,6 +253,10 @@ def insert_copy(draft: Draft, image: Image, original: Image, datastore_id: int) 
 
 
 def _is_copy_persistent(call: Call, original: Image) -> bool:
+    """Return whether a copy is persistent by default.
+
+    DEFAULT_IMAGE_PERSISTENT of the caller, their group or oned.conf decides, or else the original.
+    """
     wanted = _default(call, "DEFAULT_IMAGE_PERSISTENT") or call.config.images.persistent_clone
     return types.BOOLEAN.read(wanted, original.persistent)
 
@@ -246,7 +270,10 @@ def _check_quotas(call: Call, datastore: Datastore, size_mb: int) -> None:
 
 
 def _without_effect(image: Image, given: Template, datastore: Datastore) -> Iterator[str]:
-    """Name the values that cannot apply. OpenNebula accepts them, so clients send them."""
+    """Yield a warning for each attribute of ``given`` that has no effect on the image.
+
+    They are not refused: OpenNebula accepts them, so clients send them.
+    """
     if not image.may_persist and checks.is_yes(given, "PERSISTENT"):
         yield f"PERSISTENT has no effect on a {Type(image.type).name}, which is read-only."
     if attributes.is_immutable(given) and not image.persistent:
@@ -265,6 +292,10 @@ def _without_effect(image: Image, given: Template, datastore: Datastore) -> Iter
 
 
 def _from_template(call: Call, template: Template, datastore: Datastore, *, is_app: bool) -> Image:
+    """Validate a template, and return the unsaved image, which keeps that template.
+
+    Attributes that become fields of the image are removed from it.
+    """
     settings = call.config.images
     if datastore.type not in (datastores.Type.IMAGE_DS, datastores.Type.FILE_DS):
         raise internal_error(
@@ -300,6 +331,7 @@ def _from_template(call: Call, template: Template, datastore: Datastore, *, is_a
 
 
 def _check_type(call: Call, image: Image, datastore: Datastore) -> None:
+    """Refuse a disk image in a file datastore, and a kernel, ramdisk or context file elsewhere."""
     kinds = "IMAGES of type KERNEL, RAMDISK and CONTEXT"
     if datastore.type != datastores.Type.FILE_DS:
         if image.is_file:
@@ -315,7 +347,7 @@ def _check_type(call: Call, image: Image, datastore: Datastore) -> None:
 
 
 def _check_upload(image: Image) -> None:
-    """The PATH of an upload is only a label."""
+    """Require an upload to have a checksum, no SOURCE, and a PATH, which is only a label."""
     if image.source or not (image.path and _is_line(image.path)):
         raise internal_error(
             f"{UPLOAD} needs a PATH with the file's name, and no SOURCE.", attribute="PATH"
@@ -325,7 +357,10 @@ def _check_upload(image: Image) -> None:
 
 
 def _check_import(image: Image, *, is_app: bool) -> None:
-    """Only the host can resolve links, so it is the one that checks SAFE_DIRS."""
+    """Refuse a PATH that is no absolute path or supported URL, or that comes with a SOURCE.
+
+    SAFE_DIRS is checked by the host, since only the host can resolve links.
+    """
     if image.source:
         raise internal_error("PATH and SOURCE cannot be both set.", attribute="SOURCE")
     scheme = _SCHEME.match(image.path)
@@ -338,30 +373,39 @@ def _check_import(image: Image, *, is_app: bool) -> None:
 
 
 def _describe_file(image: Image, datastore: Datastore) -> None:
-    """Take size and format of an existing or an empty file from the template."""
+    """Validate and set the size, format and file system of an image without a PATH.
+
+    An image with a SOURCE becomes READY, because its file exists already.
+    """
     template = image.template
-    given = template.get("FORMAT") or template.get("DRIVER")
+    format_name = template.get("FORMAT") or template.get("DRIVER")
     if image.source:
-        if not given:
+        if not format_name:
             raise internal_error("SOURCE needs FORMAT to be set.", attribute="FORMAT")
-        datastore.backend.check_source(image.source, given)
+        datastore.backend.check_source(image.source, format_name)
         image.state = State.READY
     elif not image.may_persist:
         raise internal_error("No PATH nor SOURCE in template.", attribute="PATH")
     image.size = checks.required(template, "SIZE", attributes.SIZE)
     image.fs = checks.optional(template, "FS", attributes.FILE_SYSTEM, "")
-    image.format = attributes.FORMAT.read(given or datastore.template.get("DRIVER") or "raw", "")
+    image.format = attributes.FORMAT.read(
+        format_name or datastore.template.get("DRIVER") or "raw", ""
+    )
     if not image.format:
         raise internal_error("FORMAT must be raw or qcow2.", attribute="FORMAT")
     image.format = datastore.backend.only_format or image.format
 
 
 def _is_line(path: str) -> bool:
+    """Return True if ``path`` is printable, and at most ``_PATH_MAX`` characters long."""
     return len(path) <= _PATH_MAX and path.isprintable()
 
 
 def _default(call: Call, name: str) -> str:
-    """A setting of the caller, or else of its group, in the vector OPENNEBULA or by itself."""
+    """Return a setting from the caller's template, or else their group's, or else "".
+
+    It may be in the vector OPENNEBULA, or at the top level.
+    """
     for owner in (call.load(User, call.caller.uid), call.load(Group, call.caller.gid)):
         if value := preferences.setting(owner.template, name):
             return value
@@ -369,6 +413,7 @@ def _default(call: Call, name: str) -> str:
 
 
 def _insert(draft: Draft, image: Image, datastore: Datastore) -> None:
+    """Insert the caller's new image into a datastore, charge quotas, and give it a SOURCE."""
     call = draft.call
     image.regtime = image.modtime = call.now
     image.datastore_id = datastore.oid
@@ -382,6 +427,7 @@ def _insert(draft: Draft, image: Image, datastore: Datastore) -> None:
 
 
 def _create(image: Image, source: Location | None) -> Create:
+    """Build the host action that creates an image's file: a copy of ``source``, or empty."""
     file = PurePosixPath(image.source)
     disk = Disk(
         name=file.name,

@@ -27,13 +27,15 @@ _FLAGS = ("PERSISTENT", "SHAREABLE", "CLONING", "ORIGINAL_NEXT_SNAPSHOT")
 
 @referenced()
 def find(call: Call, disk: Mapping[str, str], uid: int) -> Image:
-    """The image that a DISK names, by default among those of user ``uid``. No right is checked."""
+    """Load the image that a DISK names, by default among user ``uid``'s. No right is checked."""
     return call.load(Image, references.find_id(call, Image.KIND, disk, uid))
 
 
 @referenced()
 def acquire(draft: Draft, vm: PoolObject, disk: Mapping[str, str]) -> dict[str, str]:
-    """Take the image of a DISK for a VM; the DISK with the keys of its image and datastore.
+    """Mark a DISK's image as used by a VM, and return a completed copy of the DISK.
+
+    The copy also has the items that come from the image and its datastore.
 
     Raises:
         Failure: there is no such image, the caller may not use it, or its state or size forbid it.
@@ -82,7 +84,10 @@ def acquire(draft: Draft, vm: PoolObject, disk: Mapping[str, str]) -> dict[str, 
 
 @referenced()
 def acquire_file(draft: Draft, vm: PoolObject, reference: Mapping[str, str], kind: Type) -> Image:
-    """Take a kernel, initrd or context file for a VM. ``reference`` names it as a DISK would."""
+    """Mark a kernel, initrd or context image as used by a VM, and return it.
+
+    ``reference`` names it as a DISK would. Refuses missing rights, or a wrong type or state.
+    """
     call = draft.call
     image = draft.edit(Image, references.find_id(call, Image.KIND, reference, vm.uid))
     call.authorize(needs(Right.USE, image, Image.KIND))
@@ -98,6 +103,7 @@ def acquire_file(draft: Draft, vm: PoolObject, reference: Mapping[str, str], kin
 
 
 def _check_state(image: Image) -> None:
+    """Refuse an image whose state allows no further VM to use it."""
     if image.state in (State.USED_PERS, State.LOCKED_USED_PERS):
         raise internal_error(
             f"Cannot acquire image {image.oid}, it is persistent and already in use",
@@ -115,6 +121,7 @@ def _check_state(image: Image) -> None:
 
 
 def _check_size(image: Image, size: int) -> None:
+    """Refuse a disk that is smaller than its image, or resizes a persistent image or CD-ROM."""
     if size != image.size and (image.persistent or image.type == Type.CDROM):
         kind = "persistent" if image.persistent else "CDROM"
         raise internal_error(
@@ -129,6 +136,7 @@ def _check_size(image: Image, size: int) -> None:
 
 
 def image_keys(image: Image) -> dict[str, str]:
+    """Return the items that a DISK gets from its image, such as SOURCE, TYPE and CLONE."""
     keys = {
         "IMAGE": image.name,
         "IMAGE_ID": str(image.oid),
@@ -155,6 +163,7 @@ def image_keys(image: Image) -> dict[str, str]:
 
 
 def _datastore_keys(datastore: Datastore) -> dict[str, str]:
+    """Return the items that a DISK gets from the datastore of its image."""
     copied = ("TM_MAD", "CLONE_TARGET", "LN_TARGET", "DISK_TYPE")
     return {
         "DATASTORE": datastore.name,
@@ -167,7 +176,10 @@ def _datastore_keys(datastore: Datastore) -> dict[str, str]:
 
 
 def release(draft: Draft, image_id: int, vm_id: int, *, damaged: bool = False) -> None:
-    """A VM no longer uses an image; ``damaged`` says that its disk was not copied back."""
+    """Record that a VM no longer uses an image, and update the image's state.
+
+    ``damaged`` says that the disk was not copied back, which puts a persistent image in ERROR.
+    """
     image = draft.edit(Image, image_id)
     image.vms.discard(vm_id)
     if image.state == State.USED_PERS and not image.vms:
@@ -183,8 +195,8 @@ def release(draft: Draft, image_id: int, vm_id: int, *, damaged: bool = False) -
 
 
 def location(call: Call, image: Image) -> Location:
-    """Where hosts find an image."""
+    """Return the location by which hosts find an image's file or volume."""
     datastore = call.view(Datastore, image.datastore_id)
     owner = f"{orders.name(Image.KIND.root, image.oid)}-{image.regtime}"
-    found = image.backend.locate_image(datastore, image.source, owner)
-    return image.backend.locate_persistent(found) if image.persistent else found
+    place = image.backend.locate_image(datastore, image.source, owner)
+    return image.backend.locate_persistent(place) if image.persistent else place

@@ -1,4 +1,7 @@
-"""The orders that create and delete the file of an image, and what their results change."""
+"""Orders hosts to create and delete the file of an image, and applies their results.
+
+An *order* is a stored action that the leader sends to a host. An image has at most one.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +28,7 @@ from oned.resources.images.model import RESOURCE, SAVE_AS, SOURCE_END, Image, St
 _FORCED = "forced"
 _DISCARDED = "discarded"
 _TIMEOUT_SECONDS = 3600
-"""For an order, with one more second for each megabyte, and a week at most."""
+"""An order's base timeout, to which ``_timeout_seconds`` adds time for the image's size."""
 _TIMEOUT_MAX_SECONDS = 7 * 24 * 3600
 _SAME_SOURCE = rows.loose(
     Image.KIND.table,
@@ -35,10 +38,12 @@ _SAME_SOURCE = rows.loose(
 
 
 def new_source(call: Call, datastore: Datastore, image: Image) -> str:
+    """Return the path or volume name for a new image."""
     return datastore.backend.name_image(call, datastore, image.oid)
 
 
 def _is_registered(call: Call, image: Image) -> bool:
+    """Return True if the image's SOURCE existed before, instead of being created for it."""
     datastore = call.view(Datastore, image.datastore_id)
     return not image.backend.owns_image(call, datastore, image.oid, image.source)
 
@@ -50,7 +55,7 @@ def _is_shared(call: Call, image: Image) -> bool:
 
 
 def for_backend(call: Call, image: Image, work: Work) -> Work:
-    """Redirect the work on an image's file to its volume, if it has one."""
+    """Return ``work``, or a copy that names the image's volume if the image is not a file."""
     if image.backend.has_image_files:
         return work
     volume = location(call, image)
@@ -62,7 +67,10 @@ def for_backend(call: Call, image: Image, work: Work) -> Work:
 def order(
     draft: Draft, image: Image, target: Target, work: Work, purpose: str = "", *, staged: str = ""
 ) -> None:
-    """Store an image's order. ``staged`` is an upload's file, to delete after the work."""
+    """Store an order for ``target`` to do ``work``, replacing the image's former order.
+
+    ``staged`` is an upload's file, which the host deletes after the work.
+    """
     seconds = _timeout_seconds(image, work)
     work = for_backend(draft.call, image, work)
     if work["action"] == "remove" and draft.call.has(Level.SHARED_FAULTS):
@@ -76,6 +84,10 @@ def order(
 
 
 def _timeout_seconds(image: Image, work: Work) -> int:
+    """Return an order's timeout: an hour plus a second for each MB, and at most a week.
+
+    A lower bandwidth limit gives more time. Uploads and adoptions always get the week.
+    """
     # Clients may be slow, and an idle one times out sooner. Adoptions wait for each other.
     if work["action"] in ("await-upload", "adopt-image"):
         return _TIMEOUT_MAX_SECONDS
@@ -93,29 +105,31 @@ def delete(draft: Draft, oid: int, *, force: bool = False) -> None:
         Failure: the caller may not, or the image is in use. The draft is unchanged then.
     """
     call = draft.call
-    found = call.load_authorized(Image, oid, Right.ADMIN if force else Right.MANAGE)
-    if found.is_backup:
-        backups.check_unused(call, found)
-        hold = backups.hold(call, found)
-        if found.read_only or (force and (hold or found.state == State.DELETE or not found.source)):
+    stored = call.load_authorized(Image, oid, Right.ADMIN if force else Right.MANAGE)
+    if stored.is_backup:
+        backups.check_unused(call, stored)
+        hold = backups.hold(call, stored)
+        if stored.read_only or (
+            force and (hold or stored.state == State.DELETE or not stored.source)
+        ):
             drop(draft, draft.edit(Image, oid))
-        elif found.state != State.DELETE:
+        elif stored.state != State.DELETE:
             if hold:
                 raise action_error(f"Cannot delete image. {hold}")
-            _check_unlocked(found, force=force)
+            _check_unlocked(stored, force=force)
             delete_backup(draft, draft.edit(Image, oid), force=force)
         return
-    _check_unused(found, force=force or uploads.waiting_order(call, found) is not None)
-    restore_guard.require_unused(call, found)
-    keeps_file = found.read_only or _is_registered(call, found) or _is_shared(call, found)
-    if keeps_file or (force and found.state == State.DELETE):
+    _check_unused(stored, force=force or uploads.waiting_order(call, stored) is not None)
+    restore_guard.require_unused(call, stored)
+    keeps_file = stored.read_only or _is_registered(call, stored) or _is_shared(call, stored)
+    if keeps_file or (force and stored.state == State.DELETE):
         drop(draft, draft.edit(Image, oid))
-    elif found.state != State.DELETE:
+    elif stored.state != State.DELETE:
         # Only the host that copies can cancel the copy.
         if copying := orders.load(call.reader, Image.KIND.root, oid):
             target = copying.target
         else:
-            target = datastores.required_target(call, call.load(Datastore, found.datastore_id))
+            target = datastores.required_target(call, call.load(Datastore, stored.datastore_id))
         image = draft.edit(Image, oid)
         image.state = State.DELETE
         work = Remove(action="remove", path=image.source)
@@ -127,13 +141,17 @@ def delete(draft: Draft, oid: int, *, force: bool = False) -> None:
 
 
 def delete_backup(draft: Draft, image: Image, *, force: bool = False) -> None:
-    """Order the deletion of a backup that nothing reads or writes."""
+    """Order the deletion of a backup's files, and put its image in state DELETE.
+
+    The caller must have checked that the backup is not in use.
+    """
     work = backups.deletion(draft.call, image, backups.chain(image))
     order(draft, image, backups.worker(draft.call, image), work, _FORCED if force else "")
     image.state = State.DELETE
 
 
 def _check_unused(image: Image, *, force: bool) -> None:
+    """Refuse to delete an image that is in use, or that is locked unless ``force`` is set."""
     if image.vms:
         raise action_error(f"Cannot delete image. There are {len(image.vms)} VMs using it.")
     if image.copies:
@@ -154,7 +172,10 @@ def _check_unlocked(image: Image, *, force: bool) -> None:
 
 
 def finish(draft: Draft, open_order: OpenOrder, result: Result) -> None:
-    """Apply the result of an image's open order."""
+    """Apply a host's result to an image: make it ready, delete it, or put it in ERROR.
+
+    Quotas are corrected to the real size. A finished upload gets its next order.
+    """
     image = draft.edit(Image, open_order.oid)
     now = draft.call.now
     is_done = result["outcome"] == "done"
@@ -183,7 +204,10 @@ def finish(draft: Draft, open_order: OpenOrder, result: Result) -> None:
 
 
 def _end_upload(draft: Draft, image: Image, row: OpenOrder, result: Result) -> None:
-    """Import the uploaded file, or discard it."""
+    """Order the import of an uploaded file.
+
+    If the upload failed or the disk does not fit, fails the image and orders the file's deletion.
+    """
     staged = uploads.staged(row)
     reason = result.get("message", "")
     if result["outcome"] == "done":
@@ -200,6 +224,7 @@ def _end_upload(draft: Draft, image: Image, row: OpenOrder, result: Result) -> N
 
 
 def _end_cloning(draft: Draft, image: Image) -> None:
+    """Unlink a clone from its original, if it has one, and update the original's state."""
     if image.cloning_id != NO_OID:
         original = draft.edit(Image, image.cloning_id)
         image.cloning_id = NO_OID
@@ -208,7 +233,7 @@ def _end_cloning(draft: Draft, image: Image) -> None:
 
 
 def drop(draft: Draft, image: Image) -> None:
-    """Delete an image from the tables only."""
+    """Delete an image and its order from the database, and refund quotas. No file is deleted."""
     listed = draft.edit(Datastore, image.datastore_id).images
     if image.oid not in listed:  # a template that is deleted may name an image twice
         return

@@ -24,19 +24,20 @@ class Increment(NamedTuple):
 
 
 def _write(chain: tuple[Increment, ...]) -> str:
+    """Render a chain of increments as ``BACKUP_INCREMENTS`` XML."""
     records = [
         xml.record(
             "INCREMENT",
             {
-                "DATE": each.date,
-                "ID": each.id,
-                "PARENT_ID": chain[at - 1].id if at else -1,
-                "SIZE": each.size,
-                "SOURCE": each.source,
-                "TYPE": "INCREMENT" if at else "FULL",
+                "DATE": increment.date,
+                "ID": increment.id,
+                "PARENT_ID": chain[index - 1].id if index else -1,
+                "SIZE": increment.size,
+                "SOURCE": increment.source,
+                "TYPE": "INCREMENT" if index else "FULL",
             },
         )
-        for at, each in enumerate(chain)
+        for index, increment in enumerate(chain)
     ]
     if not records:
         return "<BACKUP_INCREMENTS/>"
@@ -44,10 +45,11 @@ def _write(chain: tuple[Increment, ...]) -> str:
 
 
 def _read(body: Body) -> tuple[Increment, ...]:
+    """Parse the increments in an image's body, sorted by ID."""
     return tuple(
         sorted(
-            Increment(int(it["ID"]), it["SOURCE"], int(it["SIZE"]), int(it["DATE"]))
-            for it in body.nested("BACKUP_INCREMENTS")
+            Increment(int(item["ID"]), item["SOURCE"], int(item["SIZE"]), int(item["DATE"]))
+            for item in body.nested("BACKUP_INCREMENTS")
         )
     )
 

@@ -1,4 +1,4 @@
-"""``one.image.*``."""
+"""The API methods of images, ``one.image.*``."""
 
 from __future__ import annotations
 
@@ -54,29 +54,36 @@ def register(registry: Registry) -> None:
 
 @RENAMED.of(Datastore)
 def _rename_in_images(draft: Draft, datastore: Datastore) -> Steps[None]:
+    """Copy a renamed datastore's name into all its images."""
+
     def rename(image: Image) -> None:
+        """Store the datastore's new name in one image."""
         draft.update(image).datastore = datastore.name
 
     return footprint.change_all(draft.call, Image, datastore.images, rename)
 
 
 def _allocate(call: Call, given: TemplateArgument, datastore_id: int, unchecked: bool) -> int:
+    """Create an image, and return its ID. With ``unchecked``, admins skip the capacity check."""
     with Draft(call) as draft:
         return creation.allocate(draft, given.accept(), datastore_id, check_space=not unchecked).oid
 
 
 def _clone(call: Call, oid: int, name: str, datastore_id: int) -> int:
+    """Start cloning image ``oid``, and return the new image's ID."""
     with Draft(call) as draft:
         return creation.clone(draft, oid, name, datastore_id).oid
 
 
 def _delete(call: Call, oid: int, force: bool) -> int:
+    """Start deleting an image and its file, and return ``oid``. See ``files.delete``."""
     with Draft(call) as draft:
         files.delete(draft, oid, force=force)
     return oid
 
 
 def _enable(call: Call, oid: int, enable: bool) -> int:
+    """Enable or disable an unused image, and return ``oid``. Enabling clears an error."""
     image = call.load_authorized(Image, oid, Right.MANAGE)
     refused = f"Could not {'enable' if enable else 'disable'} image"
     if image.is_backup:
@@ -94,6 +101,7 @@ def _enable(call: Call, oid: int, enable: bool) -> int:
 
 
 def _persistent(call: Call, oid: int, persistent: bool) -> int:
+    """Make an unused image persistent or non-persistent, and return ``oid``."""
     image = call.load_authorized(Image, oid, Right.MANAGE)
     refused = f"Could not make image {'persistent' if persistent else 'non-persistent'}"
     if image.is_backup:
@@ -119,6 +127,7 @@ def _persistent(call: Call, oid: int, persistent: bool) -> int:
 
 
 def _change_type(call: Call, oid: int, name: str) -> int:
+    """Change an image's type within the disk types or the file types, and return ``oid``."""
     image = call.load_authorized(Image, oid, Right.MANAGE)
     was_file = image.is_file
     former = image.type

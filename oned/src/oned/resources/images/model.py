@@ -41,7 +41,10 @@ from oned.template import Template, types
 V = TypeVar("V")
 
 ATTRIBUTES_MAX = 128
-"""Of its template. Creating a VM reads all its images, and nobody else is answered meanwhile."""
+"""The most attributes in an image's template.
+
+Creating a VM parses all its images, which blocks other calls.
+"""
 
 BACKUP_DISKS = "BACKUP_DISKS"
 _OF_BACKUPS = ("BACKUP_JOB_ID", "BACKUP_SELECTED_DISKS", BACKUP_DISKS)
@@ -148,9 +151,11 @@ class Image(PoolObject):
     backup_disk_ids: set[int] = field(default_factory=set)
 
     def __post_init__(self) -> None:
+        """Remove URL secrets from the template's PATH."""
         self.clean_template()
 
     def body(self) -> str:
+        """Update ``cloning_ops``, and return the image's XML."""
         self.cloning_ops = self.copies
         return PoolObject.body(self)
 
@@ -171,11 +176,12 @@ class Image(PoolObject):
                 self.template.add("PATH", safe)
 
     def hide_url_secrets(self) -> None:
+        """Remove the credentials, query and fragment from the URL in ``path``."""
         self.path = urls.without_secrets(self.path)
 
     @property
     def is_locked(self) -> bool:
-        """Whether its file is still being created."""
+        """Whether the image is in a LOCKED state: its file is being created or changed."""
         return self.state in (State.LOCKED, State.LOCKED_USED, State.LOCKED_USED_PERS)
 
     @property
@@ -193,6 +199,7 @@ class Image(PoolObject):
 
     @property
     def may_persist(self) -> bool:
+        """Whether the image's type (OS or DATABLOCK) is writable, so that it can keep changes."""
         return self.type in (Type.OS, Type.DATABLOCK)
 
     @property
@@ -204,12 +211,16 @@ class Image(PoolObject):
         return State(self.state).name
 
     def usage(self) -> Usage:
+        """Return the image's usage of datastore quotas: one image, and its size with snapshots."""
         key = str(self.datastore_id)
         size_mb = self.size + self.snapshots.total_mb
         return {("DATASTORE", key, "IMAGES"): 1, ("DATASTORE", key, "SIZE"): size_mb}
 
     def update_state(self) -> None:
-        """Call this when its VMs or its clones have changed."""
+        """Recompute ``state`` from the image's VMs and clones. Call it when those change.
+
+        Backups, and images in DISABLED, ERROR or DELETE, keep their state.
+        """
         if self.is_backup or self.state in (State.DISABLED, State.ERROR, State.DELETE):
             return
         if self.is_locked:
@@ -223,17 +234,19 @@ class Image(PoolObject):
             self.state = State.USED
 
     def make_ready(self) -> None:
+        """Clear the LOCKED, DISABLED or ERROR state and its message: become READY, or in use."""
         self.state = State.READY
         self.template.remove("ERROR")
         self.update_state()
 
     def fail(self, message: str, now: int) -> None:
+        """Put the image in state ERROR, with the dated message in its template."""
         self.template.set("ERROR", dated(message, now))
         self.state = State.ERROR
 
 
 def parse_type(name: str) -> Type:
-    """The type with this name, or a ``Failure``."""
+    """Return the image type with this name. Refuse unknown types, and BACKUP."""
     name = types.bare(name)
     names = [each.name for each in Type if each != Type.BACKUP]
     if name.upper() in names:
@@ -250,12 +263,17 @@ def parse_type(name: str) -> Type:
 
 
 def check_count(template: Template, stored: int = 0) -> None:
+    """Refuse a template with more attributes than both ``ATTRIBUTES_MAX`` and ``stored``."""
     if template.count() > max(ATTRIBUTES_MAX, stored):
         raise internal_error(f"An image has {ATTRIBUTES_MAX} attributes at most")
 
 
 def _updated(call: Call, image: Image, former: Template) -> None:
-    """Warn of values that look like a change of the image, which an update cannot make."""
+    """Validate an image's updated template, and restore the fixed attributes of a backup.
+
+    An update cannot change PERSISTENT, TYPE, SIZE or FORMAT. An attempt adds a warning, except that
+    PERSISTENT=YES is refused.
+    """
     check_count(image.template, former.count())
     for name in _OF_BACKUPS if image.is_backup else ():
         image.template.remove(name)
@@ -264,6 +282,7 @@ def _updated(call: Call, image: Image, former: Template) -> None:
     attributes.check_level(call, image.template, former)
 
     def differs(name: str, kind: types.Type[V], present: V) -> bool:
+        """Return True if the update has set ``name`` to a valid value other than ``present``."""
         text = image.template.get(name)
         return text != former.get(name) and kind.read(text, present) != present
 
@@ -293,7 +312,7 @@ _STATE = BodyFields(Image.KIND, "STATE")
 
 
 def _shown_backup(call: Call, oid: int, body: str) -> str:
-    """Show a backup as LOCKED until a restored zone knows that its files still exist."""
+    """Return a backup's XML, as LOCKED if a restored zone has not verified its files yet."""
     source, state, datastore = _BACKUP.read(body)
     is_ready = state == State.READY and source != DUMMY_SOURCE
     if is_ready and unverified.is_unsurveyed(call.reader, datastore=datastore, image=oid):
@@ -302,7 +321,11 @@ def _shown_backup(call: Call, oid: int, body: str) -> str:
 
 
 def _shown(call: Call, oid: int, body: str) -> str:
-    """The owner gets the URL back whole: Terraform replaces an image whose PATH differs."""
+    """Return an image's XML for the caller, without the secrets in its URL unless they own it.
+
+    The owner needs the full URL, because Terraform replaces an image whose PATH differs. Backups go
+    through ``_shown_backup``.
+    """
     if _TYPE.read(body)[0] == Type.BACKUP:
         return _shown_backup(call, oid, body)
     if not any(map(body.__contains__, "@?#;")) or _PATH.read(body)[0][:1] in ("", "/"):

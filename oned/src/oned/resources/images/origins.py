@@ -13,19 +13,21 @@ from oned.resources.images.model import Image
 
 
 def origin(call: Call, datastore: Datastore, image: Image) -> Origin:
+    """Return a new image's PATH for its host, with the allowed directories and addresses."""
     addresses = ADDRESSES.read(datastore.template.get("SAFE_ADDRESSES"), ())
-    found = Origin(
+    source = Origin(
         path=image.path,
         safe_dirs=directories(datastore.template.get("SAFE_DIRS")),
         restricted_dirs=directories(datastore.template.get("RESTRICTED_DIRS")),
         safe_addresses=[*addresses, *(LOOPBACK if call.caller.is_admin else ())],
     )
     if reading := _reading(datastore, image):
-        found["reading"] = reading
-    return found
+        source["reading"] = reading
+    return source
 
 
 def _reading(datastore: Datastore, image: Image) -> Reading:
+    """Return the options for reading an image's PATH: checksums, unpacking and rate limit."""
     reading = Reading()
     template = image.template
     if not image.path:

@@ -24,6 +24,7 @@ def register(registry: Registry) -> None:
 
 
 def _orders(call: Call, oid: int) -> str:
+    """Return the image's pending host action and its progress as XML; no entry if it has none."""
     call.load_authorized(Image, oid, Right.USE, lock=False)
     row = orders.load(call.reader, Image.KIND.root, oid)
     if row is None:

@@ -1,4 +1,7 @@
-"""Keeps a restored zone from changing an image that a VM on a silent host may use."""
+"""Keeps a restored zone from changing an image that an unknown VM may use.
+
+The restored database lacks the VMs that were created later, until their hosts have reported.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +12,7 @@ from oned.resources.images.model import Image
 
 
 def require_unused(call: Call, image: Image) -> None:
-    """Raise ``Failure`` while a host that could write to the image, or read from it, is awaited."""
+    """Raise ``Failure`` if a host that could be using the image has not reported yet."""
     opened = comparison.OPEN.get(call.reader)
     is_needed = image.persistent or image.backend.shares_volumes
     if opened and is_needed and image.oid <= opened.last_image:

@@ -13,7 +13,7 @@ NONE = -1
 
 
 class Snapshot(NamedTuple):
-    """``size`` is the disk's size in MB at that time."""
+    """A snapshot. ``size`` is the disk's size in MB when it was taken."""
 
     id: int
     parent: int
@@ -44,26 +44,30 @@ class Tree:
         return sum(each.size for each in self.snapshots)
 
     def get(self, number: int) -> Snapshot:
+        """Return the snapshot with this ID, or raise ``ValueError``."""
         return self.snapshots[self.ids.index(number)]
 
     def add(self, name: str, size_mb: int, now: int) -> Tree:
+        """Return a tree with a new child of the active snapshot. The child is not activated."""
         new = Snapshot(self.next_id, self.active, now, size_mb, name)
         return Tree((*self.snapshots, new), self.active, self.next_id + 1)
 
     def activate(self, number: int) -> Tree:
+        """Return a tree in which snapshot ``number`` is the active one."""
         return replace(self, active=number)
 
     def rename(self, number: int, name: str) -> Tree:
+        """Return a tree in which snapshot ``number`` has a new name."""
         renamed = (it._replace(name=name) if it.id == number else it for it in self.snapshots)
         return replace(self, snapshots=tuple(renamed))
 
     def remove(self, number: int) -> Tree:
-        """The snapshot's parent takes over its children."""
+        """Return a tree without this snapshot. Its parent takes its children and active role."""
         parent = self.get(number).parent
         kept = (
-            it._replace(parent=parent) if it.parent == number else it
-            for it in self.snapshots
-            if it.id != number
+            snapshot._replace(parent=parent) if snapshot.parent == number else snapshot
+            for snapshot in self.snapshots
+            if snapshot.id != number
         )
         return Tree(tuple(kept), parent if self.active == number else self.active, self.next_id)
 
@@ -78,26 +82,31 @@ class Tree:
     def _snapshot_xml(self, snapshot: Snapshot) -> str:
         fields = snapshot._asdict() | {
             "active": "YES" if snapshot.id == self.active else "",
-            "children": ",".join(str(it.id) for it in self.snapshots if it.parent == snapshot.id),
+            "children": ",".join(
+                str(child.id) for child in self.snapshots if child.parent == snapshot.id
+            ),
         }
-        return xml.record("SNAPSHOT", {key: it for key, it in sorted(fields.items()) if it != ""})
+        return xml.record(
+            "SNAPSHOT", {key: value for key, value in sorted(fields.items()) if value != ""}
+        )
 
 
 EMPTY = Tree()
 
 
 def _read(body: Body) -> dict[int, Tree]:
+    """Parse a body's SNAPSHOTS elements into trees by disk ID. An image's has the key -1."""
     trees = {}
     for element in body.elements("SNAPSHOTS"):
         snapshots = tuple(
             Snapshot(
-                id=int(it.findtext("ID", "")),
-                parent=int(it.findtext("PARENT", "")),
-                date=int(it.findtext("DATE", "")),
-                size=int(it.findtext("SIZE", "")),
-                name=it.findtext("NAME", ""),
+                id=int(node.findtext("ID", "")),
+                parent=int(node.findtext("PARENT", "")),
+                date=int(node.findtext("DATE", "")),
+                size=int(node.findtext("SIZE", "")),
+                name=node.findtext("NAME", ""),
             )
-            for it in element.iterchildren("SNAPSHOT")
+            for node in element.iterchildren("SNAPSHOT")
         )
         active = int(element.findtext("SNAPSHOT[ACTIVE]/ID") or NONE)
         next_id = int(element.findtext("NEXT_SNAPSHOT") or 0)
@@ -106,6 +115,7 @@ def _read(body: Body) -> dict[int, Tree]:
 
 
 def _write(trees: dict[int, Tree]) -> str:
+    """Render one SNAPSHOTS element for each disk, ordered by disk ID."""
     return "".join([trees[disk_id].to_xml(disk_id) for disk_id in sorted(trees)])
 
 

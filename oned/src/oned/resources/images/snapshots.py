@@ -1,4 +1,7 @@
-"""``one.image.snapshotdelete``, ``-revert`` and ``-flatten``, for an image that no VM uses."""
+"""Deletes, reverts to or flattens the snapshots of an image that no VM uses.
+
+Each ``one.image.snapshot*`` method locks the image, and stores an *order* for a storage host.
+"""
 
 from __future__ import annotations
 
@@ -44,15 +47,21 @@ def register(registry: Registry) -> None:
 
 @contextmanager
 def recounted(draft: Draft, oid: int, *, check: bool = False) -> Iterator[Image]:
-    """Edit an image, and charge or refund its owner for the difference in size."""
+    """Yield an image to edit, then charge or refund its owner for the change in size.
+
+    Only with ``check`` is an exceeded quota refused.
+    """
     image = draft.edit(Image, oid)
     before = image.usage()
     yield image
-    difference = {key: it - before[key] for key, it in image.usage().items() if it != before[key]}
+    difference = {
+        key: amount - before[key] for key, amount in image.usage().items() if amount != before[key]
+    }
     usage.charge(draft, image.uid, image.gid, difference, check=check)
 
 
 def _begin(purpose: str, call: Call, oid: int, snapshot_id: int) -> int:
+    """Lock a READY image, order the snapshot operation ``purpose``, and return ``oid``."""
     image = call.load_authorized(Image, oid, Right.MANAGE)
     if image.state != State.READY:
         verb = "revert to" if purpose == _REVERT else purpose
@@ -71,7 +80,11 @@ def _begin(purpose: str, call: Call, oid: int, snapshot_id: int) -> int:
 
 
 def finish(draft: Draft, sent: OpenOrder, result: Result) -> None:
-    """Apply the result of an order with one of the ``PURPOSES``."""
+    """Apply a host's result to the image's snapshots, size and quotas, and unlock the image.
+
+    A failure is noted in ERROR. After the revert of a flatten, the image stays locked, and the
+    deletion of all snapshots is ordered.
+    """
     is_done = result["outcome"] == "done"
     with recounted(draft, sent.oid) as image:
         tree = image.snapshots
@@ -79,9 +92,9 @@ def finish(draft: Draft, sent: OpenOrder, result: Result) -> None:
         image.size = result.get("size_mb", image.size)
         if sent.purpose in (_DELETE, _PURGE):
             left = [] if is_done else result.get("details", {}).get("snapshots", tree.ids)
-            for each in sent.order["work"]["snapshots"]:
-                if each not in left:
-                    image.snapshots = image.snapshots.remove(each)
+            for snapshot_id in sent.order["work"]["snapshots"]:
+                if snapshot_id not in left:
+                    image.snapshots = image.snapshots.remove(snapshot_id)
         elif is_done:
             image.snapshots = tree.activate(number)
             image.size = tree.get(number).size
@@ -97,6 +110,7 @@ def finish(draft: Draft, sent: OpenOrder, result: Result) -> None:
 
 
 def _order(draft: Draft, image: Image, target: Target, purpose: str, numbers: list[int]) -> None:
+    """Store the order that deletes the snapshots ``numbers``, or reverts to one, by ``purpose``."""
     work = ChangeImage(
         action="delete-image-snapshots" if purpose in (_DELETE, _PURGE) else "revert-image",
         image=disks.location(draft.call, image),

@@ -28,10 +28,12 @@ UNCHECKED = "no capacity check"
 
 
 def require_level(call: Call) -> None:
+    """Refuse uploads until all servers of the zone support them."""
     call.require(Level.OPERATIONS, "Uploading an image")
 
 
 def wait(call: Call, datastore: Datastore, oid: int, length: int, reading: Reading) -> AwaitUpload:
+    """Build the host action that waits for ``length`` uploaded bytes in a new staging file."""
     return AwaitUpload(
         action="await-upload",
         staged=f"{datastore.base_path}/upload-{oid}-{call.fresh[:16]}",
@@ -42,16 +44,18 @@ def wait(call: Call, datastore: Datastore, oid: int, length: int, reading: Readi
 
 
 def is_waiting(row: OpenOrder | None) -> bool:
+    """Return True if ``row`` is an order that waits for an upload's data."""
     return row is not None and row.order["work"]["action"] == "await-upload"
 
 
 def waiting_order(call: Call, image: Image) -> OpenOrder | None:
+    """Return the image's order if it waits for an upload's data, else None."""
     row = orders.load(call.reader, Image.KIND.root, image.oid) if image.is_locked else None
     return row if is_waiting(row) else None
 
 
 def authorize(call: Call, oid: int) -> OpenOrder | None:
-    """Return the order that waits for an image's data, if the caller may send that."""
+    """Require MANAGE on an image, and return the order that waits for its data, or None."""
     return waiting_order(call, call.load_authorized(Image, oid, Right.MANAGE))
 
 
@@ -82,6 +86,7 @@ def admit(draft: Draft, image: Image, row: OpenOrder, size_mb: int) -> Import:
 
 
 def resize(draft: Draft, image: Image, size_mb: int) -> None:
+    """Set an image's size, and charge or refund the difference. Refuse an exceeded quota."""
     growth: usage.Usage = {("DATASTORE", str(image.datastore_id), "SIZE"): size_mb - image.size}
     usage.charge(draft, image.uid, image.gid, growth)
     image.size = size_mb

@@ -9,10 +9,10 @@ _URL = re.compile(r"(\W{0,8}[A-Za-z0-9+]{1,16}://)([^/?#]*)(.*)", re.DOTALL)
 
 def without_secrets(path: str) -> str:
     """Drop user, password, query and fragment. A file's path is returned as it is."""
-    found = _URL.fullmatch(path)
-    if not found:
+    match = _URL.fullmatch(path)
+    if not match:
         return path
-    scheme, authority, rest = found.groups()
+    scheme, authority, rest = match.groups()
     if ":" in authority and "@" in rest:
         # The password may have an unescaped "/", "?" or "#", so no part is known to be safe.
         return f"{scheme}***"

@@ -1,4 +1,8 @@
-"""The VM template in an app, which an export stores with the exporting user's rights."""
+"""Checks the templates that are embedded in a marketplace app for privileged values.
+
+An export stores them with the exporting user's rights, who may be an administrator. So ordinary
+users must not put values there that only administrators may set.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +19,10 @@ from oned.template import Template, Value
 
 
 def vm_template(app: App) -> Template:
-    """With the disks that name other apps. A text that no export could read counts as empty."""
+    """Return an app's VM template, including the disks that refer to other apps.
+
+    A text that cannot be decoded counts as empty.
+    """
     if app.type != AppType.VMTEMPLATE:
         return _decoded(app.template.get("VMTEMPLATE64"))
     template = _decoded(app.apptemplate64)
@@ -25,22 +32,25 @@ def vm_template(app: App) -> Template:
 
 
 def _decoded(text: str) -> Template:
+    """Parse a template in base64. Return an empty one if it is invalid."""
     with suppress(ValueError, TemplateError):
         return Template.parse(b64decode(text).decode(errors="replace"))
     return Template()
 
 
 def privileged(call: Call, template: Template) -> Values:
-    """All values of a VM template that a user could not put into effect."""
+    """Return the (path, value) pairs of a VM template that only administrators may set."""
     return authorship.of_vm_template(call, template) | _restricted(call, "VM", template)
 
 
 def _restricted(call: Call, prefix: str, template: Template) -> Values:
+    """Return a template's (path, value) pairs that are restricted for ``prefix``, VM or IMAGE."""
     paths = restrictions.paths(call, prefix)
     return {(path, value) for path in paths for value in restrictions.values(template, path)}
 
 
 def _find(call: Call, app: App) -> Values:
+    """Return the privileged values in an app's embedded VM and image templates."""
     image = _decoded(app.apptemplate64) if app.type == AppType.IMAGE else Template()
     return privileged(call, vm_template(app)) | _restricted(call, "IMAGE", image)
 
@@ -49,9 +59,10 @@ AUTHORSHIP: Authorship[App] = Authorship(_find)
 
 
 def check_author(call: Call, app: App, source: Template) -> None:
-    """Refuse a user's privileged values, unless the text that they are copied from has them.
+    """Refuse a non-administrator's app with privileged values that ``source`` lacks.
 
-    OpenNebula's clients do not say which app they export, so that would be too late.
+    ``source`` is the template that they were copied from. The check cannot wait for the export,
+    because OpenNebula's clients do not say which app they export.
     """
     if call.caller.is_admin:
         return
@@ -65,16 +76,19 @@ def check_author(call: Call, app: App, source: Template) -> None:
 
 
 def check_update(call: Call, app: App, _old: Template) -> None:
+    """Refuse a non-administrator's update that adds privileged values to an app."""
     former = call.load(App, app.oid)
     if _texts(app) != _texts(former):
         check_author(call, app, vm_template(former))
 
 
 def _texts(app: App) -> list[list[Value]]:
+    """Return the raw values of the attributes that hold an app's embedded templates and disks."""
     return [app.template.values(name) for name in ("APPTEMPLATE64", "VMTEMPLATE64", "DISK")]
 
 
 def _refusal(call: Call, path: str) -> Failure:
+    """Return the authorization failure for the restricted attribute ``path``."""
     return unauthorized(
         call.caller.uid, f"The app's template includes a restricted attribute {path}"
     )

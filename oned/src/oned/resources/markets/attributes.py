@@ -35,6 +35,7 @@ class _Site(types.Type[str]):
     )
 
     def parse(self, text: str) -> str:
+        """Validate an HTTP(S) URL without credentials or query, and return it."""
         url = self._FORM.parse(text)
         try:
             parts = urlsplit(url)
@@ -48,6 +49,7 @@ class _Site(types.Type[str]):
 
 class _Base64(types.Type[str]):
     def parse(self, text: str) -> str:
+        """Return ``text`` unchanged if it is valid base64, or raise ``BadValue``."""
         try:
             base64.b64decode("".join(types.bare(text).split()), validate=True)
         except (binascii.Error, ValueError):
@@ -79,6 +81,7 @@ APP = Schema({"APPTEMPLATE64": _Base64(), "VMTEMPLATE64": _Base64(), "SHA256": S
 
 
 def check_required(driver: str, template: Template) -> None:
+    """Refuse an unsupported driver, or a template that lacks one of its required attributes."""
     if driver not in DRIVERS:
         raise not_supported(f"MARKET_MAD {driver[:64]}")
     for name in _REQUIRED[driver]:
@@ -99,13 +102,16 @@ def site(market: Marketplace) -> str:
 
 
 def bucket(template: Template, name: str = "") -> Bucket:
-    """The bucket of an ``s3`` marketplace, or another one there. The keys stay as they are."""
+    """Return how to reach an ``s3`` marketplace's bucket, or bucket ``name`` on its server.
+
+    The access keys are copied from the template, without decrypting them.
+    """
     name = name or template.get("BUCKET")
     region = template.get("REGION")
-    given = template.get("ENDPOINT").rstrip("/")
-    scheme, _, address = (given or f"https://s3.{region}.amazonaws.com").partition("://")
+    endpoint = template.get("ENDPOINT").rstrip("/")
+    scheme, _, address = (endpoint or f"https://s3.{region}.amazonaws.com").partition("://")
     # Other servers seldom have a DNS name for each bucket. Amazon's certificate covers no dots.
-    is_path = types.BOOLEAN.read(template.get("FORCE_PATH_STYLE"), bool(given) or "." in name)
+    is_path = types.BOOLEAN.read(template.get("FORCE_PATH_STYLE"), bool(endpoint) or "." in name)
     return Bucket(
         url=f"{scheme}://{address}/{name}" if is_path else f"{scheme}://{name}.{address}",
         region=region,

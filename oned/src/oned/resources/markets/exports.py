@@ -1,4 +1,4 @@
-"""Where the file of an image with FROM_APP comes from."""
+"""Exports a marketplace app: finds the file for a new image whose template has FROM_APP."""
 
 from __future__ import annotations
 
@@ -23,14 +23,14 @@ _OBJECT = re.compile(r"s3://(\w[\w.-]*)/(.+)", re.ASCII)
 
 
 def file_name(call: Call, app: App, prefix: str) -> str:
-    """The name of a new app's file. Nobody can guess it, and no restored zone repeats it."""
+    """Return a random name for a new app's file, which cannot be guessed or repeated."""
     return f"{prefix}-{app.oid}-{call.fresh[:32]}"
 
 
 def object_of(app: App) -> tuple[str, str] | None:
-    """The bucket and the key in an app's SOURCE, if it has them."""
-    found = _OBJECT.fullmatch(app.source)
-    return (found[1], found[2]) if found else None
+    """Return the S3 bucket and object key in an app's SOURCE, or None if it is no S3 URL."""
+    match = _OBJECT.fullmatch(app.source)
+    return (match[1], match[2]) if match else None
 
 
 class Export(NamedTuple):
@@ -43,7 +43,10 @@ class Export(NamedTuple):
     key: str = ""
 
     def complete(self, origin: Origin) -> None:
-        """Add the checksums. Without unpacking, no content of a raw disk can be misread."""
+        """Add the app's checksums to ``origin``, and disable unpacking for a known raw disk.
+
+        So a raw disk's content cannot be mistaken for an archive.
+        """
         reading = origin.setdefault("reading", Reading())
         sha256 = attributes.SHA256.read(self.app.template.get("SHA256"), "")
         for name, digest in (("md5", self.app.md5.lower()), ("sha256", sha256)):
@@ -53,18 +56,25 @@ class Export(NamedTuple):
             reading["verbatim"] = True
 
     def readable(self, call: Call, origin: Origin) -> Origin:
-        """The origin for a query, which is never stored."""
+        """Return ``origin``, with a signed URL if the app is in S3. Never store the result."""
         if self.bucket is None:
             return origin
         return {**origin, "path": keys.signed_url(call, self.bucket, self.key)}
 
     def place(self) -> dict[str, object]:
-        """The keys that the order needs besides its origin: see ``keys.for_host``."""
+        """Return the S3 bucket and key to add to the import's order, or {}.
+
+        See ``keys.for_host``.
+        """
         return {"bucket": self.bucket, "key": self.key} if self.bucket else {}
 
 
 def begin(draft: Draft, template: Template) -> Export | None:
-    """Complete an image's template from the app that its FROM_APP names, if it has one."""
+    """Fill in an image's template from the app in its FROM_APP, and return the ``Export``.
+
+    Returns None without FROM_APP. Refuses an app that is not a ready image which the caller may
+    use.
+    """
     call = draft.call
     oid = checks.optional(template, FROM_APP, APP_ID, None)
     if oid is None:
@@ -87,8 +97,8 @@ def begin(draft: Draft, template: Template) -> Export | None:
     template.set("FROM_APP_NAME", app.name)
     template.set("FROM_APP_MD5", app.md5)
     is_exact = market.is_writable and bool(re.search(rf"-{oid}-[0-9a-f]{{32}}$", app.source))
-    if market.market_mad == S3 and (found := object_of(app)):
-        return Export(app, is_exact, keys.sealed(draft, market, found[0]), found[1])
+    if market.market_mad == S3 and (s3_object := object_of(app)):
+        return Export(app, is_exact, keys.sealed(draft, market, s3_object[0]), s3_object[1])
     if not app.source.startswith(("http://", "https://")):
         raise action_error(f"The SOURCE of app {oid} is no HTTP URL, so it cannot be exported")
     return Export(app, is_exact)

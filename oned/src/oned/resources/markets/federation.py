@@ -1,4 +1,4 @@
-"""Marketplaces in a federation: all zones see them, and one works on each."""
+"""Marketplaces in a federation: all zones see them, and one zone serves each."""
 
 from __future__ import annotations
 
@@ -23,6 +23,7 @@ _METHODS = {
 
 
 def register(registry: Registry) -> None:
+    """Register OpenNebula's methods for marketplace calls between zones, which always refuse."""
     for name, parameters in _METHODS.items():
         registry.read(
             f"one.{name}",
@@ -34,13 +35,17 @@ def register(registry: Registry) -> None:
 
 
 def _refuse(call: Call, *_parameters: object) -> int:
+    """Always raise: the zones of a federation call each other on a separate port."""
     raise action_error(
         f"{call.method} is for calls between the zones of a federation, which use their own port"
     )
 
 
 def is_served(own: Membership, market: Marketplace) -> bool:
-    """Whether this zone does a marketplace's work. The master lists those without files."""
+    """Return True if this zone is responsible for a marketplace.
+
+    In a federation, a writable one is served by its own zone, and any other by the master.
+    """
     if own.epoch is None:
         return True
     return market.zone_id == own.zone_id if market.is_writable else not own.is_slave
@@ -52,6 +57,7 @@ def callers_zone(call: Call) -> int:
 
 
 def require_own(call: Call, market: Marketplace) -> None:
+    """Refuse a marketplace that belongs to another federated zone than the client has called."""
     if call.membership.epoch and market.zone_id != callers_zone(call):
         raise action_error(
             f"Marketplace {market.oid} belongs to zone {market.zone_id}, and takes new apps only"
@@ -60,7 +66,10 @@ def require_own(call: Call, market: Marketplace) -> None:
 
 
 def adopt_orders(draft: Draft) -> None:
-    """Give the open orders of apps their jobs, in a zone that begins a federation."""
+    """Create a federation job and a progress row for each app with a pending host order.
+
+    This is for a zone that starts a federation, where such work is tracked by jobs.
+    """
     call = draft.call
     for (body,) in call.reader.rows(*_ORDERS(f"{App.KIND.root.lower()}-%")):
         row = orders.OpenOrder.parse(str(body))

@@ -1,4 +1,4 @@
-"""The keys of a bucket: encrypted in the database and in the log, and hidden from tenants."""
+"""The access keys of S3 marketplaces: stored only encrypted, and hidden from tenants."""
 
 from __future__ import annotations
 
@@ -20,7 +20,11 @@ _STORED_KEYS = BodyPath(Marketplace.KIND, f"TEMPLATE/{'|'.join(KEYS)}")
 
 
 def shown(call: Call, _oid: int, body: str) -> str:
-    """Only ``one.market.info`` by oneadmin's group has the keys: Terraform compares them."""
+    """Return a marketplace's XML without its access keys.
+
+    Only ``one.market.info`` by group oneadmin gets them, decrypted, because Terraform compares
+    them.
+    """
     if not _STORED_KEYS.first(body):
         return body
     if call.caller.is_admin and call.method == "one.market.info":
@@ -32,21 +36,24 @@ def shown(call: Call, _oid: int, body: str) -> str:
 
 
 def keep_hidden(call: Call, new: Template, old: Template) -> None:
-    """Put back the keys that the caller could not see when it wrote a whole new template."""
+    """Copy the keys that ``new`` lacks from ``old``, unless the caller is an administrator.
+
+    Other callers cannot see the keys, and would lose them by replacing the template.
+    """
     for name in () if call.caller.is_admin else KEYS:
         if name not in new and old.get(name):
             new.set(name, old.get(name))
 
 
 def sealed(draft: Draft, market: Marketplace, name: str = "") -> Bucket:
-    """A bucket for an order, which is stored in the log."""
+    """Return the marketplace's bucket (or bucket ``name``) with encrypted keys, safe to store."""
     template = market.template.copy()
     sealing.seal(draft, Marketplace.KIND, template, old=Template())
     return attributes.bucket(template, name)
 
 
 def opened(call: Call, bucket: Bucket) -> Bucket:
-    """The bucket with its keys in clear text.
+    """Return a copy of the bucket with its keys decrypted.
 
     Raises:
         Failure: this server does not have the zone's key.
@@ -59,12 +66,16 @@ def opened(call: Call, bucket: Bucket) -> Bucket:
 
 
 def signed_url(call: Call, bucket: Bucket, key: str) -> str:
+    """Return a presigned URL that downloads the object ``key``, valid for a week."""
     now = call.now + call.clock_offsets().shown
     return s3.signed_url(opened(call, bucket), "GET", key, now=now, seconds=_URL_SECONDS)
 
 
 def for_host(call: Call, work: Work) -> Work:
-    """The work of an order with a ``bucket``, as it is sent. An import only gets a signed URL."""
+    """Return a stored action with a ``bucket`` as it is sent to a host, with decrypted keys.
+
+    An import gets only a presigned URL, and no keys.
+    """
     if work["action"] != "import":
         return {**work, "bucket": opened(call, work["bucket"])}
     origin = {**work["origin"], "path": signed_url(call, work["bucket"], work["key"])}

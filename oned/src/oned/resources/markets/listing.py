@@ -46,10 +46,10 @@ class Listing(NamedTuple):
 
 
 def parse(content: bytes, site: str) -> Listing:
-    """Read the answer to ``GET /appliance``.
+    """Parse a site's answer to ``GET /appliance`` into apps, skipping invalid entries.
 
     Raises:
-        BadListing: it is no such list.
+        BadListing: the answer is no list of appliances, or has too many.
     """
     try:
         entries = json.loads(content)["appliances"]
@@ -59,18 +59,19 @@ def parse(content: bytes, site: str) -> Listing:
         raise BadListing("the answer is no JSON with a list of appliances. Check ENDPOINT")
     if len(entries) > APPS_MAX:
         raise BadListing(f"it lists {len(entries)} appliances, and {APPS_MAX} are allowed")
-    found = Listing({}, [])
+    listing = Listing({}, [])
     for number, entry in enumerate(entries, 1):
         try:
             app = _app(_of(dict, entry, "the entry"), site)
-            if found.apps.setdefault(app.template.get(IMPORT_ID), app) is not app:
-                found.skipped.append(f"appliance {number}: its _id is listed twice")
+            if listing.apps.setdefault(app.template.get(IMPORT_ID), app) is not app:
+                listing.skipped.append(f"appliance {number}: its _id is listed twice")
         except (BadListing, TemplateError) as error:
-            found.skipped.append(f"appliance {number}: {xml.printable(str(error), 200)}")
-    return found
+            listing.skipped.append(f"appliance {number}: {xml.printable(str(error), 200)}")
+    return listing
 
 
 def _app(entry: _Json, site: str) -> App:
+    """Build an unsaved app from one JSON entry. Raise ``BadListing`` if that is invalid."""
     import_id = _typed(_of(dict, entry.get("_id"), "_id"), "$oid", _ID)
     link = f"{site}/appliance/{import_id}"
     if fault := names.check_name(name := _text(entry, "name")):
@@ -106,14 +107,15 @@ def _app(entry: _Json, site: str) -> App:
 
 
 def _add_content(app: App, entry: _Json) -> None:
+    """Copy an entry's templates into ``app``, and its roles, disks, or size and checksums."""
     template = app.template
-    given = _text(entry, "opennebula_template")
+    template_json = _text(entry, "opennebula_template")
     if app.type == AppType.SERVICE_TEMPLATE:
         for role, name in _of(dict, entry.get("roles"), "roles").items():
             template.add("ROLE", Vector({"NAME": _plain(role, "roles"), "APP": _plain(name, role)}))
-        _fill(template, {"APPTEMPLATE64": _encoded(given)})
+        _fill(template, {"APPTEMPLATE64": _encoded(template_json)})
         return
-    vm_template = _encoded(_vm_template(given, template).to_text()) if given else ""
+    vm_template = _encoded(_vm_template(template_json, template).to_text()) if template_json else ""
     if app.type == AppType.VMTEMPLATE:
         for number, name in enumerate(_of(list, entry.get("disks"), "disks")):
             template.add("DISK", Vector({"NAME": f"disk{number}", "APP": _plain(name, "disks")}))
@@ -133,13 +135,13 @@ def _add_content(app: App, entry: _Json) -> None:
 
 
 def _vm_template(text: str, app: Template) -> Template:
-    """Translate an appliance's JSON, and limit the VM to hosts that can run it."""
+    """Convert an appliance's JSON to a VM template that requires a suitable host."""
     try:
-        given = _of(dict, json.loads(text), "opennebula_template")
+        decoded = _of(dict, json.loads(text), "opennebula_template")
     except (ValueError, RecursionError):
         raise BadListing("opennebula_template is no JSON object") from None
     template = Template()
-    for name, values in given.items():
+    for name, values in decoded.items():
         for value in values if isinstance(values, list) else [values]:
             if isinstance(value, dict):
                 items = {key.upper(): _plain(item, name) for key, item in value.items()}
@@ -148,8 +150,8 @@ def _vm_template(text: str, app: Template) -> Template:
             elif plain := _plain(value, name):
                 template.add(name.upper(), plain)
     hypervisor = app.get("HYPERVISOR")
-    own = template.get("SCHED_REQUIREMENTS")
-    wanted = [f"({own})" if "|" in own else own, f"HYPERVISOR={hypervisor}"]
+    stated = template.get("SCHED_REQUIREMENTS")
+    wanted = [f"({stated})" if "|" in stated else stated, f"HYPERVISOR={hypervisor}"]
     if app.get("ARCHITECTURE") == "aarch64":
         wanted.append("ARCH=aarch64")
         template.set("OS", Vector({**(template.vector("OS") or {}), **_ARM}))
@@ -159,23 +161,29 @@ def _vm_template(text: str, app: Template) -> Template:
 
 
 def _fill(template: Template, values: Mapping[str, str]) -> None:
+    """Set those of ``values`` in the template that are not empty."""
     for name, value in values.items():
         if value:
             template.set(name, value)
 
 
 def _encoded(text: str) -> str:
+    """Return ``text`` in base64."""
     return base64.b64encode(text.encode()).decode()
 
 
 def _of(kind: type[Any], value: object, name: str) -> Any:
-    """A JSON list or object; an empty one for null."""
+    """Return ``value`` if it is a ``kind`` (list or dict), or an empty one for None.
+
+    Otherwise raises ``BadListing`` about the field ``name``.
+    """
     if value is not None and not isinstance(value, kind):
         raise BadListing(f"{name} is no JSON {'list' if kind is list else 'object'}")
     return value or kind()
 
 
 def _plain(value: object, name: str) -> str:
+    """Return a JSON scalar as text, "" for null. Raise ``BadListing`` unless it is valid in XML."""
     if isinstance(value, dict | list):
         raise BadListing(f"{name} is nested too deeply")
     text = "" if value is None else str(value)
@@ -185,10 +193,12 @@ def _plain(value: object, name: str) -> str:
 
 
 def _text(entry: _Json, name: str) -> str:
+    """Return an entry's scalar field as validated text, or "" if it is missing."""
     return _plain(entry.get(name), name)
 
 
 def _typed(entry: _Json, name: str, kind: types.Type[Any], default: str = "") -> Any:
+    """Parse an entry's field, or else ``default``, as ``kind``. Raise ``BadListing`` if invalid."""
     try:
         return kind.parse(_text(entry, name) or default)
     except types.BadValue as error:

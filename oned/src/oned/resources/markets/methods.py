@@ -1,4 +1,4 @@
-"""``one.market.*``."""
+"""The API methods of marketplaces, ``one.market.*``."""
 
 from __future__ import annotations
 
@@ -23,13 +23,17 @@ from oned.template import Template
 
 
 def _check_places(call: Call, new: Template, old: Template, *also: str) -> None:
-    """Whatever oned.conf says: these attributes make servers and hosts connect to an address."""
+    """Refuse a non-administrator's change to connection settings, or to the attributes ``also``.
+
+    This applies whatever oned.conf restricts, since they make servers and hosts connect somewhere.
+    """
     for name in () if call.caller.is_admin else (*attributes.PLACES, *also):
         if new.values(name) != old.values(name):
             raise unauthorized(call.caller.uid, f"Template includes a restricted attribute {name}")
 
 
 def _before_update(call: Call, market: Marketplace, new: Template) -> None:
+    """Restore the hidden keys and the driver in ``new``, and refuse restricted changes."""
     keys.keep_hidden(call, new, market.template)
     driver = new.get("MARKET_MAD") or market.market_mad
     new.set("MARKET_MAD", driver)
@@ -37,6 +41,10 @@ def _before_update(call: Call, market: Marketplace, new: Template) -> None:
 
 
 def _updated(_call: Call, market: Marketplace, _former: Template) -> None:
+    """Validate an updated marketplace, and apply a new driver if it has no apps.
+
+    STATE is removed from the template, and refused if it differs.
+    """
     driver = market.template.get("MARKET_MAD")
     if driver != market.market_mad:
         if market.marketplaceapps:
@@ -57,7 +65,10 @@ def _updated(_call: Call, market: Marketplace, _former: Template) -> None:
 
 
 def _delete_blocker(call: Call, market: Marketplace) -> str | None:
-    """As in OpenNebula, apps that are being deleted do not count: their orders need no market."""
+    """Return a message if a writable marketplace still has apps, else None.
+
+    As in OpenNebula, apps that are being deleted do not count: their orders need no marketplace.
+    """
     for oid in market.marketplaceapps if market.is_writable else ():
         row = orders.load(call.reader, App.KIND.root, oid)
         if row is None or row.purpose == records.PUBLISH:
@@ -66,6 +77,7 @@ def _delete_blocker(call: Call, market: Marketplace) -> str | None:
 
 
 def _cascade(draft: Draft, market: Marketplace) -> Steps[None]:
+    """Delete a deleted marketplace's list of apps, and the apps too if they mirror a site."""
     if not market.is_writable:
         remove = partial(verbs.remove, draft, records.APPS)
         yield from long_changes.for_each(draft.call, App, market.marketplaceapps, remove)
@@ -111,7 +123,10 @@ def register(registry: Registry) -> None:
 
 @RENAMED.of(Marketplace)
 def _rename_in_apps(draft: Draft, market: Marketplace) -> Steps[None]:
+    """Copy a renamed marketplace's name into all its apps."""
+
     def rename(app: App) -> None:
+        """Store the marketplace's new name in one app."""
         draft.update(app).market = market.name
 
     return footprint.change_all(draft.call, App, market.marketplaceapps, rename)
@@ -146,7 +161,10 @@ def _allocate(call: Call, given: TemplateArgument) -> int:
 
 
 def _enable(call: Call, oid: int, enable: bool) -> Steps[None]:
-    """OpenNebula also forgets the apps of a disabled http or s3 marketplace, for good."""
+    """Enable or disable a marketplace. Disabling deletes the apps that mirror a site's list.
+
+    The apps of an http or s3 marketplace stay, whereas OpenNebula deletes them permanently.
+    """
     market = call.load_authorized(Marketplace, oid, Right.MANAGE)
     if enable and not market.is_supported:
         reason = not_supported(f"MARKET_MAD {market.market_mad}").text

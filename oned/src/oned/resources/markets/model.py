@@ -31,7 +31,7 @@ DISABLED = 1
 ONE, HTTP, S3 = DRIVERS = "one", "http", "s3"
 
 APPS_MAX = 1000
-"""In one marketplace. Renaming or disabling it changes them all in one log entry."""
+"""The most apps in a marketplace. Renaming or disabling it changes them all in one log entry."""
 
 APP_CHARACTERS_MAX = 256 << 10
 
@@ -52,7 +52,7 @@ class AppType(IntEnum):
 
 
 def _quoted_number(name: str) -> Element:
-    """OpenNebula writes a few numbers in CDATA."""
+    """Declare a numeric XML element that is written in CDATA, as OpenNebula does for a few."""
     write = quoted(name).write
     return number(name)._replace(write=lambda value: write(str(value)), usual=None)
 
@@ -90,7 +90,7 @@ class Marketplace(PoolObject):
 
     @classmethod
     def first(cls) -> tuple[Self, ...]:
-        """Disabled, so that a new zone contacts no site."""
+        """Return a new zone's marketplace: OpenNebula's, disabled so that no site is contacted."""
         template = Template()
         template.set("DESCRIPTION", "OpenNebula Systems MarketPlace")
         template.set("MARKET_MAD", ONE)
@@ -107,7 +107,7 @@ class Marketplace(PoolObject):
 
     @property
     def is_supported(self) -> bool:
-        """False for the other drivers of OpenNebula, which an imported zone may have."""
+        """Whether OneZone implements the driver. An imported zone may have other drivers."""
         return self.market_mad in DRIVERS
 
     @property
@@ -165,7 +165,10 @@ class App(PoolObject):
     type: int = AppType.IMAGE
 
     def follow_template(self) -> None:
-        """Copy the attributes that are elements too, and remove those that users cannot set."""
+        """Copy DESCRIPTION, VERSION and APPTEMPLATE64 from the template to the app's fields.
+
+        Also removes the attributes that users cannot set from the template.
+        """
         self.description = self.template.get("DESCRIPTION")
         self.version = self.template.get("VERSION") or self.version
         self.apptemplate64 = self.template.get("APPTEMPLATE64")

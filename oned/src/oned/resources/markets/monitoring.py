@@ -1,4 +1,8 @@
-"""Records what the leader finds in a marketplace. Only changes reach the log."""
+"""Stores the space and apps that the leader finds when it polls a marketplace.
+
+Only changes reach the log. ``asked`` is the marketplace as it was when the poll began: if its
+settings have changed since, the result is discarded.
+"""
 
 from __future__ import annotations
 
@@ -28,13 +32,14 @@ Listed = Sequence[tuple[int, App]]
 
 
 def settings(market: Marketplace | None) -> Settings | None:
-    """What a result depends on; None if the marketplace must not be contacted."""
+    """Return the settings that a poll depends on; None if the marketplace is gone or disabled."""
     if market is None or not market.is_enabled:
         return None
     return market.market_mad, *map(market.template.get, (*attributes.PLACES, "TOTAL_MB"))
 
 
 def bucket_space(market: Marketplace, used_mb: int) -> Space:
+    """Return an S3 marketplace's space, from its TOTAL_MB (by default 1 TiB) and ``used_mb``."""
     total_mb = attributes.TOTAL_MB.read(market.template.get("TOTAL_MB"), 0) or _S3_TOTAL_MB
     return Space(total_mb=total_mb, used_mb=used_mb, free_mb=max(total_mb - used_mb, 0))
 
@@ -42,13 +47,14 @@ def bucket_space(market: Marketplace, used_mb: int) -> Space:
 def record(
     call: Call, asked: Marketplace, space: Space | None, error: str, skipped: Sequence[str] = ()
 ) -> None:
-    """Store the outcome of a round in the marketplace, if it differs from the last."""
+    """Store a poll's space, error and skipped apps in the marketplace, if they have changed."""
     if (market := _unchanged(call, asked)) is None:
         return
     before = market.body()
     if space:
         market.total_mb = space["total_mb"]
-        market.used_mb, market.free_mb = space["used_mb"], space["free_mb"]
+        market.used_mb = space["used_mb"]
+        market.free_mb = space["free_mb"]
     warning = f"{len(skipped)} left out: {'; '.join(skipped[:_SKIPPED_SHOWN])}" if skipped else ""
     for name, text in (("ERROR", error), ("WARNING", warning)):
         if text:
@@ -60,13 +66,14 @@ def record(
 
 
 def _report(call: Call, oid: int, space: str, error: str) -> bool:
+    """Store the space (as JSON) and error that a slave zone has polled. Always return True."""
     try:
-        found = msgspec.json.decode(space, type=Space) if space else None
+        measured = msgspec.json.decode(space, type=Space) if space else None
     except msgspec.MsgspecError:
         raise wrong_parameter("This is no measurement of a marketplace") from None
     market = Marketplace.load(call.reader, oid)
     if market and market.is_enabled and market.is_writable:
-        record(call, market, found, error)
+        record(call, market, measured, error)
     return True
 
 
@@ -79,11 +86,15 @@ REPORT = replace(
 
 
 def import_ids(call: Call, oids: Sequence[int]) -> dict[int, str]:
+    """Return the ID that each of these apps has on its site (IMPORT_ID), by the app's ID."""
     return {app.oid: app.template.get(IMPORT_ID) for app in App.load_all(call.reader, oids)}
 
 
 def take(call: Call, asked: Marketplace, listed: Listed) -> None:
-    """Add or refresh apps. ``left_out`` then explains those that could not be added."""
+    """Insert the site's new apps, and update those with a new version or file.
+
+    Apps whose name is taken, or that exceed the limit, are skipped: see ``left_out``.
+    """
     if (market := _unchanged(call, asked)) is None:
         return
     draft = Draft(call)
@@ -101,22 +112,27 @@ def take(call: Call, asked: Marketplace, listed: Listed) -> None:
 
 
 def left_out(call: Call, asked: Marketplace, listed: Listed) -> list[str]:
+    """Return a line with the reason for each new app that ``take`` could not add."""
     lines = []
     for app in (app for oid, app in listed if oid == NO_OID):
-        if (found := _named(call, app)) is None:
+        if (existing := _named(call, app)) is None:
             lines.append(f"{app.name}: a marketplace has {APPS_MAX} apps at most")
-        elif (found.market_id, found.source) != (asked.oid, app.source):
-            lines.append(f"{app.name}: app {found.oid} has this name")
+        elif (existing.market_id, existing.source) != (asked.oid, app.source):
+            lines.append(f"{app.name}: app {existing.oid} has this name")
     return lines
 
 
 def _named(call: Call, app: App) -> App | None:
+    """Return oneadmin's stored app with the same name as ``app``, or None."""
     oid = objects.named(call.reader, App.KIND, app.name, ONEADMIN)
     return None if oid is None else App.load(call.reader, oid)
 
 
 def _refresh(draft: Draft, stored: App | None, listed: App) -> None:
-    """As in OpenNebula, an administrator's edits last until there is a new version or file."""
+    """Update a stored app from the site's entry, if its version or file has changed.
+
+    As in OpenNebula, an administrator's edits last until then.
+    """
     if stored is None or _edition(stored) == _edition(listed):
         return
     app = draft.update(stored)
@@ -134,6 +150,7 @@ def _refresh(draft: Draft, stored: App | None, listed: App) -> None:
 
 
 def _edition(app: App) -> tuple[str, ...]:
+    """Return the values that identify an app's release: version, checksums and URL."""
     return app.version, app.md5, app.source, app.template.get("SHA256")
 
 
@@ -146,6 +163,6 @@ def forget(call: Call, asked: Marketplace, oids: Sequence[int]) -> None:
 
 
 def _unchanged(call: Call, asked: Marketplace) -> Marketplace | None:
-    """The marketplace, unless it was deleted, disabled or moved since it was asked."""
+    """Reload the marketplace. Return None if it was deleted, disabled or reconfigured."""
     market = Marketplace.load(call.reader, asked.oid)
     return market if settings(market) == settings(asked) else None

@@ -1,4 +1,4 @@
-"""What the common verbs need to know about apps, and how an app's record is removed."""
+"""Declares the common API methods of marketplace apps, and deletes an app from the database."""
 
 from __future__ import annotations
 

@@ -1,7 +1,9 @@
 """The server's half of the storage backends. ``oned.agent.storage`` has the host's half.
 
-Each subfolder has ``BACKENDS``, which implement ``interface`` and share one disk type.
-See docs/development/storage-backends.md.
+A *backend* describes one kind of storage: its capabilities, settings and names of volumes. Begin
+with ``interface``. Each subfolder (``files``, ``ceph``, ``lvm``) has ``BACKENDS``, which implement
+it and share one disk type. ``surveys`` has the types for checking the volumes of an import. See
+docs/development/storage-backends.md.
 """
 
 from __future__ import annotations
@@ -16,9 +18,10 @@ from oned.resources.datastores.backends.interface import Backend as Backend
 
 
 def _discover() -> tuple[Backend, ...]:
-    folders = (it.name for it in iter_modules(__path__, f"{__name__}.") if it.ispkg)
-    found = (backend for name in folders for backend in import_module(name).BACKENDS)
-    return tuple(sorted(found, key=lambda it: it.disk_type.number))
+    """Import the subpackages, and return all their backends, sorted by disk type."""
+    folders = (module.name for module in iter_modules(__path__, f"{__name__}.") if module.ispkg)
+    backends = (backend for name in folders for backend in import_module(name).BACKENDS)
+    return tuple(sorted(backends, key=lambda backend: backend.disk_type.number))
 
 
 ALL = _discover()
@@ -36,21 +39,21 @@ _BY_DISK_TYPE = {it.disk_type.name: it for it in reversed(ALL)}
 
 
 def of_disk(disk: Mapping[str, str]) -> Backend:
-    """Return the backend of a DISK. For any file it is ``LOCAL``: its datastore tells more."""
+    """Return the backend of a DISK. It is ``LOCAL`` for any file, even in a shared datastore."""
     return _BY_DISK_TYPE.get(disk.get("DISK_TYPE", ""), LOCAL).of_disk(disk)
 
 
 def of_number(disk_type: int) -> Backend:
-    """As ``of_disk``, for the DISK_TYPE of an image."""
+    """Return the first backend with an image's numeric DISK_TYPE, or else ``LOCAL``."""
     return next((it for it in ALL if it.disk_type.number == disk_type), LOCAL)
 
 
 def of_order(disk: Disk) -> Backend:
-    """As ``of_disk``, for a disk as hosts get it."""
+    """Return the first backend that matches a disk in an order for a host."""
     name = disk_types.backend_of(disk.get("volume"))
     return next(it for it in ALL if it.disk_type.backend == name)
 
 
 def titles(is_able: Callable[[Backend], bool]) -> str:
-    """Name the backends with a capability, for a message."""
+    """Return the titles of the backends that satisfy ``is_able``, joined by "or"."""
     return " or ".join(dict.fromkeys(it.title for it in ALL if is_able(it)))

@@ -1,6 +1,8 @@
-"""What a storage backend declares and decides on the server. All of it is pure.
+"""The interface that each storage backend implements on the server. It does no I/O.
 
-The defaults suit a backend whose images and disks are named volumes outside the VM's directory.
+To *bind* a VM's DISK is to record in it which volume it gets in a system datastore. A *volatile*
+disk has no image. An *orphan* is a volume of no live VM. The defaults suit a backend whose images
+and disks are named volumes outside the VM's directory.
 """
 
 from __future__ import annotations
@@ -34,15 +36,22 @@ class Settings(Protocol):
     template: Template
 
     @property
-    def backend(self) -> Backend: ...
+    def backend(self) -> Backend:
+        """The datastore's storage backend."""
+
     @property
-    def is_system(self) -> bool: ...
+    def is_system(self) -> bool:
+        """Whether the datastore holds the disks of VMs."""
+
     @property
     def is_backup(self) -> bool: ...
     @property
-    def is_dummy(self) -> bool: ...
+    def is_dummy(self) -> bool:
+        """Whether the datastore has a dummy driver, and so stores no real files."""
+
     @property
-    def storage_host(self) -> str: ...
+    def storage_host(self) -> str:
+        """The host from which others copy the images; "" if each host reaches them itself."""
 
 
 class Source(NamedTuple):
@@ -156,11 +165,14 @@ class Backend(ABC):
     prompts: tuple[Prompt, ...] = ()
 
     def of_image(self, source: str) -> Backend:  # noqa: ARG002
-        """Choose among the backends with this disk type, by the SOURCE of an image."""
+        """Return the backend of this disk type that handles an image with this SOURCE."""
         return self
 
     def of_disk(self, disk: Mapping[str, str]) -> Backend:  # noqa: ARG002
-        """The same for a DISK. The result may have other capabilities than its datastore's."""
+        """Return the backend of this disk type that handles this DISK.
+
+        It may have other capabilities than the backend of the disk's datastore.
+        """
         return self
 
     # Datastores
@@ -178,7 +190,7 @@ class Backend(ABC):
         return {name: self.settings[name].canonical(text) for name, text in texts.items() if text}
 
     def system_attributes(self) -> dict[str, str]:
-        """The capabilities as OpenNebula shows them in a system datastore's template."""
+        """Return the attributes by which a system datastore's template shows its capabilities."""
         return {
             "SHARED": types.BOOLEAN.format(self.shares_volumes),
             "DS_MIGRATE": types.BOOLEAN.format(self.can_migrate),
@@ -187,17 +199,23 @@ class Backend(ABC):
         }
 
     def image_attributes(self) -> dict[str, str]:
-        """The same for an image datastore."""
+        """Return the attributes that an image datastore's template gets, such as LN_TARGET."""
         clones = "SELF" if self.disk_type.clones_beside_image else "SYSTEM"
         return {"LN_TARGET": "NONE", "CLONE_TARGET": clones}
 
     def measure(self, datastore: Settings) -> Measure:
-        """Build the query for its space. With ``vms``, an image datastore shows orphans too."""
+        """Build the query by which a host measures the datastore's space.
+
+        If the query has the key ``vms``, orphans are listed for an image datastore too.
+        """
         backend = self.disk_type.backend
         return Measure(query="measure", directory=datastore.base_path, backend=backend)
 
     def space_of(self, datastore: Settings) -> tuple[Hashable, str] | None:  # noqa: ARG002
-        """Identify a storage system with common free space, and the datastore's part of it."""
+        """Return a key for the storage system, and the name of the datastore's part of it.
+
+        Datastores with equal keys share their free space. None means that no sharing is known.
+        """
         return None
 
     def vm_of(self, orphan: str) -> str:
@@ -205,11 +223,14 @@ class Backend(ABC):
         return orphan
 
     def locate(self, datastore: Settings, name: str) -> Location:  # noqa: ARG002
-        """Tell hosts where a volume is, with the datastore's present settings."""
+        """Return the location by which hosts find volume ``name``, with the current settings."""
         return Location(host="", path=name, backend=self.disk_type.backend)
 
     def fence_scope(self, datastore: Settings) -> dict[str, Any] | None:  # noqa: ARG002
-        """Tell a host whose ``blocklist`` guards a datastore; None if it cannot fence."""
+        """Return the settings that a host needs to blocklist another on this datastore's storage.
+
+        Returns None if the backend cannot fence hosts.
+        """
         return None
 
     # Images
@@ -224,17 +245,20 @@ class Backend(ABC):
 
     @abstractmethod
     def check_source(self, source: str, disk_format: str) -> None:
-        """Refuse a SOURCE and FORMAT that an administrator wants to register."""
+        """Raise ``Failure`` if an image cannot be registered with this SOURCE and FORMAT."""
 
     def check_clone(self, source: Settings, target: Settings) -> None:  # noqa: B027
-        """Refuse to clone an image between two datastores of this disk type."""
+        """Raise ``Failure`` if images cannot be cloned between two datastores of this disk type."""
 
     def locate_image(self, datastore: Settings, source: str, owner: str) -> Location:
-        """As ``locate``. A name may be given out again, so the host checks the ``owner``."""
+        """Return an image's location, with the ``owner`` tag that the host must verify.
+
+        The tag is needed because a volume's name may be reused.
+        """
         return {**self.locate(datastore, source), "owner": owner}
 
     def locate_persistent(self, image: Location) -> Location:
-        """Add to the location of a persistent image how it is created."""
+        """Return a persistent image's location, with any details needed to create its volume."""
         return image
 
     # Disks
@@ -243,7 +267,7 @@ class Backend(ABC):
     def bind(
         self, disk: MutableMapping[str, str], vm_id: int, system: Settings, image: Source | None
     ) -> None:
-        """Record in a DISK what it is in a system datastore, with its name in ``volume_item``."""
+        """Update ``disk`` for its place in datastore ``system``, and set its ``volume_item``."""
 
     def bind_volatile(self, disk: MutableMapping[str, str], system: Settings) -> None:
         """For ``bind``: record that a volatile DISK is a volume of this system datastore."""
@@ -253,7 +277,10 @@ class Backend(ABC):
             disk.update(FORMAT=self.only_format, DRIVER=self.only_format)
 
     def join(self, disk: MutableMapping[str, str], others: Iterable[Mapping[str, str]]) -> None:  # noqa: B027
-        """After ``bind``, move a volatile DISK to where its VM's other disks are."""
+        """Adjust a bound volatile DISK, so that it is created beside the VM's ``others``.
+
+        The default does nothing.
+        """
 
     def unbind(self, disk: MutableMapping[str, str]) -> None:
         """Undo ``bind`` for a volatile DISK whose VM is recreated, perhaps in another datastore."""
@@ -262,20 +289,25 @@ class Backend(ABC):
         disk["DISK_TYPE"] = "FILE"
 
     def plan_creation(self, disk: Mapping[str, str], snapshots: list[int], order: Disk) -> None:  # noqa: ARG002
-        """Add to an order how a bound DISK is created. ``snapshots`` are those of its image."""
+        """Set in ``order`` how the host creates a bound DISK: as a thin clone or as a copy.
+
+        ``snapshots`` are those of the disk's image.
+        """
         order["kind"] = "thin" if order["source"] and self.thin_formats else "copy"
 
     @abstractmethod
     def add_source(self, node: etree._Element, machine: Machine, disk: Disk) -> None:
-        """Name a volume and its whole backing chain in libvirt's ``<disk>``."""
+        """Add the disk's source and entire backing chain to ``node``, libvirt's ``<disk>``."""
 
     # VMs of OpenNebula
 
     def recognize(self, disk: MutableMapping[str, str]) -> None:  # noqa: B027
-        """Set DISK_TYPE if an imported DISK is this backend's, but is too old to say so."""
+        """Set DISK_TYPE in a DISK from OpenNebula that belongs to this backend, but lacks the
+        type.
+        """
 
     def bind_imported(self, disk: MutableMapping[str, str], vm_id: int, system: Settings) -> None:
-        """As ``bind``, for a volume that OpenNebula has created."""
+        """Bind an imported DISK to the volume that OpenNebula has created for it."""
         self.bind(disk, vm_id, system, None)
 
     def locate_checkpoint(self, system: Settings, vm_id: int) -> Location | None:  # noqa: ARG002

@@ -30,7 +30,7 @@ class OldVolume(NamedTuple):
 
 
 class Remark(NamedTuple):
-    """A problem prevents the activation."""
+    """A finding of the check. With ``is_problem``, it prevents the zone's activation."""
 
     text: str
     is_problem: bool = True

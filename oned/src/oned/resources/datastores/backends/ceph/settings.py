@@ -26,10 +26,11 @@ IMAGE_NAME = re.compile(f"{_NAME}/{_NAME}", re.ASCII)
 
 class _Monitor(types.Type[str]):
     def parse(self, text: str) -> str:
-        found = re.fullmatch(r"(\[[0-9a-fA-F:]+\]|[^:\[\]]+)(?::([0-9]{1,5}))?", text)
-        if found and is_host(found[1].strip("[]")):
-            if 0 < (port := int(found[2] or _PORT)) <= _PORT_MAX:
-                return f"{found[1]}:{port}"
+        """Validate a monitor's address, and return it as ``HOST:PORT``, by default with 6789."""
+        match = re.fullmatch(r"(\[[0-9a-fA-F:]+\]|[^:\[\]]+)(?::([0-9]{1,5}))?", text)
+        if match and is_host(match[1].strip("[]")):
+            if 0 < (port := int(match[2] or _PORT)) <= _PORT_MAX:
+                return f"{match[1]}:{port}"
         raise types.BadValue("HOST, HOST:PORT or [IPV6]:PORT")
 
 
@@ -56,19 +57,19 @@ SCHEMA = Schema(
     },
     guarded=tuple(SETTINGS),
 )
-"""Checked whole, since a datastore may have had these attributes before it moved to Ceph."""
+"""Applied to unchanged attributes too, since they may date from before a move to Ceph."""
 
 
 def check(datastore: Settings) -> None:
-    """Refuse settings that contradict each other."""
-    given = settings(datastore)
+    """Refuse CEPH_SECRET or CEPH_KEY without CEPH_USER."""
+    values = settings(datastore)
     for name in ("CEPH_SECRET", "CEPH_KEY"):
-        if name in given and "CEPH_USER" not in given:
+        if name in values and "CEPH_USER" not in values:
             raise internal_error(f"{name} needs CEPH_USER.")
 
 
 def settings(datastore: Settings) -> dict[str, str]:
-    """The settings that a datastore has, in canonical form; none unless it is on Ceph."""
+    """Return a datastore's Ceph attributes in canonical form; empty unless it is on Ceph."""
     if datastore.backend.disk_type != DISK_TYPE:
         return {}
     texts = {name: types.bare(datastore.template.get(name)) for name in SETTINGS}
@@ -78,25 +79,31 @@ def settings(datastore: Settings) -> dict[str, str]:
 
 
 def pool(datastore: Settings) -> str:
+    """Return the name of the datastore's pool, or "" if it is not on Ceph."""
     return settings(datastore).get("POOL_NAME", "")
 
 
 def connection(datastore: Settings) -> Ceph:
-    given = settings(datastore)
-    user, config, key_file = (given.get(it, "") for it in ("CEPH_USER", "CEPH_CONF", "CEPH_KEY"))
-    # The same on all hosts, and for as long as the datastore exists: a domain takes it along.
+    """Return the monitors, user and other settings with which hosts connect to Ceph."""
+    values = settings(datastore)
+    user, config, key_file = (
+        values.get(name, "") for name in ("CEPH_USER", "CEPH_CONF", "CEPH_KEY")
+    )
+    # The libvirt secret's UUID is the same on all hosts and over time, because a migrating domain
+    # refers to it.
     own_secret = uuid.uuid5(uuid.NAMESPACE_URL, f"onezone:datastore/{datastore.oid}/{user}")
     return Ceph(
-        monitors=given.get("CEPH_HOST", "").split(),
+        monitors=values.get("CEPH_HOST", "").split(),
         config=config,
         user=user,
         key_file=key_file,
-        secret=given.get("CEPH_SECRET", str(own_secret) if user else ""),
-        data_pool=given.get("EC_POOL_NAME", ""),
+        secret=values.get("CEPH_SECRET", str(own_secret) if user else ""),
+        data_pool=values.get("EC_POOL_NAME", ""),
     )
 
 
 def location(datastore: Settings, name: str) -> Location:
+    """Return the location of the RBD image ``name``, with the datastore's connection."""
     return cast("Location", {"host": "", "path": name, "ceph": connection(datastore)})
 
 

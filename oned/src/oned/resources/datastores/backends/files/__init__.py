@@ -1,4 +1,8 @@
-"""Images and disks as files: on each host's own disk, or on a file system that all hosts mount."""
+"""The file backends: ``LOCAL`` uses each host's own disk, and ``SHARED`` a common file system.
+
+``FileBackend`` implements both. A *thin* disk is a qcow2 overlay on its image, and a *volatile*
+disk has no image.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +27,10 @@ _PATH_MAX = 4096
 
 class FileBackend(Backend):
     def image_attributes(self) -> dict[str, str]:
-        """Shared images can also be copied to local storage."""
+        """Return the template attributes that say whether disks copy or link their images.
+
+        A shared datastore also gets the ``ssh`` mode, which copies images to local storage.
+        """
         copied = {"LN_TARGET": "SYSTEM", "CLONE_TARGET": "SYSTEM", "DISK_TYPE": "FILE"}
         if not self.shares_volumes:
             return copied
@@ -31,26 +38,31 @@ class FileBackend(Backend):
         return copied | ssh_mode | {"LN_TARGET": "NONE", "TM_MAD_SYSTEM": "ssh"}
 
     def measure(self, datastore: Settings) -> Measure:
+        """Build the query by which a host measures the datastore's directory."""
         return Measure(query="measure", directory=datastore.base_path)
 
     def locate(self, datastore: Settings, name: str) -> Location:
+        """Return the location of the file ``name``, with the storage host if there is one."""
         return Location(host=datastore.storage_host, path=name)
 
     def name_image(self, call: Call, datastore: Settings, image_id: int) -> str:
-        """A path that no other image has, even when a restored database gives its ID again."""
+        """Return a new image's path. A random part keeps it unique if a restore reuses the ID."""
         return f"{datastore.base_path}/image-{image_id}-{call.fresh[:16]}"
 
     def owns_image(self, call: Call, datastore: Settings, image_id: int, source: str) -> bool:
+        """Return True if this zone, or OpenNebula before it, created ``source`` for the image."""
         path = PurePosixPath(source)
         if path.parent != PurePosixPath(datastore.base_path):
             return False
         return path.name.startswith(f"image-{image_id}-") or _is_adopted(call, image_id, path.name)
 
     def check_source(self, source: str, disk_format: str) -> None:  # noqa: ARG002
+        """Refuse to register a SOURCE that is not a valid absolute path."""
         if not (source.startswith("/") and len(source) <= _PATH_MAX and source.isprintable()):
             raise internal_error("SOURCE must be an absolute path on the storage host.")
 
     def locate_image(self, datastore: Settings, source: str, owner: str) -> Location:  # noqa: ARG002
+        """Return the location of an image's file. ``owner`` is unused, as paths are unique."""
         return self.locate(datastore, source)
 
     def bind(
@@ -60,9 +72,14 @@ class FileBackend(Backend):
         system: Settings,
         image: Source | None,
     ) -> None:
+        """Record in a DISK whether its image is copied, used in place or thinly cloned.
+
+        Sets LN_TARGET, and VOLUME_TYPE for a thin clone. Does nothing without an ``image``.
+        """
         if image is None:
             return
-        disk["LN_TARGET"], backend = "SYSTEM", system.backend
+        backend = system.backend
+        disk["LN_TARGET"] = "SYSTEM"
         if backend.shares_directories and (home := image.datastore()).backend == backend:
             disk["LN_TARGET"] = "NONE"
             is_standalone = checks.is_yes(home.template, "QCOW2_STANDALONE")
@@ -71,9 +88,10 @@ class FileBackend(Backend):
                 disk["VOLUME_TYPE"] = "THIN"
 
     def unbind(self, disk: MutableMapping[str, str]) -> None:
-        """A volatile file has no items of its own."""
+        """Do nothing, because ``bind`` adds no items to a volatile disk."""
 
     def plan_creation(self, disk: Mapping[str, str], snapshots: list[int], order: Disk) -> None:
+        """Mark ``order`` as a thin clone if the DISK is one, or else add the image's snapshots."""
         # A stored DISK may have a VOLUME_TYPE that its user wrote, but then not this LN_TARGET.
         if disk.get("LN_TARGET") == "NONE" and disk.get("VOLUME_TYPE") == "THIN":
             order["kind"] = "thin"
@@ -81,6 +99,7 @@ class FileBackend(Backend):
             order["snapshots"] = snapshots
 
     def add_source(self, node: etree._Element, machine: Machine, disk: Disk) -> None:
+        """Add the disk's file and its backing chain to ``node``, libvirt's ``<disk>``."""
         path = f"{machine['directory']}/{disk['name']}"
         image = disk["source"]
         kind = disk.get("kind")
@@ -94,7 +113,10 @@ class FileBackend(Backend):
 
 
 def _is_adopted(call: Call, image_id: int, name: str) -> bool:
-    """OpenNebula names the files that it creates by a hash."""
+    """Return True if the image was imported from OpenNebula, which created the file ``name``.
+
+    OpenNebula names the files that it creates by a hash.
+    """
     imported = activation.read(call.reader)
     if imported is None or not re.fullmatch(r"[0-9a-f]{32}", name):
         return False

@@ -28,6 +28,10 @@ Listing = Mapping[str, _Lv]
 
 
 def _judge(volumes: Sequence[OldVolume], answers: Mapping[str, Sequence[str]]) -> Iterator[Remark]:
+    """Yield remarks on missing or wrongly active volumes, and on hosts that cannot use LVM.
+
+    ``volumes`` come from the database, and ``answers`` has each host's output of ``_SCRIPT``.
+    """
     listings = {host: _parse(lines) for host, lines in answers.items() if "listed" in lines}
     for host in sorted({it.adopter for it in volumes} & answers.keys()):
         if host not in listings:
@@ -48,24 +52,26 @@ def _judge(volumes: Sequence[OldVolume], answers: Mapping[str, Sequence[str]]) -
             f" disk of that group{other}. {volume.escape}"
         )
     for host, found in sorted(listings.items()):
-        strangers = [it for it in volumes if it.host != host and it.name in found]
-        yield from _strays(host, found, [it for it in strangers if not it.is_shared])
+        foreign = [it for it in volumes if it.host != host and it.name in found]
+        yield from _strays(host, found, [it for it in foreign if not it.is_shared])
 
 
 def _parse(lines: Sequence[str]) -> Listing:
-    found = {}
+    """Parse a host's ``lvs`` output into the state of each volume, by ``group/volume``."""
+    listing = {}
     for fields in (it.split("/") for it in lines):
         if len(fields) == _FIELDS:
             group, name, flags, pool = fields
             is_active = flags[4:5] != "-"
             is_open = flags[5:6] == "o"
-            found[f"{group}/{name.strip('[]')}"] = _Lv(
+            listing[f"{group}/{name.strip('[]')}"] = _Lv(
                 pool and f"{group}/{pool}", is_active, is_open
             )
-    return found
+    return listing
 
 
 def _compare(volume: OldVolume, found: Listing) -> Iterator[Remark]:
+    """Yield remarks if a disk links elsewhere, or a host's listing lacks it or a snapshot."""
     device = f"/dev/{volume.name}"
     if volume.link not in (None, device):
         yield Remark(
@@ -83,23 +89,26 @@ def _compare(volume: OldVolume, found: Listing) -> Iterator[Remark]:
 
 
 def _strays(host: str, found: Listing, volumes: Sequence[OldVolume]) -> Iterator[Remark]:
-    """Judge the volumes that must not be active on this host. Hosts activate thick ones at boot."""
+    """Yield remarks, with remedies, for those ``volumes`` that are active on ``host``.
+
+    None of them belongs there. Hosts activate thick volumes at boot.
+    """
     idle: list[str] = []
     pools: dict[str, OldVolume] = {}
     members: defaultdict[str, list[str]] = defaultdict(list)
-    for name, each in found.items():
-        if each.is_active:
-            members[each.pool].append(name)
+    for name, listed in found.items():
+        if listed.is_active:
+            members[listed.pool].append(name)
     for volume in volumes:
-        own = found[volume.name]
-        if own.is_open:
+        state = found[volume.name]
+        if state.is_open:
             yield Remark(
                 f"{volume.user} is open on {host}, where it does not belong. Stop the guest or"
                 f" program that has /dev/{volume.name}, or import again if the VM has moved"
             )
-        elif own.pool and (part := found.get(f"{own.pool}_tmeta")) and part.is_active:
-            pools.setdefault(own.pool, volume)
-        elif own.is_active:
+        elif state.pool and (part := found.get(f"{state.pool}_tmeta")) and part.is_active:
+            pools.setdefault(state.pool, volume)
+        elif state.is_active:
             idle.append(volume.name)
     if idle:
         command = f"sudo lvm lvchange -an {' '.join(idle)}"
