@@ -319,6 +319,8 @@ NAMES = {
     "oned.storage.schema:vm_history": "oned.compat.retired:vm_history",
     "oned.storage.schema:vm_log": "oned.compat.retired:vm_log",
     "oned.storage.schema:zone_pool": "oned.compat.retired:zone_pool",
+    "oned.controller.tasks:RETRY_SECONDS": "oned.background:RETRY_SECONDS",
+    "oned.server.stopping:first": "oned.background:first",
     "oned.storage.server_state:Facts": "oned.storage.server_state:ServerState",
     "oned.storage.store:ATTRIBUTES": "oned.storage.writing:ATTRIBUTES",
     "oned.storage.store:Applied": "oned.storage.applying:Applied",

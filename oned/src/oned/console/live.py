@@ -17,6 +17,7 @@ from aiohttp import WSCloseCode, WSMsgType, web
 
 from oned.api.channels.http_access import Refusal
 from oned.api.services import Services
+from oned.background import Supervisor
 from oned.console.ticks import TICK_SECONDS
 from oned.console.viewer import LoggedOut, Viewer
 from oned.console.views import (
@@ -139,7 +140,8 @@ class _Page:
         self._viewer = viewer
         self._shared = shared
         self._ended: asyncio.Future[tuple[int, str]] = asyncio.Future()
-        self._views: dict[tuple[str, Query], asyncio.Task[None]] = {}
+        self._views: set[tuple[str, Query]] = set()
+        self._tasks = Supervisor()
 
     def end(self, code: int, reason: str = "") -> None:
         if not self._ended.done():
@@ -149,19 +151,14 @@ class _Page:
         """Run until the page has ended; return the close code and its reason."""
         if self._ended.done():
             return self._ended.result()
-        tasks = [self._start(self._receive_queries()), self._start(self._send_heartbeats())]
-        try:
+        async with self._tasks:
+            self._start(self._receive_queries())
+            self._start(self._send_heartbeats())
             return await self._ended
-        finally:
-            tasks += self._views.values()
-            for task in tasks:
-                task.cancel()
-            await asyncio.gather(*tasks, return_exceptions=True)
 
-    def _start(self, part: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
-        task = asyncio.create_task(part)
-        task.add_done_callback(self._part_ended)
-        return task
+    def _start(self, part: Coroutine[Any, Any, None], key: Hashable = None) -> None:
+        """Start one of the page's tasks. The page ends when the task returns or fails."""
+        self._tasks.awaited("console page", part, key=key).add_done_callback(self._part_ended)
 
     def _part_ended(self, task: asyncio.Task[None]) -> None:
         if task.cancelled():
@@ -201,10 +198,11 @@ class _Page:
 
     async def _change_views(self, message: str) -> None:
         wanted = set(msgspec.json.decode(message, type=_Wanted).items())
-        for key in self._views.keys() - wanted:
-            self._views.pop(key).cancel()
-        for key in wanted - self._views.keys():
-            self._views[key] = self._start(self._follow(*key))
+        for key in self._views - wanted:
+            self._tasks.cancel(key)
+        for key in wanted - self._views:
+            self._start(self._follow(*key), key)
+        self._views = wanted
 
     async def _follow(self, key: str, query: Query) -> None:
         """Send a view, and again whenever it changes."""

@@ -13,6 +13,7 @@ from oned.api.channels.http_access import Refusal, authenticate
 from oned.api.logins.authenticator import SERVER_CIPHER
 from oned.api.logins.tickets import NO_KEY, Holder, Proof, Ticket
 from oned.api.server import Internals
+from oned.background import Supervisor
 from oned.console import guards
 from oned.console.second_factors import Answer, SecondFactors
 from oned.console.viewer import LoggedOut, Viewer, catch_up
@@ -45,11 +46,10 @@ class Logins:
         self._api = api
         self._services = api.services
         self._factors = SecondFactors(api)
-        self._unrecorded: set[asyncio.Task[None]] = set()
+        self._unrecorded = Supervisor()
 
     def stop(self) -> None:
-        for task in self._unrecorded:
-            task.cancel()
+        self._unrecorded.cancel_all()
 
     async def viewer(self, request: web.BaseRequest, session: str | None = None) -> Viewer:
         """Identify the user of a request by its cookie, or by ``session``. Raises ``Refusal``."""
@@ -143,16 +143,15 @@ class Logins:
         ticket = Ticket.parse(session)
         if ticket and (holder := services.tickets.check(session, services.database.reader)):
             services.tickets.end(ticket)
-            if len(self._unrecorded) < UNRECORDED_MAX:
+            if self._unrecorded.count < UNRECORDED_MAX:
                 # The ended ticket cannot record its own logout, so use an internal one. It has no
                 # token, since one for a group may not end logins.
                 seconds = ticket.expires - services.now()
                 own = services.tickets.issue(holder._replace(token=None), seconds)
                 address = services.clients.address(request)
-                task = asyncio.create_task(self._record(own, ticket.login_id, address))
-                self._unrecorded.add(task)
-                task.add_done_callback(self._unrecorded.discard)
-                await asyncio.wait([task], timeout=RETRY_SECONDS)
+                record = self._record(own, ticket.login_id, address)
+                self._unrecorded.spawn("logout", record, key=record)
+                await asyncio.wait([self._unrecorded[record]], timeout=RETRY_SECONDS)
         response = guards.json_response({})
         response.del_cookie(COOKIE, path=guards.PATH)
         return response

@@ -14,6 +14,7 @@ from typing import Annotated, Protocol, TypeAlias
 import msgspec
 import structlog
 
+from oned.background import Supervisor
 from oned.errors import StorageError
 from oned.model.samples import QUEUE_MAX, Sample
 from oned.model.tables import zone_history
@@ -83,16 +84,18 @@ class SampleRelay:
         self._requests: dict[str, Position] = {}
         self._error = ""
         self._stopped = asyncio.Event()
-        self._task: asyncio.Task[None] | None = None
+        self._tasks = Supervisor("relaying monitoring samples failed unexpectedly")
 
     def start(self) -> None:
-        self._task = asyncio.create_task(self._run())
+        self._tasks.keep("monitoring samples", self._run)
 
     async def close(self) -> None:
         """Save the remaining samples, and close the file."""
         self._stopped.set()
-        if self._task is not None:
-            await self._task
+        if self._tasks.count:
+            await self._tasks.wait()
+            self._tasks.spawn("monitoring samples", self._try_tick())
+            await self._tasks.wait()
         self._file.close()
 
     def received(self, sender: str, data: bytes) -> None:
@@ -141,16 +144,17 @@ class SampleRelay:
             found = await asyncio.to_thread(self._file.page, after, MESSAGE_SAMPLES)
             self._send([name], _Page(after, found))
 
+    async def _try_tick(self) -> None:
+        """Call ``tick``, and log a storage error instead of raising it."""
+        try:
+            await self.tick()
+        except StorageError as error:
+            self._warn(str(error))
+
     async def _run(self) -> None:
-        is_last = False
-        while not is_last:
-            is_last = self._stopped.is_set()
-            try:
-                await self.tick()
-            except StorageError as error:
-                self._warn(str(error))
-            except Exception:  # noqa: BLE001  # the root of a task
-                _log.exception("relaying monitoring samples failed unexpectedly")
+        """Call ``tick`` every ``TICK_SECONDS``, until ``close`` is called."""
+        while not self._stopped.is_set():
+            await self._try_tick()
             with suppress(TimeoutError):
                 async with asyncio.timeout(TICK_SECONDS):
                     await self._stopped.wait()

@@ -292,6 +292,14 @@ IDENTITY_PROVIDER = Problem(
     "Repair the provider, or this server's route to it. Local passwords and tokens still work.",
 )
 
+TASK_FAILING = Problem(
+    "task_failing",
+    Severity.DEGRADED,
+    Subject.SERVER,
+    "A background task has failed unexpectedly three times in the last five minutes",
+    "Report the traceback in the server's log as a bug. If the failures go on, restart the server.",
+)
+
 AUDIT_OFF = Problem(
     "audit_off",
     Severity.DEGRADED,

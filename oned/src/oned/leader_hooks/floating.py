@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 
 import structlog
 
+from oned.background import Supervisor
 from oned.errors import HookError
 from oned.leader_hooks.addresses import plan_puts, plan_removals
 from oned.leader_hooks.interfaces import Interfaces
@@ -140,17 +141,17 @@ class FloatingAddresses:
             HookError: an interface is missing or cannot be changed, or this server is solo and
                 another machine has taken an address.
         """
-        tasks = []
-        for floating in addresses:
-            held = asyncio.Event()
-            tasks.append(asyncio.create_task(self._renew(floating, held, wanted=added)))
-            tasks.append(asyncio.create_task(self._announce_and_probe(floating, held)))
         try:
-            await (asyncio.gather(*tasks) if tasks else asyncio.Event().wait())
+            async with Supervisor() as supervisor:
+                tasks = []
+                for floating in addresses:
+                    held = asyncio.Event()
+                    renewal = self._renew(floating, held, wanted=added)
+                    tasks.append(supervisor.awaited("renewal", renewal))
+                    probing = self._announce_and_probe(floating, held)
+                    tasks.append(supervisor.awaited("announcement", probing))
+                await (asyncio.gather(*tasks) if tasks else asyncio.Event().wait())
         finally:
-            for task in tasks:
-                task.cancel()
-            await asyncio.gather(*tasks, return_exceptions=True)
             for floating in addresses:
                 self.known.pop(floating, None)
 

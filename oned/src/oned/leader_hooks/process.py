@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING
 import structlog
 
 from oned import private
+from oned.background import Supervisor
 from oned.errors import HookError
 
 if TYPE_CHECKING:
@@ -35,7 +36,7 @@ KILL_SECONDS = 5.0
 _INTERPRETER = re.compile(rb"#![ \t]*([^ \t\n\0]+)[ \t]*([^ \t\n\0]*)")
 _CHUNK = 16 * 1024
 _log = structlog.get_logger()
-_terminations: set[asyncio.Task[None]] = set()
+_terminations = Supervisor()
 
 
 @dataclass(frozen=True, slots=True)
@@ -165,10 +166,7 @@ async def _wait(process: asyncio.subprocess.Process, program: str, seconds: floa
         async with asyncio.timeout(seconds):
             return await process.wait()
     except BaseException as error:
-        termination = asyncio.create_task(_terminate(process, program))
-        _terminations.add(termination)
-        termination.add_done_callback(_terminations.discard)
-        await asyncio.shield(termination)
+        await asyncio.shield(_terminations.awaited("termination", _terminate(process, program)))
         if isinstance(error, TimeoutError):
             raise HookError(f"{program} took more than {seconds} s") from error
         raise

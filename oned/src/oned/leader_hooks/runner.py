@@ -18,7 +18,9 @@ from typing import TYPE_CHECKING, Protocol
 
 import structlog
 
+from oned import background
 from oned.agent.backoff import Backoff
+from oned.background import Supervisor
 from oned.errors import ConfigError, HookError
 from oned.leader_hooks.addresses import Floating, named_addresses
 from oned.leader_hooks.floating import FloatingAddresses
@@ -146,7 +148,7 @@ class _StandIn(_ResidentHook):
     run_script: Callable[[Occasion], Awaitable[None]]
 
     async def run(self, occasion: Occasion) -> None:
-        script = asyncio.create_task(self._run_script(occasion), name="hook script")
+        script = Supervisor().awaited("hook script", self._run_script(occasion))
         try:
             await self.resident.run(self.arguments, occasion)
             await script
@@ -209,7 +211,7 @@ class HookRunner:
         self._is_held = False
         self._newer = asyncio.Event()
         self._closing = asyncio.Event()
-        self._worker: asyncio.Task[None] | None = None
+        self._worker = Supervisor()
         self._health = HookHealth()
         self._is_address_missing = False
         self._rerun_at = math.inf
@@ -293,12 +295,10 @@ class HookRunner:
         if self._latest is not None:
             self.became_follower(self._latest.term)
         self._closing.set()
-        if self._worker is not None:
-            done, _ = await asyncio.wait([self._worker], timeout=CLOSE_SECONDS)
-            if not done:
-                _log.error("hooks take too long to stop, killed", seconds=CLOSE_SECONDS)
-                self._worker.cancel()
-                await asyncio.wait([self._worker], timeout=CLOSE_SECONDS)
+        if not await self._worker.wait(CLOSE_SECONDS):
+            _log.error("hooks take too long to stop, killed", seconds=CLOSE_SECONDS)
+            self._worker.cancel_all()
+            await self._worker.wait(CLOSE_SECONDS)
         for resident in self._residents.values():
             await resident.close()
 
@@ -344,12 +344,13 @@ class HookRunner:
             return
         self._latest = occasion
         self._newer.set()
-        if self._worker is None:
-            self._worker = asyncio.create_task(self._work(), name="hooks")
+        if not self._worker.count:
+            self._worker.keep("hooks", self._work)
 
     async def _work(self) -> None:
+        self._newer.set()  # After a restart, run the hook of the current role again.
         while not (self._closing.is_set() and not self._newer.is_set()):
-            await _first(self._newer.wait(), self._closing.wait())
+            await background.first(self._newer.wait(), self._closing.wait())
             if not self._newer.is_set():
                 return
             self._newer.clear()
@@ -367,7 +368,7 @@ class HookRunner:
                     await self._retry_until_done(hook, occasion)
                 if occasion.side is Side.LEADER:
                     self._rerun_at = time.monotonic() + RERUN_SECONDS
-                    await _first(self._newer.wait(), self._closing.wait())
+                    await background.first(self._newer.wait(), self._closing.wait())
 
     @contextlib.asynccontextmanager
     async def _renewing(self, occasion: Occasion, hook: _Runnable | None) -> AsyncIterator[None]:
@@ -376,12 +377,11 @@ class HookRunner:
         if occasion.side is Side.FOLLOWER or not added:
             yield
             return
-        renewing = asyncio.create_task(self._renew(added))
         try:
-            yield
+            async with Supervisor() as tasks:
+                tasks.keep("floating IP", lambda: self._renew(added))
+                yield
         finally:
-            renewing.cancel()
-            await asyncio.wait({renewing})
             await self._floating.expire(added)
 
     async def _renew(self, addresses: Sequence[Floating]) -> None:
@@ -402,13 +402,14 @@ class HookRunner:
                 return
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(pause):
-                    await _first(self._newer.wait(), self._closing.wait())
+                    await background.first(self._newer.wait(), self._closing.wait())
                     return
 
     async def _attempt(self, hook: _Runnable, occasion: Occasion) -> tuple[str, str | None]:
         """Run a hook once. Return the outcome, and the error if it has failed."""
-        run = asyncio.create_task(hook.run(occasion), name=f"hook {occasion.side}")
-        newer = asyncio.create_task(self._newer.wait())
+        tasks = Supervisor()
+        run = tasks.awaited(f"hook {occasion.side}", hook.run(occasion))
+        newer = tasks.awaited("next role", self._newer.wait())
         try:
             await asyncio.wait({run, newer}, return_when=asyncio.FIRST_COMPLETED)
             if not run.done() and hook.patience:
@@ -441,13 +442,3 @@ async def _cancel(run: asyncio.Task[None]) -> None:
     _, pending = await asyncio.wait({run}, timeout=RESIDENT_SECONDS)
     if pending:
         _log.error("hook does not end, left behind", hook=run.get_name())
-
-
-async def _first(*waits: Awaitable[object]) -> None:
-    """Wait until the first awaitable is done, and cancel the others."""
-    tasks = {asyncio.ensure_future(each) for each in waits}
-    try:
-        await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
-    finally:
-        for task in tasks:
-            task.cancel()

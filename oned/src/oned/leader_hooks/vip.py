@@ -10,13 +10,13 @@ root, it uses ``sudo -n``, as the script does.
 
 from __future__ import annotations
 
-import asyncio
 import os
 import shutil
 from typing import TYPE_CHECKING, Any
 
 import structlog
 
+from oned.background import Supervisor
 from oned.errors import HookError
 from oned.leader_hooks import addresses
 from oned.leader_hooks.process import execute
@@ -61,12 +61,9 @@ class Vip:
             return
         await self._floating.check_unused(request.addresses)
         # Start services concurrently, because a slow one must not delay the address.
-        services = asyncio.create_task(self._switch_services(request.side, log))
-        try:
+        async with Supervisor() as tasks:
+            tasks.spawn("leader's services", self._switch_services(request.side, log))
             await self._floating.hold(request.addresses)
-        finally:
-            services.cancel()
-            await asyncio.wait({services})
 
     async def rehearse(self, arguments: Sequence[str], *, afresh: bool) -> str:  # noqa: ARG002
         """Check the interfaces, and the right to change them. See ``Rehearses``."""

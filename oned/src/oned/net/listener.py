@@ -21,6 +21,7 @@ from typing import Any, TypeAlias
 import structlog
 from aiohttp import web
 
+from oned.background import Supervisor
 from oned.net import protocols
 from oned.net.http import Handler
 
@@ -70,7 +71,6 @@ class _Connection:
     def __init__(self, address: Hashable) -> None:
         self.address = address
         self.is_exposed = False  # it comes from another machine, without TLS
-        self.task: asyncio.Task[None] | None = None
         self.transport: asyncio.BaseTransport | None = None
 
 
@@ -128,6 +128,7 @@ class Listener:
         self._by_protocol: dict[Any, _Connection] = {}
         self._count: Counter[Hashable] = Counter()
         self._total = 0
+        self._opening = Supervisor()
         # Idle connections, which may be evicted, oldest first.
         self._idle: OrderedDict[_Connection, None] = OrderedDict()
         self._idle_by_address: dict[Hashable, OrderedDict[_Connection, None]] = defaultdict(
@@ -311,7 +312,7 @@ class Listener:
         self._count[address] += 1
         self._total += 1
         self._mark_idle(connection)
-        connection.task = asyncio.get_running_loop().create_task(self._open(connection, accepted))
+        self._opening.spawn("new connection", self._open(connection, accepted), key=connection)
 
     def _make_room(
         self, reason: str, is_full: bool, waiting: OrderedDict[_Connection, None] | None
@@ -366,16 +367,14 @@ class Listener:
             accepted.close()
             self._by_protocol.pop(made, None)  # a failed handshake reports no lost connection
             self._forget(connection)
-        finally:
-            connection.task = None
 
     def _close(self, connection: _Connection) -> None:
         """Abort a connection and stop counting it."""
         self._forget(connection)
         if isinstance(connection.transport, asyncio.Transport):
             connection.transport.abort()
-        elif connection.task is not None:
-            connection.task.cancel()
+        else:
+            self._opening.cancel(connection)
 
     def _connection_lost(self, protocol: Any, error: BaseException | None = None) -> None:
         connection = self._by_protocol.pop(protocol, None)

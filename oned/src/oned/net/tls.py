@@ -22,6 +22,7 @@ from typing import IO, Any
 import structlog
 from cryptography import x509
 
+from oned.background import Supervisor
 from oned.errors import PeerError
 from oned.net import pki
 from oned.net.pki.files import key_pem
@@ -100,21 +101,16 @@ class Certificates:
         self._refused = ""
         self._material = load()
         self._use(self._material)
-        self._watcher: asyncio.Task[None] | None = None
+        self._tasks = Supervisor()
         self._tracked: dict[asyncio.Transport, set[bytes]] = {}
 
     def start(self) -> None:
         """Start watching the files."""
-        self._watcher = asyncio.create_task(self._watch(), name=f"certificates {self.which}")
+        self._tasks.keep(f"certificates {self.which}", self._watch)
 
     async def stop(self) -> None:
         """Stop watching. Safe to call without ``start``."""
-        watcher = self._watcher
-        self._watcher = None
-        if watcher is not None:
-            watcher.cancel()
-            # Awaiting the task directly would confuse its cancellation with the caller's.
-            await asyncio.wait([watcher])
+        await self._tasks.stop()
 
     def report(self) -> dict[str, Any]:
         """Return the certificate's section of ``/status``, which has no secrets."""

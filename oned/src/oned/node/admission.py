@@ -7,12 +7,12 @@ and accepts data from the first server with a certificate from its CA.
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Callable
 from contextlib import suppress
 
 import structlog
 
+from oned.background import Supervisor
 from oned.errors import PeerError, ProposalError, StorageError
 from oned.model.tables import recognition, zone_history
 from oned.model.tables.entry import Change
@@ -46,7 +46,7 @@ class Admission:
         self._token = token
         self._version = -1
         self._keys: tuple[bytes, ...] = ()
-        self._renewal: asyncio.Task[None] | None = None
+        self._tasks = Supervisor()
 
     @property
     def keys(self) -> tuple[bytes, ...]:
@@ -107,8 +107,8 @@ class Admission:
 
     def reconcile(self) -> None:
         """On the leader, create a member key if the zone has none."""
-        if not self.keys and (self._renewal is None or self._renewal.done()):
-            self._renewal = asyncio.create_task(self._begin())
+        if not self.keys and not self._tasks.count:
+            self._tasks.spawn("member key", self._begin())
 
     async def _begin(self) -> None:
         try:

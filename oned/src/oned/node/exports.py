@@ -6,6 +6,7 @@ import asyncio
 from dataclasses import dataclass
 from pathlib import Path
 
+from oned.background import Supervisor
 from oned.node.runtime import Exporter
 from oned.raft.types import Index
 from oned.storage.export import Export
@@ -41,6 +42,7 @@ class Exports:
         self._kind = kind
         self._file: _File | None = None
         self._count = 0
+        self._tasks = Supervisor()
         for left_over in directory.glob(f"{kind}-*"):
             left_over.unlink()
 
@@ -82,7 +84,7 @@ class Exports:
     def _make(self) -> _File:
         self._count += 1
         path = self._directory / f"{self._kind}-{self._count}.gz"
-        return _File(path, asyncio.ensure_future(self._export(self._database, path)))
+        return _File(path, self._tasks.awaited("export", self._export(self._database, path)))
 
     def _fits(self, file: _File, oldest: Index) -> bool:
         if not file.made.done():

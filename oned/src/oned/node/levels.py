@@ -8,6 +8,7 @@ from typing import Any
 
 import structlog
 
+from oned.background import Supervisor
 from oned.errors import ProposalError
 from oned.model import standby
 from oned.model.tables import levels
@@ -43,7 +44,7 @@ class Levels:
         self._retry_at = 0.0
         self._version = -1
         self._is_held = False
-        self._raise: asyncio.Task[None] | None = None
+        self._tasks = Supervisor()
 
     def lagging(self, wanted: int) -> tuple[str, ...]:
         """Return the members that do not support a level, or are not connected."""
@@ -58,12 +59,12 @@ class Levels:
     @property
     def change(self) -> asyncio.Task[None] | None:
         """The attempt to raise the level, while there is one."""
-        return None if self._raise is None or self._raise.done() else self._raise
+        return self._tasks.get("raise")
 
     def reconcile(self) -> None:
         """On the leader, start raising the level if nothing prevents it."""
         if self.change is None and self._may_raise():
-            self._raise = asyncio.create_task(self._raise_in(self._replica.core.term))
+            self._tasks.spawn("zone level", self._raise_in(self._replica.core.term), key="raise")
 
     def _may_raise(self) -> bool:
         store = self._replica.store

@@ -15,11 +15,11 @@ configuration and the peers' handshakes.
 
 from __future__ import annotations
 
-import asyncio
 from typing import Any
 
 import structlog
 
+from oned.background import Supervisor
 from oned.errors import ProposalError
 from oned.model.tables.entry import Change
 from oned.node.admission import Admission
@@ -59,7 +59,7 @@ class Membership:
         self._lineage = lineage
         self._replicate = propose
         self._told: dict[str, tuple[Link, float]] = {}
-        self._change: asyncio.Task[None] | None = None
+        self._tasks = Supervisor()
 
     # --- as any server -------------------------------------------------------------
 
@@ -142,10 +142,10 @@ class Membership:
         )
 
     def _propose(self, configuration: Configuration, why: str, member: Member) -> None:
-        if self._replica.core.change_pending or (self._change and not self._change.done()):
+        if self._replica.core.change_pending or self._tasks.count:
             return
         _log.info("member changes", member=member.name, server_id=member.server_id, reason=why)
-        self._change = asyncio.create_task(self._change_to(configuration))
+        self._tasks.spawn("member change", self._change_to(configuration))
 
     async def _change_to(self, configuration: Configuration) -> None:
         try:

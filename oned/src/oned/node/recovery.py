@@ -87,9 +87,9 @@ class Recovery:
             status.fail(error)  # the database is intact, but needs a newer version of oned
         elif isinstance(error, Superseded):
             self._note(error)
-            self._steps.spawn(self._close_database())  # do not serve superseded data
+            self._steps.spawn_essential(self._close_database())  # do not serve superseded data
         elif not self._fail_if_unrecoverable(error):
-            self._steps.spawn(self._reopen_until_it_works())
+            self._steps.spawn_essential(self._reopen_until_it_works())
 
     def recall(self) -> None:
         """At startup, restore a recorded finding that the zone was rebuilt without this server."""
@@ -136,14 +136,10 @@ class Recovery:
 
     async def _reopen_until_it_works(self) -> None:
         pauses = iter(Backoff(*PAUSE_SECONDS))
-        try:
-            await self._close_database()
-            while not await self._is_closing_within(next(pauses)):
-                if await self._try_to_reopen():
-                    return
-        except Exception as error:  # noqa: BLE001 - the root of a task
-            _log.exception("this server cannot go on")
-            self._status.fail(error)
+        await self._close_database()
+        while not await self._is_closing_within(next(pauses)):
+            if await self._try_to_reopen():
+                return
 
     async def _is_closing_within(self, seconds: float) -> bool:
         try:

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable, Coroutine
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TypeAlias
+from typing import Any, TypeAlias
 
 from oned.clock_and_rng import Sources
 from oned.storage.export import Export, write_beside
 
-Exporter: TypeAlias = Callable[[Path, Path], Awaitable[Export]]
+Exporter: TypeAlias = Callable[[Path, Path], Coroutine[Any, Any, Export]]
 """Writes a snapshot of the database at the first path to a file at the second."""
 
 

@@ -10,6 +10,7 @@ from typing import Any
 
 import structlog
 
+from oned.background import Supervisor
 from oned.errors import DatabaseDamaged, OnedError, PeerError, StorageError
 from oned.node.connections import Connections
 from oned.node.exports import Exports
@@ -70,16 +71,14 @@ class Snapshots:
         self._exports = Exports(path, directory, runtime.export)
         # Separate, so that a backup does not remove the file of an interrupted stream.
         self._backups = Exports(path, directory, runtime.export, kind="backup")
-        self._streams: dict[ServerId, asyncio.Task[None]] = {}
+        self._streams = Supervisor("snapshot stream failed")
         self._retry_at: dict[ServerId, float] = {}
         self._receiving = asyncio.Lock()
         self._sending_since: dict[str, float] = {}
         self._received_bytes = 0
 
     async def close(self) -> None:
-        for task in self._streams.values():
-            task.cancel()
-        await asyncio.gather(*self._streams.values(), return_exceptions=True)
+        await self._streams.stop()
         self._exports.close()
         self._backups.close()
 
@@ -111,14 +110,14 @@ class Snapshots:
         """Start a stream to each connected server that needs a snapshot."""
         core = self._replica.core
         for server_id in core.snapshots_wanted():
-            running = self._streams.get(server_id)
             member = core.configuration.get(server_id)
-            if member is None or (running is not None and not running.done()):
+            if member is None or server_id in self._streams:
                 continue
             is_pausing = self._now() < self._retry_at.get(server_id, 0.0)
             if is_pausing or not self._mailbox.route(server_id):
                 continue
-            self._streams[server_id] = asyncio.create_task(self._stream(member, core.term))
+            stream = self._stream(member, core.term)
+            self._streams.spawn("snapshot stream", stream, key=server_id, by=member.name)
 
     async def _stream(self, member: Member, term: Term) -> None:
         index: Index | None = None
@@ -130,8 +129,6 @@ class Snapshots:
             _log.warning("snapshot not installed", by=member.name, error=str(error))
             if isinstance(error, DatabaseDamaged):
                 self._database_failed(error)
-        except Exception:  # noqa: BLE001 - the root of a task
-            _log.exception("snapshot stream failed", by=member.name)
         finally:
             self._sending_since.pop(member.name, None)
             self._metrics.snapshot("sent", "failed" if index is None else "success")

@@ -8,6 +8,7 @@ from typing import Any
 
 import structlog
 
+from oned.background import Supervisor
 from oned.errors import StorageError
 from oned.node.server_status import ServerStatus, State
 from oned.raft.timing import NEVER
@@ -46,7 +47,7 @@ class Steps:
         self._is_scheduled = False
         self._timer: asyncio.TimerHandle | None = None
         self._timer_at = NEVER
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._tasks = Supervisor()
 
     def schedule(self) -> None:
         """Run a step soon. Several requests before it starts result in one step."""
@@ -90,10 +91,12 @@ class Steps:
             self._status.fail(error)
 
     def spawn(self, work: Coroutine[Any, Any, None]) -> None:
-        """Start a background task, and keep a reference until it ends."""
-        task = self._loop.create_task(work)
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
+        """Start a background job that shutdown waits for. An error in it is only reported."""
+        self._tasks.spawn(work.__qualname__, work)
+
+    def spawn_essential(self, work: Coroutine[Any, Any, None]) -> None:
+        """Start a background job that shutdown waits for. An error in it stops the server."""
+        self._tasks.essential(work.__qualname__, work, self._status.fail)
 
     def stop(self) -> None:
         """Cancel the timer. The STOPPED status prevents further steps."""
@@ -102,4 +105,4 @@ class Steps:
 
     async def ended(self) -> None:
         """Wait for all background tasks."""
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await self._tasks.wait()

@@ -15,7 +15,8 @@ from pathlib import Path
 
 import structlog
 
-from oned import private
+from oned import background, private
+from oned.background import Supervisor
 from oned.config import Config, Environment
 from oned.errors import (
     DatabaseDamaged,
@@ -161,13 +162,13 @@ async def _wait_until_placed(
             members = identity.Owner.of(store).configuration
     if (doubt := displacement.find_doubt(members, config, environment)) is None:
         return True
-    waits: list[asyncio.Task[object]] = [asyncio.create_task(stop_events.stopped.wait())]
-    try:
+    async with Supervisor() as tasks:
+        waits: list[asyncio.Task[object]] = [tasks.awaited("signal", stop_events.stopped.wait())]
         if not doubt.is_certain:
             with suppress(DatabaseFailed):
                 await asyncio.to_thread(identity.check, config, environment)
             reached = displacement.wait_until_reached(config, environment, read_members)
-            waits.append(asyncio.create_task(reached))
+            waits.append(tasks.awaited("first contact", reached))
         wait = partial(asyncio.wait, waits, return_when=asyncio.FIRST_COMPLETED)
         done, _ = await wait(timeout=0 if doubt.is_certain else displacement.PROBE_SECONDS)
         if not done:
@@ -175,10 +176,6 @@ async def _wait_until_placed(
                 _log.error("fenced: this server looks like a copy", reason=doubt.reason)
                 done, _ = await wait()
         await asyncio.gather(*done)
-    finally:
-        for task in waits:
-            task.cancel()
-        await asyncio.wait(waits)
     return not stop_events.stopped.is_set()
 
 
@@ -196,11 +193,9 @@ async def _run_server(
         await parts.start()
         _freeze_gc()
         _log.info("serving", port=config.port)
-        readiness = asyncio.create_task(_notify_ready(parts.node))
-        try:
+        async with Supervisor() as tasks:
+            tasks.spawn("readiness", _notify_ready(parts.node))
             return await _until_stopped(parts, stop_events)
-        finally:
-            readiness.cancel()
     finally:
         parts.archiver.note_leadership()
         await stopping.retire(parts.node, environment.route_seconds, stop_events.hurried)
@@ -230,7 +225,7 @@ async def _stay_fenced(
     fence = stop_events.fence
     async with _serve_as_fenced(config, environment, store):
         _log.warning("fenced: this server does not join its zone", file=str(fence.path))
-        await stopping.first(stop_events.stopped.wait(), fence.wait(up=False))
+        await background.first(stop_events.stopped.wait(), fence.wait(up=False))
     return 0 if stop_events.stopped.is_set() else None
 
 
@@ -275,7 +270,9 @@ def _freeze_gc() -> None:
 async def _until_stopped(parts: assembly.Parts, stop_events: StopEvents) -> int | None:
     failed = asyncio.Event()
     parts.node.failed.add_done_callback(lambda _failed: failed.set())
-    await stopping.first(stop_events.stopped.wait(), failed.wait(), stop_events.fence.wait(up=True))
+    await background.first(
+        stop_events.stopped.wait(), failed.wait(), stop_events.fence.wait(up=True)
+    )
     if not parts.node.failed.done():
         _log.info("stopping")
         return 0 if stop_events.stopped.is_set() else None

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Awaitable
 from dataclasses import dataclass, field
 
 from oned.node import Node
@@ -30,17 +29,6 @@ class StopEvents:
 
     def ask(self) -> None:
         (self.hurried if self.stopped.is_set() else self.stopped).set()
-
-
-async def first(*awaited: Awaitable[object]) -> None:
-    """Wait until the first awaitable is done, and cancel the others."""
-    tasks = [asyncio.ensure_future(each) for each in awaited]
-    try:
-        await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
-    finally:
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
 
 
 async def retire(node: Node, route_seconds: float, hurried: asyncio.Event) -> None:

@@ -14,6 +14,7 @@ from pathlib import Path
 
 import msgspec
 
+from oned.background import Supervisor
 from oned.fitness.clocks import Memory
 
 _BYTES = 256
@@ -41,17 +42,16 @@ class Writer:
     def __init__(self, database: Path) -> None:
         self._database = database
         self._unwritten: Memory | None = None
-        self._task: asyncio.Task[None] | None = None
+        self._tasks = Supervisor()
 
     def save(self, memory: Memory) -> None:
         """Start to write a memory. It replaces one that is still waiting."""
         self._unwritten = memory
-        if self._task is None or self._task.done():
-            self._task = asyncio.create_task(self._write_all())
+        if not self._tasks.count:
+            self._tasks.spawn("clock file", self._write_all())
 
     async def wait_until_written(self) -> None:
-        if self._task is not None:
-            await self._task
+        await self._tasks.wait()
 
     async def _write_all(self) -> None:
         while (memory := self._unwritten) is not None:

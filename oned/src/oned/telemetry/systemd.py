@@ -6,11 +6,12 @@ would not repair it.
 
 from __future__ import annotations
 
-import asyncio
 import os
 import socket
 from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager, suppress
+
+from oned.background import Supervisor
 
 BEATS = 4
 """Notifications per watchdog period."""
@@ -35,15 +36,10 @@ async def watched(environ: Mapping[str, str] = os.environ) -> AsyncIterator[None
     if not microseconds.isdecimal() or not is_meant:
         yield
         return
-    beat = asyncio.create_task(_beat(int(microseconds) / 1e6 / BEATS, environ), name="watchdog")
-    try:
-        yield
-    finally:
-        beat.cancel()
-        await asyncio.wait([beat])
 
-
-async def _beat(seconds: float, environ: Mapping[str, str]) -> None:
-    while True:
+    async def beat() -> None:
         notify("WATCHDOG=1", environ)
-        await asyncio.sleep(seconds)
+
+    async with Supervisor() as tasks:
+        tasks.repeat("watchdog", beat, int(microseconds) / 1e6 / BEATS)
+        yield

@@ -15,6 +15,7 @@ import structlog
 from oned.api.channels import zmtp
 from oned.api.channels.event_budget import Budget, without
 from oned.api.logins.throttle import network_of
+from oned.background import Supervisor
 from oned.config.publisher import Options
 from oned.model.tables.row_changes import RowChange
 from oned.resources.hooks import call_events, state_events
@@ -48,21 +49,19 @@ class Publisher:
         self._feed = feed
         self._options = changes.services.config.events.options
         self._prefixes: dict[str, set[zmtp.Subscriber]] = {}
-        self._connections: set[asyncio.Task[None]] = set()
+        self._connections = Supervisor()
         self._waiting: asyncio.Queue[tuple[StateEvent | CallEvent, int]] = asyncio.Queue()
         self._waiting_size = 0
         self._budget = Budget(BUDGET_BYTES, SUBSCRIBERS_MAX, self._evicted)
         self._next_log = 0.0
-        self._task: asyncio.Task[None] | None = None
+        self._tasks = Supervisor()
 
     def start(self) -> None:
         if self._options.port:
-            self._task = asyncio.create_task(self._serve())
+            self._tasks.keep("event port", self._serve)
 
     async def stop(self) -> None:
-        if self._task is not None:
-            self._task.cancel()
-            await asyncio.wait([self._task])
+        await self._tasks.stop()
 
     def wants(self, method: str) -> bool:
         return call_events.has_event(method) and any(
@@ -102,9 +101,7 @@ class Publisher:
             await self._send_all()
         finally:
             port.close()
-            for task in self._connections:
-                task.cancel()
-            await asyncio.gather(*self._connections, return_exceptions=True)
+            await self._connections.stop()
 
     async def _bind(self) -> asyncio.Server | str:
         """Listen, or return the error."""
@@ -135,9 +132,7 @@ class Publisher:
         waiting_max = self._options.high_water_mark
         subscriber = zmtp.Subscriber(reader, writer, waiting_max, self._follow, self._budget)
         self._budget.join(subscriber, network_of(peer[0].removeprefix("::ffff:")))
-        task = asyncio.create_task(subscriber.serve())
-        self._connections.add(task)
-        task.add_done_callback(self._connections.discard)
+        self._connections.spawn("event subscriber", subscriber.serve())
 
     def _evicted(self, address: str) -> None:
         self._services.count_rejection("event_subscribers")

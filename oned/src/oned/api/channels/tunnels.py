@@ -17,6 +17,7 @@ from urllib.parse import quote
 import structlog
 from aiohttp import WSCloseCode, WSMsgType, web
 
+from oned import background
 from oned.api.channels.http_access import Refusal, authenticate, session_of
 from oned.api.freshness import Tables
 from oned.api.services import Services
@@ -148,20 +149,14 @@ class Tunnels:
         await turns.run(Work(turns.account(caller.uid), is_authenticated=True), sending)
 
     async def _run_until_one_ends(self, *parts: Coroutine[Any, Any, _End]) -> _End:
-        tasks = [asyncio.create_task(part) for part in parts]
         try:
-            done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
-            return done.pop().result()
+            return await background.first(*parts)
         except StreamError as error:
             return _End(WSCloseCode.INTERNAL_ERROR, str(error))
         except Refusal as refusal:
             return _End(WSCloseCode.POLICY_VIOLATION, str(refusal))
         except ConnectionError:
             return _End(WSCloseCode.GOING_AWAY, "The client has disconnected")
-        finally:
-            for task in tasks:
-                task.cancel()
-            await asyncio.gather(*tasks, return_exceptions=True)
 
     async def _recheck(self, request: web.BaseRequest, wanted: Wanted, opened: Destination) -> _End:
         now = self._services.sources.now

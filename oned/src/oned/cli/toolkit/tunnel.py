@@ -14,6 +14,7 @@ from urllib.parse import unquote, urljoin
 
 import aiohttp
 
+from oned import background
 from oned.agent.trust import system_context
 from oned.cli.client import Client, ClientError
 from oned.cli.terminal import echo
@@ -74,15 +75,8 @@ async def _relay(
         if message.data != aiohttp.WSCloseCode.OK:
             raise ClientError(f"The tunnel was closed: {message.extra or 'the server is gone'}")
 
-    tasks = [asyncio.create_task(send()), asyncio.create_task(receive())]
-    try:
-        done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
-        with suppress(ConnectionError):  # the local program has ended
-            done.pop().result()
-    finally:
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+    with suppress(ConnectionError):  # the local program has ended
+        await background.first(send(), receive())
 
 
 async def relay_stdio(socket: Socket, escape: bytes = b"") -> None:

@@ -13,6 +13,7 @@ from typing import Any, TypeVar
 import aiohttp
 import msgspec
 
+from oned.background import Supervisor
 from oned.federation.port import wire
 from oned.model.calls.failures import Code, Failure, action_error
 from oned.model.calls.replies import received_over_http
@@ -213,14 +214,12 @@ async def _first(addresses: Sequence[str], ask: Callable[[str], Awaitable[T]]) -
             pass
         return None
 
-    attempts = [asyncio.create_task(attempt(address)) for address in addresses]
-    try:
+    async with Supervisor() as tasks:
+        attempts = [tasks.awaited("zone address", attempt(address)) for address in addresses]
         for next_done in asyncio.as_completed(attempts):
             if (found := await next_done) is not None:
                 return found
-    finally:
-        for each in attempts:
-            each.cancel()
+
     text = "; ".join(reasons.values()) or "it has no address"
     raise Untrusted(text) if untrusted else LinkError(text, may_have_run=False)
 

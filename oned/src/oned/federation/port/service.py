@@ -11,6 +11,7 @@ from typing import Any
 import aiohttp
 import structlog
 
+from oned.background import Supervisor
 from oned.errors import OnedError, describe
 from oned.federation import Federation, joins
 from oned.federation.port import client
@@ -59,7 +60,7 @@ class Port:
         self._since = 0.0
         self._seen: object = None
         self._is_stale = asyncio.Event()
-        self._listening: asyncio.Task[None] | None = None
+        self._tasks = Supervisor()
         self._error = ""
         changes.effects.join = self._join
         changes.services.observed.federation = self.report
@@ -68,8 +69,8 @@ class Port:
         self._is_leading, self._since = True, self._services.sources.now()
         self._federation.leading(term)
         self._is_stale.set()
-        if self._listening is None:
-            self._listening = asyncio.create_task(self._keep_listening(), name="federation port")
+        if not self._tasks.count:
+            self._tasks.keep("federation port", self._keep_listening)
 
     def following(self, term: Term) -> None:
         self._is_leading = False
@@ -97,9 +98,7 @@ class Port:
         return report | {"error": self._error} if self._error else report
 
     async def close(self) -> None:
-        if self._listening is not None:
-            self._listening.cancel()
-            await asyncio.wait([self._listening])
+        await self._tasks.stop()
         await self._federation.close()
         await self._server.stop()
         if self._session is not None:

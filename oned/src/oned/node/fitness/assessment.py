@@ -10,6 +10,7 @@ from typing import Any
 import msgspec
 import structlog
 
+from oned.background import Retry
 from oned.errors import StorageError
 from oned.fitness import impairments, problems
 from oned.fitness.impairments import Finding
@@ -50,12 +51,12 @@ class Assessment:
         self._errors: dict[str, str] = {}
 
     async def run(self, probe: Probe[Any]) -> None:
-        """Do a probe's background work."""
-        while True:
-            with self._guarded(probe):
-                await probe.run()
-                return
+        """Do a probe's background work. If the database fails, pause and raise ``Retry``."""
+        try:
+            await probe.run()
+        except StorageError:  # the store has reported it
             await asyncio.sleep(RESTART_SECONDS)
+            raise Retry from None
 
     def renew(
         self, now: float, known: Iterable[Finding], peers: Mapping[str, FitnessReport]

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import suppress
 from functools import partial
@@ -11,6 +10,8 @@ from typing import Any
 import msgspec
 import structlog
 
+from oned import background
+from oned.background import Supervisor
 from oned.errors import StorageError
 from oned.fitness import choice, contact, stalls
 from oned.fitness.choice import Attempt, Choice, Rival, Situation
@@ -19,7 +20,7 @@ from oned.fitness.impairments import DATABASE, DISK_SPEED, Finding, cause, impai
 from oned.fitness.overview import Overview, Server, Shown, State
 from oned.fitness.pace import DiskProbe
 from oned.fitness.probe import Probe
-from oned.fitness.problems import Concern, concern_of
+from oned.fitness.problems import TASK_FAILING, Concern, concern_of
 from oned.fitness.reports import INTERVAL_SECONDS, FitnessReport, Timing
 from oned.model.tables import kept_leader
 from oned.node.connections import Connections
@@ -72,7 +73,8 @@ class FitnessWatch:
         self._troubled_at: dict[ServerId, float] = {}
         self._transfers_made = 0
         self._started = runtime.now()
-        self._tasks: list[asyncio.Task[None]] = []
+        self._tasks = Supervisor()
+        self._probe_tasks = Supervisor("a probe has failed")
 
     def add(self, *probes: Probe[Any]) -> None:
         """Add probes, before the node starts."""
@@ -87,13 +89,14 @@ class FitnessWatch:
 
     def start(self) -> None:
         self._started = self._now()
-        work = [self._run(), *map(self._assessment.run, self._assessment.probes)]
-        self._tasks = [asyncio.create_task(each) for each in work]
+        self._tasks.repeat("fitness", self._assess_and_act, INTERVAL_SECONDS)
+        for probe in self._assessment.probes:
+            work = partial(self._assessment.run, probe)
+            self._probe_tasks.keep(f"probe {probe.name}", work, probe=probe.name)
 
     async def stop(self) -> None:
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await self._tasks.stop()
+        await self._probe_tasks.stop()
         self.clock.save()
         await self._clock_file.wait_until_written()
 
@@ -151,7 +154,11 @@ class FitnessWatch:
         )
 
     def _problems(self) -> tuple[Concern, ...]:
-        return tuple(concern_of(finding, self._name) for finding in self._assessment.problems)
+        findings = self._assessment.problems
+        # This is no probe, because the task that asks the probes may be the one that fails.
+        if names := background.failing():
+            findings += (TASK_FAILING.found(f"has tasks that keep failing: {', '.join(names)}"),)
+        return tuple(concern_of(finding, self._name) for finding in findings)
 
     def _leads(self, peer: ServerId, report: FitnessReport | None) -> bool:
         """Whether a peer leads. While the database has failed, the Raft core is out of date."""
@@ -176,18 +183,13 @@ class FitnessWatch:
             auto_transfer=self._settings.config.raft.auto_transfer,
         )
 
-    async def _run(self) -> None:
-        try:
-            while True:
-                self._assess()
-                if self._choice.to is None:
-                    self.exchange.broadcast()
-                else:
-                    await self._hand_over(self._choice.to)
-                await asyncio.sleep(INTERVAL_SECONDS)
-        except Exception as error:  # noqa: BLE001 (the root of this task)
-            _log.exception("this server cannot go on")
-            self._status.fail(error)
+    async def _assess_and_act(self) -> None:
+        """Assess this server, report to its peers, and transfer leadership if that is due."""
+        self._assess()
+        if self._choice.to is None:
+            self.exchange.broadcast()
+        else:
+            await self._hand_over(self._choice.to)
 
     def _assess(self) -> None:
         core = self._replica.core

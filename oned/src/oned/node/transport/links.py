@@ -9,6 +9,7 @@ from collections import deque
 import aiohttp
 from aiohttp import web
 
+from oned.background import Supervisor
 from oned.errors import PeerError
 from oned.net import tcp
 from oned.node.transport import codec
@@ -50,7 +51,8 @@ class Link:
         self._queued_bytes = 0
         self._must_knock = False
         self._wake = asyncio.Event()
-        self._writer = asyncio.create_task(self._write(), name=f"peer-writer {name}")
+        self._tasks = Supervisor()
+        self._tasks.keep("peer writer", self._write, peer=name)
 
     @property
     def queued_bytes(self) -> int:
@@ -125,9 +127,7 @@ class Link:
 
     async def close(self, refusal: str = "", farewell: Frame | None = None) -> None:
         """Close the connection, after sending ``farewell``, with ``refusal`` as the reason."""
-        self._writer.cancel()
-        # Awaiting the task directly would confuse its cancellation with the caller's.
-        await asyncio.wait([self._writer])
+        await self._tasks.stop()
         with contextlib.suppress(ConnectionError, TimeoutError, aiohttp.ClientError):
             if farewell is not None:
                 await self._socket.send_bytes(codec.encode(farewell))

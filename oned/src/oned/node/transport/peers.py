@@ -10,6 +10,7 @@ import asyncio
 import contextlib
 import errno
 from collections.abc import Mapping
+from functools import partial
 from pathlib import Path
 from typing import Protocol
 from urllib.parse import urlsplit
@@ -19,6 +20,7 @@ import structlog
 from aiohttp import web
 
 from oned.agent.backoff import Backoff
+from oned.background import Supervisor
 from oned.clock_and_rng import SYSTEM, Sources
 from oned.errors import PeerError, describe
 from oned.net import pki, tls
@@ -133,12 +135,12 @@ class Peers:
         )
         self._links: dict[str, list[Link]] = {}
         self._stopping = False
-        self._dialers: dict[tuple[str, str], asyncio.Task[None]] = {}
-        self._closing: set[asyncio.Task[None]] = set()
+        self._wanted: set[tuple[str, str]] = set()
+        self._dialers = Supervisor()
+        self._tasks = Supervisor()
         self._refusals: dict[str, tuple[str, float]] = {}
         self._redialed_at = float("-inf")
         self._lost: dict[str, asyncio.Event] = {}
-        self._watch: asyncio.Task[None] | None = None
         self._runner: web.AppRunner | None = None
         self._listener: Listener | None = None
 
@@ -170,23 +172,19 @@ class Peers:
                 f"PEER: cannot listen on {self._host}:{self._port}: {error.strerror}"
             ) from error
         self.certificates.start()
-        self._watch = asyncio.create_task(self._watch_leader(), name="watch the leader")
+        self._tasks.keep("watch of the leader", self._watch_leader)
 
     async def stop(self) -> None:
         """Close all connections and the port."""
         # Peers redial immediately, and a connection that is being accepted outlives the listener.
         # Refuse it, or a fenced server would look reachable for as long as its process runs.
         self._stopping = True
-        for task in self._dialers.values():
-            task.cancel()
-        await asyncio.gather(*self._dialers.values(), return_exceptions=True)
-        self._dialers.clear()
+        await self._dialers.stop()
+        self._wanted = set()
         for link in [link for links in self._links.values() for link in links]:
             await link.close()
         if self._runner is not None:
-            if self._watch is not None:
-                self._watch.cancel()
-                await asyncio.wait([self._watch])
+            await self._tasks.stop()
             if self._listener is not None:
                 self._listener.stop()
             await self._runner.cleanup()
@@ -195,10 +193,11 @@ class Peers:
     def reach(self, members: Mapping[str, str]) -> None:
         """Keep a connection to each of these peers, given as name → ``host:port``."""
         wanted = {(name, address) for name, address in members.items() if name != self._name}
-        for key in self._dialers.keys() - wanted:
-            self._dialers.pop(key).cancel()
-        for key in wanted - self._dialers.keys():
-            self._dialers[key] = asyncio.create_task(self._dial(*key), name=f"dial {key[0]}")
+        for key in self._wanted - wanted:
+            self._dialers.cancel(key)
+        for key in wanted - self._wanted:
+            self._dialers.keep("peer connection", partial(self._dial, *key), key=key, peer=key[0])
+        self._wanted = wanted
 
     def link(self, name: str) -> Link | None:
         """Return the newest connection on which a peer has sent its handshake.
@@ -245,7 +244,7 @@ class Peers:
             PeerError: it was refused, or the stream broke; try again later.
         """
         # During a move, the peer is dialled at a newer address than the log has.
-        address = next((dialled for peer, dialled in self._dialers if peer == name), address)
+        address = next((dialled for peer, dialled in self._wanted if peer == name), address)
         url = f"https://{address}/snapshot/{checksum}"
         try:
             async with self._session(name) as session:
@@ -293,7 +292,8 @@ class Peers:
         async with self._session(name) as session:
             try:
                 async with asyncio.timeout(CONNECT_SECONDS) as limit:
-                    watch = asyncio.create_task(self._redial_if_moved(name, host, limit))
+                    watch = self._redial_if_moved(name, host, limit)
+                    self._tasks.spawn("peer address", watch, key=limit, peer=name)
                     try:
                         socket = await session.ws_connect(
                             f"https://{address}/raft",
@@ -301,7 +301,7 @@ class Peers:
                             heartbeat=IDLE_SECONDS,
                         )
                     finally:
-                        watch.cancel()
+                        self._tasks.cancel(limit)
             except TimeoutError:
                 is_resolved = is_address(host) or SERVERS.remembered(host)
                 raise TimeoutError(_SILENT if is_resolved else "DNS does not answer") from None
@@ -403,9 +403,7 @@ class Peers:
             _log.warning("peer refused", peer=name, error=refusal)
 
     def _close_soon(self, link: Link, refusal: str = "") -> None:
-        task = asyncio.create_task(link.close(refusal))
-        self._closing.add(task)
-        task.add_done_callback(self._closing.discard)
+        self._tasks.spawn("peer disconnection", link.close(refusal), peer=link.name)
 
     def _greeted(self, link: Link, hello: Hello) -> None:
         if hello.protocol != codec.PROTOCOL:

@@ -14,6 +14,7 @@ from typing import Any
 
 import structlog
 
+from oned.background import Supervisor
 from oned.config.archive import ArchiveSettings
 from oned.errors import ProposalError, StorageError
 from oned.model import activation
@@ -59,8 +60,8 @@ class Archiver:
         self._is_on = settings is not None
         self._settings = settings or ArchiveSettings()
         self._appender = Worker(node.store.path, self._settings, node.sources.wall, keyring)
-        self._task: asyncio.Task[None] | None = None
-        self._upkeep: asyncio.Task[None] | None = None
+        self._tasks = Supervisor("archiving failed unexpectedly")
+        self._upkeep = Supervisor("archiving failed unexpectedly")
         self._is_ending = asyncio.Event()
         self._progress = Progress()
         self._errors = {"log": "", "base": ""}
@@ -79,7 +80,7 @@ class Archiver:
     def start(self) -> None:
         process.clear(self._node.store.path.parent)
         if self._is_on:
-            self._task = asyncio.create_task(self._run())
+            self._tasks.keep("archive", self._run)
 
     def note_leadership(self) -> None:
         """Call this before the leadership transfer at shutdown, to archive up to this moment."""
@@ -92,11 +93,10 @@ class Archiver:
 
     async def close(self) -> None:
         """Upload what is left, for FLUSH_SECONDS at most."""
-        if self._task is not None:
+        if self._tasks.count:
             self._is_ending.set()
-            with suppress(TimeoutError):
-                async with asyncio.timeout(FLUSH_SECONDS):
-                    await self._task
+            await self._tasks.wait(FLUSH_SECONDS)
+            await self._tasks.stop()
             await self._stop_workers()
 
     def report(self) -> dict[str, Any] | None:
@@ -178,8 +178,8 @@ class Archiver:
         """Return whether the next round should follow at once."""
         try:
             return await (self._lead() if leads else self._assist())
-        except Exception as error:  # noqa: BLE001  # the root of a task: archiving must go on
-            _log.exception("archiving failed unexpectedly")
+        except Exception as error:  # noqa: BLE001 - a restart would end a base snapshot
+            self._tasks.report("archive")
             self._errors["log"] = repr(error)
             await self._appender.close()
             return False
@@ -205,9 +205,9 @@ class Archiver:
             self._archived = found.archived
             now = time.monotonic()
             is_due = found.needs_upkeep or now >= self._upkeep_at
-            is_free = self._upkeep is None or self._upkeep.done()
+            is_free = not self._upkeep.count
             if is_due and is_free and now >= self._upkeep_not_before:
-                self._upkeep = asyncio.create_task(self._keep_up(found.history))
+                self._upkeep.spawn("archive upkeep", self._keep_up(found.history))
         return found.has_more
 
     async def _append(self, confirmed_us: int | None) -> Reply:
@@ -235,9 +235,7 @@ class Archiver:
 
     async def _stop_workers(self) -> None:
         """Stop the workers of the previous role."""
-        if self._upkeep is not None:
-            self._upkeep.cancel()
-            await asyncio.gather(self._upkeep, return_exceptions=True)
+        await self._upkeep.stop()
         await self._appender.close()
         self._progress, self._errors["base"] = Progress(), ""
 

@@ -18,6 +18,7 @@ from typing import NamedTuple
 import aiohttp
 from aiohttp import web
 
+from oned.background import Supervisor
 from oned.config import Config, Environment
 from oned.config.environment import peer_address
 from oned.errors import PeerError
@@ -136,15 +137,12 @@ async def wait_until_reached(
     try:
         while not reached.is_set():
             members = (await asyncio.to_thread(read_members)).members
-            probes = [asyncio.create_task(answers(member, directory, name)) for member in members]
-            try:
+            async with Supervisor() as probes:
+                for member in members:
+                    probes.spawn("probe of a member", answers(member, directory, name))
                 with suppress(TimeoutError):
                     async with asyncio.timeout(PROBE_SECONDS):
                         await reached.wait()
-            finally:
-                for probe in probes:
-                    probe.cancel()
-                await asyncio.gather(*probes, return_exceptions=True)
     finally:
         listener.stop()
         await server.shutdown(timeout=0.1)

@@ -6,11 +6,13 @@ import asyncio
 import time
 from collections.abc import Sequence
 from contextlib import suppress
+from functools import partial
 from typing import Any, cast
 
 import structlog
 
 from oned.agent.protocol import Query, Result
+from oned.background import Supervisor
 from oned.config.archive import ArchiveSettings
 from oned.errors import OnedError, Rejected, StorageError
 from oned.model import standby
@@ -59,7 +61,7 @@ class Follower:
             changes.services.sources.wall,
             Keyring.of(changes.services.config.path),
         )
-        self._task: asyncio.Task[None] | None = None
+        self._tasks = Supervisor("following the primary failed unexpectedly")
         self._is_wanted = asyncio.Event()
         self._caught_up = asyncio.Event()
         """Set after the next pass. A pass reads to the archive's end, or to an error."""
@@ -71,15 +73,13 @@ class Follower:
 
     def start(self) -> None:
         if self._settings is not None:
-            self._task = asyncio.create_task(self._run(self._settings.interval_seconds))
+            self._tasks.keep("standby", partial(self._run, self._settings.interval_seconds))
             with suppress(StorageError):  # the store has reported it
                 if self._node.store.state.initialised and self._stored.value is None:
                     _log.warning("STANDBY has no effect: the zone is not a standby")
 
     async def close(self) -> None:
-        if self._task is not None:
-            self._task.cancel()
-            await asyncio.gather(self._task, return_exceptions=True)
+        await self._tasks.stop()
         await self._worker.close()
 
     def report(self) -> dict[str, Any] | None:
@@ -139,7 +139,7 @@ class Follower:
         return ArchiveState(error=found.get("errors", {}).get("log", ""), is_behind=is_behind)
 
     async def _catch_up(self) -> ArchiveState:
-        if self._task is not None:
+        if self._tasks.count:
             self._is_wanted.set()
             try:
                 async with asyncio.timeout(CATCH_UP_SECONDS):
@@ -187,8 +187,8 @@ class Follower:
             self._note(reply.error or batch.error)
         except (OnedError, Failure) as error:
             self._note(error.text if isinstance(error, Failure) else str(error))
-        except Exception as error:  # noqa: BLE001  # the root of a task: it must go on
-            _log.exception("following the primary failed unexpectedly")
+        except Exception as error:  # noqa: BLE001 - a waiting promotion needs the reason
+            self._tasks.report("standby")
             self._note(repr(error))
         else:
             return batch.is_behind and bool(batch.entries) and not self._error

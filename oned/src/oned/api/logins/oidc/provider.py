@@ -20,6 +20,7 @@ from oned import textfiles
 from oned.agent.trust import client_context
 from oned.api.logins.oidc import claims
 from oned.api.logins.oidc.claims import Claims, Rejected
+from oned.background import Supervisor
 from oned.clock_and_rng import Sources
 from oned.config.oidc import OidcSettings, is_protected
 from oned.net import fetching
@@ -87,13 +88,13 @@ class Provider:
         self._loading: asyncio.Task[_Setup | Unavailable] | None = None
         self._loaded_at = 0.0
         self._http: aiohttp.ClientSession | None = None
-        self._closing: asyncio.Task[None] | None = None
+        self._tasks = Supervisor()
 
     def stop(self) -> None:
         if self._loading:
             self._loading.cancel()
         if self._http:
-            self._closing = asyncio.create_task(self._http.close())
+            self._tasks.spawn("provider disconnection", self._http.close())
 
     async def login_url(self, challenge: Challenge) -> str:
         """Return the page of the provider to which the browser goes."""
@@ -157,7 +158,7 @@ class Provider:
     async def _setup(self) -> _Setup:
         is_old = self._sources.now() - self._loaded_at >= KEPT_SECONDS
         if self._loading is None or (self._loading.done() and is_old):
-            self._loading = asyncio.create_task(self._kept(self._load()))
+            self._loading = self._tasks.awaited("provider discovery", self._kept(self._load()))
         found = await asyncio.shield(self._loading)
         if isinstance(found, Unavailable):
             raise Unavailable(*found.args)

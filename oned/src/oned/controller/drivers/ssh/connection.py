@@ -13,6 +13,7 @@ import msgspec
 
 from oned.agent.protocol import Order, Query, Report, Result, Token, wire
 from oned.agent.protocol.inventory import Inventory
+from oned.background import Supervisor
 from oned.config.cloud import DEFAULT_TIMEOUTS, TimeoutSettings
 from oned.controller.drivers.interface import NoAnswer, TokenRejected, Unreachable
 from oned.controller.drivers.ssh import replies
@@ -72,9 +73,10 @@ class AgentConnection:
         self._calls: dict[int, _Call] = {}
         self._unanswered = self._replies = 0
         self._failure: Callable[[], Unreachable] | None = None
-        self._stderr = asyncio.create_task(last_line(process.stderr))
-        self._reader = asyncio.create_task(self._read())
-        self._pinger = asyncio.create_task(self._ping())
+        self._tasks = Supervisor()
+        self._stderr = self._tasks.awaited("agent's errors", last_line(process.stderr))
+        self._tasks.spawn("agent's replies", self._read(), host=host)
+        self._tasks.keep("agent's pings", self._ping, host=host)
 
     async def accept(self, token: Token) -> None:
         """Send the leader token. The connection is closed if the host rejects it."""
@@ -235,8 +237,7 @@ class AgentConnection:
         if self._failure:
             return
         self._failure = failure
-        for task in (self._stderr, self._reader, self._pinger):
-            task.cancel()
+        self._tasks.cancel_all()
         for call in self._calls.values():
             call.changed.set()
         self._process.channel.abort()

@@ -10,6 +10,7 @@ import asyncssh
 
 from oned.agent.protocol import wire
 from oned.agent.streams import READY
+from oned.background import Supervisor
 from oned.controller.drivers.ssh.connection import AgentEnded, last_line
 from oned.transactions.streams import StreamError
 
@@ -24,7 +25,7 @@ class ProgramStream:
     def __init__(self, host: str, process: asyncssh.SSHClientProcess[bytes]) -> None:
         self._lost = f"Lost the connection to {host}"
         self._process = process
-        self._stderr = asyncio.create_task(last_line(process.stderr))
+        self._stderr = Supervisor().awaited("stream's errors", last_line(process.stderr))
 
     async def begin(self, request: Mapping[str, object]) -> None:
         """Send the request, and wait until the program is ready.

@@ -19,6 +19,7 @@ import asyncssh
 
 from oned.agent.protocol import Origin
 from oned.agent.protocol.path_rules import PRIVATE_DIRECTORIES
+from oned.background import Supervisor
 
 _LOOPBACK = "127.0.0.1"
 _BLOCK_BYTES = 256 * 1024
@@ -89,18 +90,19 @@ class _Upload:
     def __init__(self, file: BinaryIO) -> None:
         self.secret = secrets.token_hex(16)
         self._file = file
-        self._tasks: list[asyncio.Task[None]] = []
+        self._tasks = Supervisor()
+        self._accepted = 0
 
     def start(self, reader: asyncssh.SSHReader[bytes], writer: asyncssh.SSHWriter[bytes]) -> None:
-        if self._file.closed or len(self._tasks) >= _CONNECTIONS_MAX:
+        if self._file.closed or self._accepted >= _CONNECTIONS_MAX:
             writer.close()
             return
-        self._tasks.append(asyncio.create_task(self._send(reader, writer)))
-        self._tasks[-1].add_done_callback(lambda _: writer.close())
+        self._accepted += 1
+        self._tasks.spawn("upload", self._send(reader, writer), key=writer)
+        self._tasks[writer].add_done_callback(lambda _: writer.close())
 
     def stop(self) -> None:
-        for task in self._tasks:
-            task.cancel()
+        self._tasks.cancel_all()
 
     async def _send(
         self, reader: asyncssh.SSHReader[bytes], writer: asyncssh.SSHWriter[bytes]
