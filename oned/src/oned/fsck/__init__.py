@@ -1,8 +1,15 @@
 """Checks that the tables of a zone agree with each other, and works out repairs.
 
-It reads rows and XML itself, and imports nothing from ``oned.resources``: a mistake in their
-bookkeeping is not repeated here. The objects' own bodies count as the truth. Everything that is
-derived from them is computed again and compared.
+The objects' own *bodies*, their stored XML, count as the truth. Everything that is derived from
+them is computed again and compared. A check changes nothing: it yields a *finding* for each
+inconsistency, with *fixes* if the correct value is known.
+
+This package reads rows and XML itself, and imports nothing from ``oned.resources``, so that a
+mistake in their bookkeeping is not repeated here.
+
+Begin reading at ``content``, which loads the zone with the help of ``objects``. ``findings``
+defines the results, and ``sizes`` measures VMs. Each other module checks one topic in its function
+``check``.
 """
 
 from __future__ import annotations
@@ -21,12 +28,16 @@ _CHECKS = (counters, references, vms, orders, hosts, leases, networks, backups, 
 
 
 def check(reader: Reader) -> list[Finding]:
-    """Check tables that do not change meanwhile."""
+    """Run all checks, and return the inconsistencies. The tables must not change meanwhile."""
     return list(findings(Content(reader)))
 
 
 def findings(content: Content, progress: Progress = lambda *_: None) -> Iterator[Finding]:
-    """Run all checks. An unreadable object ends them: whatever it holds would look unused."""
+    """Load the objects into ``content``, run all checks, and yield the inconsistencies.
+
+    An unreadable object ends the checks and clears ``content.is_complete``, because the resources
+    that it holds would look unused.
+    """
     yield from content.load(progress)
     if content.is_complete:
         try:

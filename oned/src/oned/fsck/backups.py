@@ -17,15 +17,21 @@ _MOVES = "backupjob_moves"
 
 
 def check(content: Content) -> Iterator[Finding]:
+    """Yield a finding for each disagreement among VMs, backup images, jobs and the queue."""
     yield from content.orphans(_QUEUE, "vm", VM)
     yield from content.orphans(_QUEUE, "job", JOB, only="job >= 0")
     yield from content.orphans("backup_requesters", "vm", VM)
     yield from content.orphans("backup_failures", "vm", VM)
     yield from _check_queue(content)
     begun = defaultdict[int, set[int]](set)
-    images = {oid: it for oid, it in content.pools[IMAGE].items() if is_backup(it)}
+    images = {
+        oid: candidate for oid, candidate in content.pools[IMAGE].items() if is_backup(candidate)
+    }
     rows = content.select(REFERENCES, "owner_id, member_id", f"WHERE relation = '{IMAGE_VMS}'")
-    for image, vm in (*rows, *((oid, vm) for oid, it in images.items() for vm in it.ids("VMS"))):
+    for image, vm in (
+        *rows,
+        *((oid, vm) for oid, backup in images.items() for vm in backup.ids("VMS")),
+    ):
         if image in images:
             begun[vm].add(image)
     listed = {
@@ -34,18 +40,22 @@ def check(content: Content) -> Iterator[Finding]:
         for vm in re.findall(r"[0-9]{1,10}", job.first("TEMPLATE").text("BACKUP_VMS"))
     }
     moving = {vm for (vm,) in content.select(_MOVES, "vm")}
-    for oid, found in content.live_vms.items():
+    for oid, live_vm in content.live_vms.items():
         saved = {image for image in begun[oid] if "SOURCE" in images[image]}
-        yield from _check_images(found, saved, begun[oid])
-        job = Key(JOB, found.first(BACKUP_CONFIG).number("BACKUP_JOB_ID", -1))
+        yield from _check_images(live_vm, saved, begun[oid])
+        job = Key(JOB, live_vm.first(BACKUP_CONFIG).number("BACKUP_JOB_ID", -1))
         if job.oid >= 0 and (job.oid, oid) not in listed and oid not in moving:
-            fix = SetText(*found.key, f"{BACKUP_CONFIG}/BACKUP_JOB_ID", "-1")
-            text = f"{found.key} names {job}, which does not list it"
-            yield Finding(text, (fix,), (found.key.unchanged, job.unchanged))
+            fix = SetText(*live_vm.key, f"{BACKUP_CONFIG}/BACKUP_JOB_ID", "-1")
+            text = f"{live_vm.key} names {job}, which does not list it"
+            yield Finding(text, (fix,), (live_vm.key.unchanged, job.unchanged))
 
 
 def _check_images(vm: Object, saved: set[int], begun: set[int]) -> Iterator[Finding]:
-    """A VM lists a backup once it is stored, but a chain starts when its first backup begins."""
+    """Yield findings if a VM lists the wrong backups, or would extend a backup that is not its own.
+
+    ``saved`` has the IDs of its completely stored backup images, which it must list. ``begun`` also
+    has the unfinished ones, because an incremental chain starts when its first backup begins.
+    """
     for image in (Key(IMAGE, oid) for oid in sorted(saved ^ vm.ids(BACKUP_IDS))):
         is_own = image.oid in saved
         text = f"{vm.key} {'lacks its backup' if is_own else 'lists the missing backup'} {image}"
@@ -60,6 +70,7 @@ def _check_images(vm: Object, saved: set[int], begun: set[int]) -> Iterator[Find
 
 
 def _check_queue(content: Content) -> Iterator[Finding]:
+    """Yield findings where a job's OUTDATED_VMS or BACKING_UP_VMS differs from the queue."""
     queued = defaultdict[tuple[int, str], set[int]](set)
     for vm, job_id, image in content.select(_QUEUE, "vm, job, image"):
         queued[job_id, "OUTDATED_VMS" if image < 0 else "BACKING_UP_VMS"].add(vm)

@@ -1,4 +1,8 @@
-"""The content of a zone as the checks see it, and the comparison of derived tables."""
+"""Loads a zone's objects for the checks, and compares tables with their expected rows.
+
+A ``Finding`` describes an inconsistency and its fixes. A *guard* is a precondition of a repair,
+which is applied only if certain rows are still as the check saw them.
+"""
 
 # ruff: noqa: S608  # names of tables and columns come from the schema
 
@@ -55,6 +59,7 @@ class Content:
     """
 
     def __init__(self, reader: Reader) -> None:
+        """Read the database's schema. The objects are read later, by ``load``."""
         self._reader = reader
         self._columns: dict[str, list[str]] = defaultdict(list)
         self._keys: dict[str, list[str]] = defaultdict(list)
@@ -68,21 +73,24 @@ class Content:
         self.is_complete = True
 
     def select(self, table: str, columns: str = "*", rest: str = "") -> list[Any]:
-        """Read a table. One that the database lacks is empty."""
+        """Return the rows of ``SELECT columns FROM table rest``; none if the table is missing."""
         if table not in self._columns:
             return []
         return self._reader.rows(f"SELECT {columns} FROM {table} {rest}")
 
     def scan(self, table: str, columns: str = "*") -> Iterator[Any]:
+        """Yield the given columns of all rows of a table; nothing if the table is missing."""
         if table in self._columns:
             yield from self._reader.scan(f"SELECT {columns} FROM {table}")
 
     def attribute(self, name: str) -> str:
-        found = self.select("system_attributes", "body", f"WHERE name = '{name}'")
-        return found[0][0] if found else ""
+        """Return a value from the table ``system_attributes``, or "" if it is missing."""
+        rows = self.select("system_attributes", "body", f"WHERE name = '{name}'")
+        return rows[0][0] if rows else ""
 
     @cached_property
     def level(self) -> int:
+        """The zone's level, which determines the formats of its stored data."""
         return int(self.attribute(LEVEL) or FIRST)
 
     @cached_property
@@ -92,10 +100,14 @@ class Content:
 
     @cached_property
     def live_vms(self) -> dict[int, Object]:
+        """The VMs that are in neither state DONE nor INIT, by ID."""
         return {oid: vm for oid, vm in self.pools[VM].items() if vm.state.exists}
 
     def load(self, progress: Progress) -> Iterator[Finding]:
-        """Read all objects, and compare each with the columns of its row."""
+        """Read all objects into ``pools``, and yield findings where XML and columns disagree.
+
+        An unreadable object is reported too, and clears ``is_complete``.
+        """
         tables = [name for name, columns in self._columns.items() if "owner_u" in columns]
         total = sum(self.select(name, "count(*)")[0][0] for name in tables)
         done = 0
@@ -113,41 +125,51 @@ class Content:
                 progress("objects", done := done + 1, total)
 
     def _add(self, key: Key, body: str, columns: Mapping[str, object]) -> Iterator[Finding]:
+        """Parse one object into ``pools``, and yield findings where it differs from its columns."""
         root = objects.parse(key, body)
-        found = self.pools[key.table][key.oid] = Object(key, root)
-        if (oid := found.number("ID")) != key.oid:
+        parsed = self.pools[key.table][key.oid] = Object(key, root)
+        if (oid := parsed.number("ID")) != key.oid:
             fix = SetText(*key, "ID", str(key.oid))
             yield Finding(f"the body of {key} has ID {oid}", (fix,), (key.unchanged,))
         for column, value in columns.items():
             path = _COLUMNS[column]
-            if (text := found.text(path) or root.findtext(path)) not in (None, str(value)):
+            if (text := parsed.text(path) or root.findtext(path)) not in (None, str(value)):
                 problem = f'{key} has {path} "{text}", but "{value}" in column {column}'
                 yield Finding(problem, (Rewrite(*key),), (key.existing,))
 
     def compare(
         self, of: Derived, expected: Iterable[Row], stored: Iterable[Row] | None = None
     ) -> Iterator[Finding]:
-        """Report the rows of a table, or of the part ``stored``, that differ from ``expected``."""
+        """Yield a finding, with a fix, for each row that is extra, wrong or missing.
+
+        ``expected`` is compared with ``stored``, which defaults to all rows of the table.
+        """
         width = len(self._keys[of.table])
         missing = {row[:width]: row for row in expected}
         for row in self.scan(of.table) if stored is None else stored:
-            right = missing.pop(row[:width], None)
-            if right is None:
+            correct = missing.pop(row[:width], None)
+            if correct is None:
                 text = f"{of.table} has {of.describe(*row)}, which does not exist"
                 yield self._finding(of, text, Delete(of.table, row[:width]), row)
-            elif right != row:
-                text = f"{of.table} has {of.describe(*row)} instead of {of.describe(*right)}"
-                yield self._finding(of, text, Put(of.table, right), row, right)
-        for right in missing.values():
-            text = f"{of.table} lacks {of.describe(*right)}"
-            yield self._finding(of, text, Put(of.table, right), right)
+            elif correct != row:
+                text = f"{of.table} has {of.describe(*row)} instead of {of.describe(*correct)}"
+                yield self._finding(of, text, Put(of.table, correct), row, correct)
+        for correct in missing.values():
+            text = f"{of.table} lacks {of.describe(*correct)}"
+            yield self._finding(of, text, Put(of.table, correct), correct)
 
     def _finding(self, of: Derived, text: str, fix: Put | Delete, *rows: Row) -> Finding:
+        """Build a finding whose fix is valid while the row and its source rows stay unchanged."""
         own = Rows(of.table, rows[0][: len(self._keys[of.table])])
-        return Finding(text, (fix,), (own, *(it for row in rows for it in of.sources(*row))))
+        return Finding(
+            text, (fix,), (own, *(source for row in rows for source in of.sources(*row)))
+        )
 
     def orphans(self, table: str, column: str, pool: str, only: str = "1") -> Iterator[Finding]:
-        """Report the rows whose ``column`` names an object that does not exist."""
+        """Yield a finding for each row whose ``column`` names an object that ``pool`` lacks.
+
+        The fix deletes the row. ``only`` is an SQL condition that selects the rows to check.
+        """
         keys = ", ".join(self._keys[table])
         where = f"WHERE {only} AND {column} NOT IN (SELECT oid FROM {pool})"
         for oid, *key in self.select(table, f"{column}, {keys}", where):
@@ -156,14 +178,15 @@ class Content:
             yield Finding(text, (Delete(table, tuple(key)),), (owner.unchanged,))
 
     def repair(self, finding: Finding) -> Repair:
-        """Build a finding's repair, with the digests of the rows that it rests on."""
+        """Return a finding's fixes, together with guards for the rows that they depend on."""
         return Repair(finding.fixes, tuple(map(self._guard, dict.fromkeys(finding.rests_on))))
 
     def _guard(self, rows: Rows) -> Guard:
+        """Build a guard that ``rows`` keep their current digest or, with ``may_change``, exist."""
         if rows.may_change:
             return Guard(rows.table, rows.key, repairs.EXISTS)
         keys = self._keys[rows.table]
         where = " AND ".join(f"{column} = ?" for column in keys[: len(rows.key)])
         sql = f"SELECT * FROM {rows.table} WHERE {where} ORDER BY {', '.join(keys)}"
-        found = self._reader.rows(sql, rows.key) if keys else []
-        return Guard(rows.table, rows.key, repairs.digest(found))
+        current = self._reader.rows(sql, rows.key) if keys else []
+        return Guard(rows.table, rows.key, repairs.digest(current))

@@ -30,6 +30,7 @@ _USES = (
 
 
 def check(content: Content) -> Iterator[Finding]:
+    """Yield a finding, with a fix, for each counter that is missing or below an ID in use."""
     used = {table: max(pool) for table, pool in content.pools.items() if pool}
     for counter, table, column in _USES:
         for (highest,) in content.select(table, f"max({column})"):

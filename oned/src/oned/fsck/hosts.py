@@ -1,4 +1,7 @@
-"""Checks what is booked on hosts: VMs, capacity, dedicated resources and VNC ports."""
+"""Checks what is booked on hosts: VMs, capacity, dedicated resources and VNC ports.
+
+The expected values come from *placements*, the rows that record what a VM occupies on a host.
+"""
 
 from __future__ import annotations
 
@@ -40,22 +43,28 @@ _PORTS = Derived(
 
 
 def _port_sources(vm: str) -> tuple[Rows, ...]:
+    """Return the rows that determine the VNC port of the VM with this ID; none if it is no
+    number.
+    """
     return placements.sources(int(vm)) if vm.isdecimal() else ()
 
 
 def check(content: Content) -> Iterator[Finding]:
+    """Yield findings for wrong placements, and for host data that disagrees with placements."""
     yield from placements.check(content)
     placed = placements.on_hosts(content)
     by_host = defaultdict[int, dict[int, Placement]](dict)
-    for each in placed:
-        by_host[each.host_id][each.vm] = each  # During a migration within a host, the newer counts.
+    for placement in placed:
+        by_host[placement.host_id][placement.vm] = (
+            placement  # During a migration within a host, the newer counts.
+        )
     for oid, host in content.pools[HOST].items():
         yield from _check_share(host, by_host[oid])
     booked = [(each.host_id, each.vm, each.booking) for each in placed if each.booking]
     yield from content.compare(_BOOKINGS, booked)
     filtered = content.select(_FILTERS.table, "vm, host_id")
     yield from content.compare(
-        _FILTERS, [it for it in filtered if it[0] in by_host[it[1]]], filtered
+        _FILTERS, [row for row in filtered if row[0] in by_host[row[1]]], filtered
     )
     yield from _check_ports(content, placed)
     for table in _OWNED_ROWS:
@@ -63,6 +72,10 @@ def check(content: Content) -> Iterator[Finding]:
 
 
 def _check_share(host: Object, placed: dict[int, Placement]) -> Iterator[Finding]:
+    """Yield findings where a host's VM list, VM count or used capacity is wrong.
+
+    ``placed`` has the placements on this host, by VM ID.
+    """
     key = host.key
     listed = host.ids("VMS")
     for oid in sorted(listed ^ placed.keys()):
@@ -83,6 +96,7 @@ def _check_share(host: Object, placed: dict[int, Placement]) -> Iterator[Finding
 
 
 def _check_ports(content: Content, placed: list[Placement]) -> Iterator[Finding]:
+    """Yield findings for VNC ports that VMs share, or whose reservation rows are wrong."""
     rows = content.select(_PORTS.table, rest="WHERE name GLOB 'VNC_PORT_*'")
     stored: dict[str, Any] = dict(rows)
     users = sorted({(f"VNC_PORT_{it.host_id}_{it.port}", it.vm) for it in placed if it.port})

@@ -1,4 +1,9 @@
-"""Compares the leases of each address range with the NICs and reservations that hold them."""
+"""Compares the leases of each address range with the NICs and reservations that hold them.
+
+A lease's *holder* is a VM, a virtual router, a reservation (a network cut out of another) or an
+administrator's hold. It is stored as one integer, its *code*. In a *shared* range, an address may
+have several holders.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +27,7 @@ _ID_BITS = 0xFFFF_FFFF
 
 
 class _Range(NamedTuple):
-    """``first`` is the first address of the kind ``by``, which identifies a lease."""
+    """An address range. ``by`` (MAC, IP or IP6) identifies its leases, starting at ``first``."""
 
     by: str
     first: int
@@ -31,30 +36,35 @@ class _Range(NamedTuple):
 
 
 def _number(text: str) -> int:
+    """Convert a MAC, IPv4 or IPv6 address to an integer."""
     is_mac = re.fullmatch(r"(\w\w:){5}\w\w", text)
     return int(text.replace(":", ""), 16) if is_mac else int(ip_address(text.strip()))
 
 
 def _code(holder: Key) -> int:
+    """Encode a holder: a VM as its ID, and another object as its negated type bits and ID."""
     return holder.oid if holder.table == VM else -(_TYPES[holder.table] | holder.oid)
 
 
 def _holder(code: int) -> Key:
+    """Decode a holder's code to the object's key. An administrator's hold gives VM -1."""
     tables = {bits: table for table, bits in _TYPES.items()}
     return Key(tables.get(-code & ~_ID_BITS, VM), code if code >= _HELD else -code & _ID_BITS)
 
 
 def _describe(network: int, range_id: int, index: int, code: int, nics: int = 1) -> str:
+    """Describe a lease in words, for the text of a finding."""
     holder = "an administrator's hold" if code == _HELD else _holder(code)
     lease = "the lease" if nics == 1 else f"{nics} leases"
     return f"{lease} of {holder} on address {index} of range {range_id} in network {network}"
 
 
 def _sources(network: int, _range: int, _index: int, code: int, *_: int) -> list[Rows]:
-    found = [Key(NETWORK, network).unchanged, _holder(code).unchanged]
+    """Return the rows that must stay unchanged for a fix of this lease to be valid."""
+    sources = [Key(NETWORK, network).unchanged, _holder(code).unchanged]
     if _holder(code).table == ROUTER:  # Its VMs keep the address when it is deleted.
-        found.append(Rows("vrouter_ports", (network, _holder(code).oid)))
-    return found
+        sources.append(Rows("vrouter_ports", (network, _holder(code).oid)))
+    return sources
 
 
 _LEASES = Derived("leases", _describe, _sources)
@@ -81,17 +91,18 @@ class _Holdings:
     """
 
     def __init__(self, content: Content) -> None:
+        """Collect all address ranges, and the addresses of reservations, routers and live VMs."""
         self.ranges: dict[tuple[int, int], _Range] = {}
         self.holders = defaultdict[Address, Counter[int]](Counter)
         self.inline: dict[Address, int] = {}
         self.lost: list[Finding] = []
         for network in content.pools[NETWORK].values():
-            for each in network.each("AR_POOL/AR"):
-                self._add_range(each)
+            for address_range in network.each("AR_POOL/AR"):
+                self._add_range(address_range)
         for network in content.pools[NETWORK].values():
             if (parent := network.number("PARENT_NETWORK_ID", -1)) >= 0:
-                for each in network.each("AR_POOL/AR"):
-                    self._add_reserved(parent, each)
+                for address_range in network.each("AR_POOL/AR"):
+                    self._add_reserved(parent, address_range)
         for router in content.pools[ROUTER].values():
             for nic in router.each(*NICS):
                 self._add_floating(router.key, nic)
@@ -101,18 +112,27 @@ class _Holdings:
                 is_routers = router_id >= 0 and "VROUTER_NIC_ID" in nic and "PCI_ID" not in nic
                 if is_routers:
                     self._add_floating(Key(ROUTER, router_id), nic)
-                if not (is_routers and nic.is_yes("FLOATING_ONLY")) and (at := self._find(nic)):
-                    self.holders[at][vm.oid] += 1
+                if not (is_routers and nic.is_yes("FLOATING_ONLY")) and (
+                    address := self._find(nic)
+                ):
+                    self.holders[address][vm.oid] += 1
 
-    def _add_range(self, each: Items) -> None:
-        key = (each.key.oid, each.number("AR_ID"))
-        is_shared = each.is_yes("SHARED")
-        by = "MAC" if not is_shared else "IP" if "IP" in each else "IP6"
-        self.ranges[key] = _Range(by, each.read(by, _number), each.number("SIZE"), is_shared)
-        numbers = iter(each.read("ALLOCATED", lambda text: list(map(int, text.split()))))
+    def _add_range(self, address_range: Items) -> None:
+        """Add an address range to ``ranges``, and the leases in its own XML to ``inline``."""
+        key = (address_range.key.oid, address_range.number("AR_ID"))
+        is_shared = address_range.is_yes("SHARED")
+        by = "MAC" if not is_shared else "IP" if "IP" in address_range else "IP6"
+        self.ranges[key] = _Range(
+            by, address_range.read(by, _number), address_range.number("SIZE"), is_shared
+        )
+        numbers = iter(address_range.read("ALLOCATED", lambda text: list(map(int, text.split()))))
         self.inline |= {(*key, index): code for index, code in zip(numbers, numbers, strict=False)}
 
     def _add_reserved(self, parent: int, part: Items) -> None:
+        """Record a reservation as the holder of the addresses that its range ``part`` takes.
+
+        Nothing is recorded if the range of the network ``parent`` is missing or shared.
+        """
         key = parent, part.number("PARENT_NETWORK_AR_ID")
         if (whole := self.ranges.get(key)) and not whole.is_shared:
             start = part.read("MAC", _number) - whole.first
@@ -120,32 +140,47 @@ class _Holdings:
                 self.holders[*key, index][_code(part.key)] = 1
 
     def _add_floating(self, router: Key, nic: Items) -> None:
+        """Record ``router`` as the holder of the NIC's floating address, if it has one."""
         if "VROUTER_AR_ID" in nic and (at := self._find(nic, "VROUTER_")):
             self.holders[at][_code(router)] = 1
 
     def _find(self, nic: Items, prefix: str = "") -> Address | None:
+        """Return a NIC's address as (network, range, index), from the items with ``prefix``.
+
+        If its range is gone or does not contain it, add a warning to ``lost`` and return None.
+        """
         key = nic.number("NETWORK_ID"), nic.number(f"{prefix}AR_ID")
-        if (found := self.ranges.get(key)) and prefix + found.by in nic:
-            index = nic.read(prefix + found.by, _number) - found.first
-            if 0 <= index < found.size:
+        if (address_range := self.ranges.get(key)) and prefix + address_range.by in nic:
+            index = nic.read(prefix + address_range.by, _number) - address_range.first
+            if 0 <= index < address_range.size:
                 return *key, index
         text = f"{nic.key} has an address of range {key[1]} in network {key[0]}, which is gone"
         self.lost.append(Finding(text, is_warning=True))
         return None
 
     def can_be_held(self, network: int, range_id: int, index: int, *, is_shared: bool) -> bool:
-        found = self.ranges.get((network, range_id))
-        return found is not None and found.is_shared == is_shared and 0 <= index < found.size
+        """Return True if the address exists, in a range whose sharing equals ``is_shared``."""
+        address_range = self.ranges.get((network, range_id))
+        return (
+            address_range is not None
+            and address_range.is_shared == is_shared
+            and 0 <= index < address_range.size
+        )
 
 
 def check(content: Content) -> Iterator[Finding]:
+    """Yield findings for wrong leases, and for wrong gap and cursor rows, which locate free
+    ones.
+    """
     held = _Holdings(content)
     yield from dict.fromkeys(held.lost)
     stored = content.select(_LEASES.table)
     wrong = [*_check_exclusive(content, held, stored)]
     yield from wrong
     yield from _check_shared(content, held)
-    if not any(each.fixes for each in wrong):  # Otherwise the gaps would fit the wrong leases.
+    if not any(
+        finding.fixes for finding in wrong
+    ):  # Otherwise the gaps would fit the wrong leases.
         used = {row[:3] for row in stored}
         yield from content.compare(_GAPS, {(*at[:2], at[2] + 1) for at in used} - used)
     cursors = content.select(_CURSORS.table)
@@ -155,6 +190,7 @@ def check(content: Content) -> Iterator[Finding]:
 def _check_exclusive(
     content: Content, held: _Holdings, stored: list[tuple[int, int, int, int]]
 ) -> Iterator[Finding]:
+    """Yield findings for the leases of unshared ranges that are wrong, missing or held twice."""
     leased = {row[:3]: row[3] for row in stored}
     expected = {
         at: code
@@ -174,9 +210,12 @@ def _check_exclusive(
 
 
 def _check_shared(content: Content, held: _Holdings) -> Iterator[Finding]:
+    """Yield findings where the table of shared leases differs from the actual holders."""
     stored = content.select(_SHARED.table)
-    expected = [it for it in stored if it[3] == _HELD and held.can_be_held(*it[:3], is_shared=True)]
-    for at, holders in held.holders.items():
-        if held.ranges[at[:2]].is_shared:
-            expected += [(*at, code, nics) for code, nics in holders.items()]
+    expected = [
+        row for row in stored if row[3] == _HELD and held.can_be_held(*row[:3], is_shared=True)
+    ]
+    for address, holders in held.holders.items():
+        if held.ranges[address[:2]].is_shared:
+            expected += [(*address, code, nics) for code, nics in holders.items()]
     yield from content.compare(_SHARED, expected, stored)

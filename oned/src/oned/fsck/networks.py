@@ -44,30 +44,36 @@ _PORTS = Derived(
 
 
 def check(content: Content) -> Iterator[Finding]:
+    """Yield findings where the tables derived from networks and routers disagree with them."""
     networks = content.pools[NETWORK]
     parents = {oid: each.number("PARENT_NETWORK_ID", -1) for oid, each in networks.items()}
     yield from content.compare(_RESERVATIONS, [it for it in parents.items() if it[1] >= 0])
     if content.level >= Level.OPERATIONS:
         yield from _check_vlan_ids(content)
     if content.level >= Level.FITNESS:
-        yield from content.compare(_CLOSED, [(oid,) for oid, it in networks.items() if _closed(it)])
+        yield from content.compare(
+            _CLOSED, [(oid,) for oid, it in networks.items() if _is_closed(it)]
+        )
     yield from _check_ports(content)
     for table in ("network_versions", "network_sweeps"):
         yield from content.orphans(table, "network_id", NETWORK)
 
 
-def _closed(network: Object) -> bool:
+def _is_closed(network: Object) -> bool:
+    """Return True if the network sets EXPLICIT_ACCESS. An invalid value counts as yes."""
     text = network.first("TEMPLATE").text("EXPLICIT_ACCESS")
     return types.BOOLEAN.lenient("YES").canonical(text) == "YES"
 
 
 def _vlan_ids(network: Object) -> set[int]:
+    """Return the nonzero VLAN IDs and outer VLAN IDs of a network and its address ranges."""
     parts = (network, *network.each("AR_POOL/AR"))
     texts = (part.text(name).strip() for part in parts for name in _IDS)
     return {int(text) for text in texts if text.isdecimal()} - {0}
 
 
 def _check_vlan_ids(content: Content) -> Iterator[Finding]:
+    """Yield findings for wrong rows in ``vlan_claims``, and for duplicate automatic VLAN IDs."""
     networks = content.pools[NETWORK]
     automatic = dict[str, Key]()
     stored = content.select(_CLAIMS.table)
@@ -84,6 +90,7 @@ def _check_vlan_ids(content: Content) -> Iterator[Finding]:
 
 
 def _check_ports(content: Content) -> Iterator[Finding]:
+    """Yield findings where ``vrouter_ports`` differs from the NICs of routers and their VMs."""
     stored = set(content.select(_PORTS.table))
     expected = [
         (nic.number("NETWORK_ID"), router, nic.number("VROUTER_NIC_ID"), oid)
@@ -93,9 +100,11 @@ def _check_ports(content: Content) -> Iterator[Finding]:
         if "VROUTER_NIC_ID" in nic
     ]
     on_vms = {row[:3] for row in expected}
-    for oid, found in content.pools[ROUTER].items():
-        for nic in found.each(_NIC):
-            own = nic.number("NETWORK_ID"), oid, nic.number("NIC_ID"), _ITSELF
-            if own in stored or own[:3] not in on_vms:  # Otherwise it is being detached.
-                expected.append(own)
+    for oid, virtual_router in content.pools[ROUTER].items():
+        for nic in virtual_router.each(_NIC):
+            router_port = nic.number("NETWORK_ID"), oid, nic.number("NIC_ID"), _ITSELF
+            if (
+                router_port in stored or router_port[:3] not in on_vms
+            ):  # Otherwise it is being detached.
+                expected.append(router_port)
     yield from content.compare(_PORTS, expected, sorted(stored))

@@ -103,10 +103,12 @@ class Key(NamedTuple):
 
     @property
     def unchanged(self) -> Rows:
+        """The precondition of a fix that this object's row stays as it is, or stays absent."""
         return Rows(self.table, (self.oid,))
 
     @property
     def existing(self) -> Rows:
+        """The precondition of a fix that this object still exists, even if it has changed."""
         return Rows(self.table, (self.oid,), may_change=True)
 
 
@@ -123,18 +125,25 @@ class Items:
         return name in self.values
 
     def text(self, name: str) -> str:
+        """Return the text of the child ``name``, or ""."""
         return self.values.get(name, "")
 
     def is_yes(self, name: str) -> bool:
         return self.text(name).strip(" \"'").upper() in ("YES", "Y", "TRUE", "ON", "1")
 
     def number(self, name: str, default: int | None = None) -> int:
+        """Return a child's text as an integer, or ``default`` if the child is missing.
+
+        Raise ``Unreadable`` if it is invalid, or missing without a default.
+        """
         return self.read(name, int) if default is None or name in self.values else default
 
     def decimal(self, name: str) -> Decimal:
+        """Return a child's text as a finite decimal number, or raise ``Unreadable``."""
         return self.read(name, _finite)
 
     def read(self, name: str, parse: Callable[[str], T]) -> T:
+        """Return a child's text as converted by ``parse``. Raise ``Unreadable`` if that fails."""
         try:
             return parse(self.text(name))
         except (ValueError, ArithmeticError):
@@ -143,6 +152,7 @@ class Items:
 
 
 def _finite(text: str) -> Decimal:
+    """Parse a decimal number. Raise an error for NaN or infinity, as for invalid text."""
     int(number := Decimal(text))
     return number
 
@@ -153,6 +163,10 @@ class Object(Items):
     __slots__ = ("_lists", "_nested")
 
     def __init__(self, key: Key, root: etree._Element) -> None:
+        """Extract the values that the checks need.
+
+        A terminated VM keeps only its ID, state and ID lists.
+        """
         values: dict[str, str] = {}
         super().__init__(key, values)
         self._lists: dict[str, set[int]] = {}
@@ -161,18 +175,21 @@ class Object(Items):
             if not len(child):
                 if child.text:
                     values[intern(str(child.tag))] = intern(child.text)
-            elif child.tag not in _TEMPLATES and all(each.tag == "ID" for each in child):
-                self._lists[str(child.tag)] = {self._id(each) for each in child}
+            elif child.tag not in _TEMPLATES and all(item.tag == "ID" for item in child):
+                self._lists[str(child.tag)] = {self._id(item) for item in child}
         if key.table == VM and not self.state.exists:
             self.values = {name: values[name] for name in ("ID", "STATE", "LCM_STATE")}
             return
         if key.table == VM and (backups := set(map(self._id, root.iterfind(f"{BACKUP_IDS}/ID")))):
             self._lists[BACKUP_IDS] = backups
         for path, names in _ITEMS.get(key.table, {}).items():
-            if found := [Items(key, _only(it, names)) for it in root.iterfind(path) if len(it)]:
-                self._nested[path] = found
+            if nested := [
+                Items(key, _only(element, names)) for element in root.iterfind(path) if len(element)
+            ]:
+                self._nested[path] = nested
 
     def _id(self, element: etree._Element) -> int:
+        """Return the integer in an ``<ID>`` element, or raise ``Unreadable``."""
         return Items(self.key, {"ID": element.text or ""}).number("ID")
 
     @property
@@ -181,7 +198,7 @@ class Object(Items):
 
     @property
     def state(self) -> State:
-        """Of a VM."""
+        """The state of this object, which must be a VM. Raises ``Unreadable`` if it is invalid."""
         pair = self.number("STATE"), self.number("LCM_STATE")
         try:
             return State(pair)
@@ -189,10 +206,12 @@ class Object(Items):
             raise Unreadable(f"{self.key} has the invalid STATE and LCM_STATE {pair}") from None
 
     def ids(self, name: str) -> set[int]:
+        """Return the IDs that the element ``name`` lists; an empty set if it is missing."""
         return self._lists.get(name) or set()
 
     def each(self, *paths: str) -> Sequence[Items]:
-        return [found for path in paths for found in self._nested.get(path, ())]
+        """Return the nested elements at these paths. Only the paths in ``_WANTED`` have any."""
+        return [items for path in paths for items in self._nested.get(path, ())]
 
     def first(self, path: str) -> Items:
         """Return the first nested element; an empty one if there is none."""
@@ -200,11 +219,13 @@ class Object(Items):
 
 
 def _only(element: etree._Element, names: tuple[str, ...]) -> dict[str, str]:
-    found = element.iterchildren(*names, reversed=True)
-    return {intern(str(each.tag)): intern(each.text) for each in found if each.text}
+    """Return the non-empty texts of the children in ``names``, by tag. The first of a tag wins."""
+    children = element.iterchildren(*names, reversed=True)
+    return {intern(str(child.tag)): intern(child.text) for child in children if child.text}
 
 
 def parse(key: Key, body: object) -> etree._Element:
+    """Parse an object's XML and return the root element, or raise ``Unreadable``."""
     try:
         return etree.fromstring(str(body), _PARSER)
     except (etree.XMLSyntaxError, ValueError):

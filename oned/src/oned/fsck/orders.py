@@ -1,4 +1,7 @@
-"""Checks open orders, the marketplace apps that wait for one, and scheduled actions."""
+"""Checks open orders, the marketplace apps that wait for one, and scheduled actions.
+
+An *open order* is a stored unit of work that a host has not completed yet.
+"""
 
 from __future__ import annotations
 
@@ -18,6 +21,7 @@ _APP_ERROR = 3
 
 
 def check(content: Content) -> Iterator[Finding]:
+    """Yield findings for unreadable or orphaned orders, stuck apps and wrong scheduled actions."""
     purposes: dict[Key, str] = {}
     for name, body in content.scan(_ORDERS):
         try:
@@ -38,10 +42,15 @@ def check(content: Content) -> Iterator[Finding]:
 
 
 def _app_sources(oid: int) -> tuple[Rows, ...]:
+    """Return the rows that must stay unchanged for a fix about an app: the app and its order."""
     return Key(APP, oid).unchanged, Rows(_ORDERS, (f"marketplaceapp-{oid}",))
 
 
 def _check_apps(content: Content, purposes: Mapping[Key, str]) -> Iterator[Finding]:
+    """Yield findings for LOCKED apps without pending work, and for wrong APP_CLONES of images.
+
+    ``purposes`` maps each object that has an open order to the order's purpose.
+    """
     images = content.pools[IMAGE]
     copying = set()
     waiting = {*purposes, *(Key(APP, oid) for (oid,) in content.select(_JOBS, "oid"))}
@@ -63,8 +72,13 @@ def _check_apps(content: Content, purposes: Mapping[Key, str]) -> Iterator[Findi
 def _check_schedules(
     content: Content, table: str, pool: str, owners: Mapping[int, Object]
 ) -> Iterator[Finding]:
+    """Yield findings where the scheduled actions in ``table`` differ from their owners' lists."""
     stored = set(content.select(table, "vm, id"))
-    listed = {(oid, it) for oid, owner in owners.items() for it in owner.ids("SCHED_ACTIONS")}
+    listed = {
+        (oid, action_id)
+        for oid, owner in owners.items()
+        for action_id in owner.ids("SCHED_ACTIONS")
+    }
     for pair in sorted(stored ^ listed):
         owner = Key(pool, pair[0])
         number = pair[1]

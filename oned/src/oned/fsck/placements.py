@@ -1,4 +1,8 @@
-"""Reads the placements of VMs, and checks each home against its VM."""
+"""Reads the placements of VMs, and checks them against the VMs.
+
+A *placement* is a row that records what a VM occupies on a host and datastore. Its role is *home*
+where the VM is, *target* where it is moving to, or *retired* where it has yet to be cleaned up.
+"""
 
 from __future__ import annotations
 
@@ -40,47 +44,53 @@ class Placement(NamedTuple):
 
 
 def sources(vm: int) -> tuple[Rows, ...]:
-    """Return the rows that decide where a VM is."""
+    """Return the rows that a fix about a VM's location depends on: the VM and its placements."""
     return Key(VM, vm).unchanged, Rows(TABLE, (vm,))
 
 
 def _stored(content: Content) -> dict[int, list[Placement]]:
-    found = defaultdict[int, list[Placement]](list)
+    """Return all stored placements by VM ID, oldest first."""
+    by_vm = defaultdict[int, list[Placement]](list)
     for row in content.select(TABLE, rest="ORDER BY vm, epoch"):
-        found[row[0]].append(Placement(*row))
-    return found
+        by_vm[row[0]].append(Placement(*row))
+    return by_vm
 
 
 def on_hosts(content: Content) -> list[Placement]:
-    """Return the placements that take capacity. Below level 4, a VM implies its own."""
+    """Return all placements that take capacity on a host.
+
+    For a VM on a host that has no rows, as in zones below level 4, one is derived from its XML.
+    """
     stored = _stored(content)
-    found = [each for rows in stored.values() for each in rows if each.host_id >= 0]
+    placed = [placement for rows in stored.values() for placement in rows if placement.host_id >= 0]
     lacking = (vm for oid, vm in content.live_vms.items() if oid not in stored)
-    return found + [_implied(vm) for vm in lacking if vm.state.is_on_host]
+    return placed + [_implied(vm) for vm in lacking if vm.state.is_on_host]
 
 
 def _implied(vm: Object) -> Placement:
-    at = vm.first(RECORD)
+    """Derive a VM's home placement from its template and its current history record."""
+    record = vm.first(RECORD)
     files = [disk for disk in vm.each(DISK) if sizes.disk_type(disk).is_in_directory]
     return Placement(
-        *(vm.oid, 0, HOME, at.number("HID"), at.text("HOSTNAME"), at.number("CID")),
-        *(at.text("VM_MAD"), at.number("DS_ID"), at.text("TM_MAD")),
+        *(vm.oid, 0, HOME, record.number("HID"), record.text("HOSTNAME"), record.number("CID")),
+        *(record.text("VM_MAD"), record.number("DS_ID"), record.text("TM_MAD")),
         *(sizes.cpu(vm), 1024 * sizes.memory_mb(vm), sum(map(sizes.disk_mb, files))),
         vm.first("TEMPLATE/GRAPHICS").number("PORT", 0),
     )
 
 
 def check(content: Content) -> Iterator[Finding]:
+    """Yield findings for placements that are missing, name missing objects or contradict a VM."""
     stored = _stored(content)
     for oid, rows in stored.items():
         vm = content.pools[VM].get(oid)
-        for each in rows:
-            if vm is None or (each.role != RETIRED and not _may_have(vm, each)):
+        for placement in rows:
+            if vm is None or (placement.role != RETIRED and not _may_have(vm, placement)):
                 state = f"is {vm.state.name}" if vm else "does not exist"
-                text = f"VM {oid} {state}, but has a placement on {each.hostname or 'no host'}"
-                yield Finding(text, (Delete(TABLE, each[:2]),), sources(oid))
+                text = f"VM {oid} {state}, but has a placement on {placement.hostname or 'no host'}"
+                yield Finding(text, (Delete(TABLE, placement[:2]),), sources(oid))
                 continue
-            for needed in (Key(HOST, each.host_id), Key(DATASTORE, each.ds_id)):
+            for needed in (Key(HOST, placement.host_id), Key(DATASTORE, placement.ds_id)):
                 if needed.oid >= 0 and needed.oid not in content.pools[needed.table]:
                     yield Finding(f"VM {oid} is placed on {needed}, which does not exist")
     for oid, vm in content.live_vms.items():
@@ -89,37 +99,44 @@ def check(content: Content) -> Iterator[Finding]:
 
 
 def _may_have(vm: Object, placement: Placement) -> bool:
+    """Return True if the VM's state allows this placement.
+
+    A live VM that is not on a host may only have one without a host, which keeps its files.
+    """
     return vm.state.is_on_host or (vm.state.exists and placement.host_id < 0)
 
 
 def _check_home(content: Content, vm: Object, rows: list[Placement]) -> Iterator[Finding]:
-    right = _implied(vm)
+    """Yield a finding unless ``rows`` has exactly one home placement, which agrees with the VM."""
+    expected = _implied(vm)
     homes = [each for each in rows if each.role == HOME]
     if not rows:
         # No order of this VM had a later epoch than the counter, so hosts accept this one.
         counter = content.select("pool_control", "last_oid", f"WHERE tablename = '{TABLE}'")
-        where = f"WHERE host_id = {right.host_id} AND vm = {vm.oid}"
+        where = f"WHERE host_id = {expected.host_id} AND vm = {vm.oid}"
         bookings = [body for (body,) in content.select("host_bookings", "body", where)]
-        right = right._replace(epoch=counter[0][0] if counter else 0, booking="".join(bookings))
-        fixes = (Put(TABLE, right),) if counter else ()
+        expected = expected._replace(
+            epoch=counter[0][0] if counter else 0, booking="".join(bookings)
+        )
+        fixes = (Put(TABLE, expected),) if counter else ()
         yield Finding(f"{vm.key} is {vm.state.name}, but has no placement", fixes, sources(vm.oid))
     elif len(homes) != 1:
         yield Finding(f"{vm.key} has {len(homes)} home placements")
     elif (home := homes[0]).host_id < 0:
         return  # It is leaving a host, or arriving on one.
-    elif (home.host_id, home.ds_id) != (right.host_id, right.ds_id):
+    elif (home.host_id, home.ds_id) != (expected.host_id, expected.ds_id):
         yield Finding(
             f"{vm.key} is placed on host {home.host_id} and datastore {home.ds_id}, but its last"
-            f" history record has host {right.host_id} and datastore {right.ds_id}"
+            f" history record has host {expected.host_id} and datastore {expected.ds_id}"
         )
-    elif (home.cpu, home.memory_kb) != (right.cpu, right.memory_kb):
+    elif (home.cpu, home.memory_kb) != (expected.cpu, expected.memory_kb):
         text = (
-            f"{vm.key} has booked CPU {home.cpu} and {home.memory_kb} KB instead of {right.cpu}"
-            f" and {right.memory_kb} KB"
+            f"{vm.key} has booked CPU {home.cpu} and {home.memory_kb} KB instead of {expected.cpu}"
+            f" and {expected.memory_kb} KB"
         )
-        resized = home._replace(cpu=right.cpu, memory_kb=right.memory_kb)
+        resized = home._replace(cpu=expected.cpu, memory_kb=expected.memory_kb)
         yield Finding(text, (Put(TABLE, resized),), sources(vm.oid))
-    elif home.port and home.port != right.port:
-        text = f"{vm.key} shows VNC port {right.port} instead of {home.port}"
+    elif home.port and home.port != expected.port:
+        text = f"{vm.key} shows VNC port {expected.port} instead of {home.port}"
         fix = SetText(*vm.key, "TEMPLATE/GRAPHICS/PORT", str(home.port))
         yield Finding(text, (fix,), sources(vm.oid))

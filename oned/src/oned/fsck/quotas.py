@@ -37,12 +37,15 @@ _ONEADMIN = 0
 
 
 def check(content: Content) -> Iterator[Finding]:
+    """Yield a finding, with a fix, for each wrong usage and each unreadable or orphaned row."""
     stored: Usage = defaultdict(int)
     unreadable: set[Key] = set()
     for pool, table in _TABLES.items():
         for oid, body in content.scan(table):
             try:
-                stored |= {(Key(pool, oid), key): it for key, it in _in_body(Key(pool, oid), body)}
+                stored |= {
+                    (Key(pool, oid), key): used for key, used in _in_body(Key(pool, oid), body)
+                }
             except Unreadable:
                 unreadable.add(Key(pool, oid))
                 text = f"the quotas of {Key(pool, oid)} are unreadable; a repair drops their limits"
@@ -58,25 +61,32 @@ def check(content: Content) -> Iterator[Finding]:
     counted = _count(content)
     for owner, metric in sorted(stored.keys() | counted.keys()):
         shown = stored[owner, metric]
-        right = counted[owner, metric]
-        if shown != right and owner.oid in content.pools[owner.table] and owner not in unreadable:
-            fix = AddUsage(_TABLES[owner.table], owner.oid, metric, str(right - shown))
-            text = f"{owner} has {_describe(*metric)} {shown} instead of {right}"
+        expected = counted[owner, metric]
+        if (
+            shown != expected
+            and owner.oid in content.pools[owner.table]
+            and owner not in unreadable
+        ):
+            fix = AddUsage(_TABLES[owner.table], owner.oid, metric, str(expected - shown))
+            text = f"{owner} has {_describe(*metric)} {shown} instead of {expected}"
             yield Finding(text, (fix,), (owner.existing,))
 
 
 def _describe(item: str, key: str, name: str) -> str:
+    """Describe a metric for a finding, such as "quota usage SIZE_USED of datastore 1"."""
     where = f" of {'cluster' if item == 'VM' else item.lower()} {key}" if key else ""
     return f"quota usage {name}_USED{where}"
 
 
 def _in_body(owner: Key, body: str) -> Amounts:
+    """Yield (metric, amount) for each usage stored in the quota XML of a user or group."""
     for element in objects.parse(owner, body).iterfind("USAGE/USED"):
         used = Items(owner, {str(each.tag): each.text or "" for each in element})
         yield (used.text("ITEM"), used.text("KEY"), used.text("METRIC")), used.decimal("AMOUNT")
 
 
 def _count(content: Content) -> Usage:
+    """Compute the actual usage by (user or group, metric). User and group oneadmin are skipped."""
     counted: Usage = defaultdict(int)
     for pool, amounts_of in (
         (content.live_vms, _of_vm),
@@ -84,9 +94,9 @@ def _count(content: Content) -> Usage:
         (content.pools[NETWORK], _of_reservation),
         (content.pools[ROUTER], _of_router),
     ):
-        for found in pool.values():
-            owners = Key(USER, found.number("UID")), Key(GROUP, found.number("GID"))
-            for metric, amount in amounts_of(found):
+        for resource in pool.values():
+            owners = Key(USER, resource.number("UID")), Key(GROUP, resource.number("GID"))
+            for metric, amount in amounts_of(resource):
                 for owner in owners:
                     if owner.oid != _ONEADMIN:
                         counted[owner, metric] += amount
@@ -94,6 +104,7 @@ def _count(content: Content) -> Usage:
 
 
 def _of_vm(vm: Object) -> Amounts:
+    """Yield (metric, amount) for everything that a VM counts toward quotas."""
     devices = [device.text("TYPE") == "NIC" for device in vm.each("TEMPLATE/PCI")]
     amounts: dict[str, Decimal | int] = {
         "VMS": 1,
@@ -104,7 +115,9 @@ def _of_vm(vm: Object) -> Amounts:
     }
     if vm.state.counts_as_running:
         amounts |= {f"RUNNING_{name}": amount for name, amount in amounts.items()}
-    system_mb = sum(each.number("SYSTEM_DISK_SIZE") for each in vm.each("TEMPLATE/SNAPSHOT"))
+    system_mb = sum(
+        snapshot.number("SYSTEM_DISK_SIZE") for snapshot in vm.each("TEMPLATE/SNAPSHOT")
+    )
     for disk in vm.each(DISK):
         if "IMAGE_ID" in disk:
             yield ("IMAGE", disk.text("IMAGE_ID"), "RVMS"), 1
@@ -114,7 +127,7 @@ def _of_vm(vm: Object) -> Amounts:
             system_mb += sizes.disk_mb(disk)
     amounts["SYSTEM_DISK_SIZE"] = system_mb
     for cluster in ("", str(vm.first(RECORD).number("CID"))) if vm.state.is_on_host else ("",):
-        yield from ((("VM", cluster, name), it) for name, it in amounts.items() if it)
+        yield from ((("VM", cluster, name), used) for name, used in amounts.items() if used)
     for nic in vm.each(*NICS):
         # A router's NICs without a lease count too, until a data migration marks them.
         if "NETWORK_ID" in nic and not ("VROUTER_UNCOUNTED" in nic and nic.is_yes("FLOATING_ONLY")):
@@ -122,6 +135,7 @@ def _of_vm(vm: Object) -> Amounts:
 
 
 def _of_image(image: Object) -> Amounts:
+    """Yield (metric, amount) for an image's datastore quota: count, size and snapshot sizes."""
     datastore = image.text("DATASTORE_ID")
     yield ("DATASTORE", datastore, "IMAGES"), 1
     for part in (image, *image.each("SNAPSHOTS/SNAPSHOT")):
@@ -129,12 +143,14 @@ def _of_image(image: Object) -> Amounts:
 
 
 def _of_reservation(network: Object) -> Amounts:
+    """Yield (metric, amount) for the leases that a network has reserved from its parent, if any."""
     if (parent := network.number("PARENT_NETWORK_ID", -1)) >= 0:
-        for each in network.each("AR_POOL/AR"):
-            yield ("NETWORK", str(parent), "LEASES"), each.number("SIZE")
+        for address_range in network.each("AR_POOL/AR"):
+            yield ("NETWORK", str(parent), "LEASES"), address_range.number("SIZE")
 
 
 def _of_router(router: Object) -> Amounts:
+    """Yield (metric, 1) for the lease of each floating address of a virtual router."""
     for nic in router.each(*NICS):
         if "VROUTER_AR_ID" in nic:
             yield ("NETWORK", nic.text("NETWORK_ID"), "LEASES"), 1

@@ -1,4 +1,8 @@
-"""Checks that objects name only objects that exist, and that those list them in return."""
+"""Checks that objects refer only to objects that exist, and that those list them in return.
+
+A ``Link`` describes one such relation. For example, an image (the *source*) names its datastore
+(the *target*), which must list the image.
+"""
 
 from __future__ import annotations
 
@@ -52,21 +56,25 @@ class Link(NamedTuple):
     fallback: int | None = None
 
     def targets(self, of: Object) -> set[int]:
+        """Return the IDs of the targets that the source object ``of`` refers to."""
         if callable(self.named_in):
             return set(self.named_in(of))
         return ({of.number(self.named_in, -1)} | of.ids(self.named_in)) - {-1}
 
 
 def _images(vm: Object) -> Iterator[int]:
+    """Yield the IDs of the images that a VM uses as disks or files."""
     devices = vm.each(DISK, "TEMPLATE/FILE_IMAGE")
     return (device.number("IMAGE_ID") for device in devices if "IMAGE_ID" in device)
 
 
 def _router(vm: Object) -> set[int]:
+    """Return a set with the ID of the VM's virtual router, or an empty set."""
     return {vm.first("TEMPLATE").number("VROUTER_ID", -1)} - {-1}
 
 
 def _groups(user: Object) -> set[int]:
+    """Return the IDs of a user's primary and secondary groups."""
     return user.ids("GROUPS") | {user.number("GID")}
 
 
@@ -121,6 +129,7 @@ _USERS_GROUP = 1
 
 
 def check(content: Content) -> Iterator[Finding]:
+    """Yield findings for broken references, wrong image states, stale names and orphaned rows."""
     stored = defaultdict[str, set[tuple[int, int]]](set)
     for relation, owner, member in content.scan(REFERENCES):
         stored[relation].add((owner, member))
@@ -134,20 +143,26 @@ def check(content: Content) -> Iterator[Finding]:
 
 
 def _pairs(content: Content, link: Link) -> set[tuple[int, int]]:
-    """Return each target with an object that names it."""
+    """Return (target ID, source ID) for every reference that the link's source objects make."""
     sources = content.pools[link.source].values()
     return {(target, source.oid) for source in sources for target in link.targets(source)}
 
 
 def _check_link(content: Content, link: Link, rows: set[tuple[int, int]]) -> Iterator[Finding]:
+    """Yield findings for the link's dangling references, and where targets list wrong sources.
+
+    ``rows`` has the (target ID, source ID) pairs that are stored in ``object_references``.
+    """
     targets = content.pools[link.target]
     path = link.relation.partition("/")[2]
     inline = {(oid, member) for oid, target in targets.items() for member in target.ids(path)}
     expected = _pairs(content, link)
     if link is _IMAGE_VMS:  # A backup names the VM that was saved, which may be gone.
-        expected |= {it for it in rows | inline if it[0] in targets and is_backup(targets[it[0]])}
+        expected |= {
+            ids for ids in rows | inline if ids[0] in targets and is_backup(targets[ids[0]])
+        }
     for pair in sorted(
-        expected ^ (rows | inline) | {it for it in expected if it[0] not in targets}
+        expected ^ (rows | inline) | {ids for ids in expected if ids[0] not in targets}
     ):
         owner = Key(link.target, pair[0])
         member = Key(link.source, pair[1])
@@ -175,7 +190,10 @@ def _check_link(content: Content, link: Link, rows: set[tuple[int, int]]) -> Ite
 
 
 def _forget(content: Content, link: Link, source: Key, target: int) -> Iterator[Fix]:
-    """Remove a dangling reference, unless the object is of no use without its target."""
+    """Yield the fix that removes a reference to a missing target, or points it to a fallback.
+
+    Yield nothing if the source object is of no use without its target.
+    """
     if isinstance(link.named_in, str):
         if target in content.pools[source.table][source.oid].ids(link.named_in):
             yield SetMember(*source, link.named_in, target, is_listed=False)
@@ -184,6 +202,7 @@ def _forget(content: Content, link: Link, source: Key, target: int) -> Iterator[
 
 
 def _check_vdcs(content: Content, groups: set[tuple[int, int]]) -> Iterator[Finding]:
+    """Yield a finding for each (VDC ID, group ID) pair in which either object is missing."""
     for pair in sorted(groups):
         keys = Key(VDC, pair[0]), Key(GROUP, pair[1])
         for gone in [key for key in keys if key.oid not in content.pools[key.table]][:1]:
@@ -193,6 +212,7 @@ def _check_vdcs(content: Content, groups: set[tuple[int, int]]) -> Iterator[Find
 
 
 def _check_accounts(content: Content) -> Iterator[Finding]:
+    """Yield findings for users' missing or unlisted groups, and group admins who are no members."""
     users = content.pools[USER]
     groups = content.pools[GROUP]
     for user in users.values():
@@ -218,35 +238,39 @@ def _check_accounts(content: Content) -> Iterator[Finding]:
 
 
 def _check_image_states(content: Content) -> Iterator[Finding]:
+    """Yield findings for images whose state or usage counters contradict their actual use."""
     users = dict(_pairs(content, _IMAGE_VMS))
     clones = dict(_pairs(content, _CLONES))
     for oid, image in content.pools[IMAGE].items():
         key = image.key
         state = image.number("STATE")
-        right = _USED if oid in users or oid in clones or image.ids("APP_CLONES") else _READY
-        if right == _USED and image.number("PERSISTENT"):
-            right = _USED_PERSISTENT if oid in users else _CLONE
+        expected = _USED if oid in users or oid in clones or image.ids("APP_CLONES") else _READY
+        if expected == _USED and image.number("PERSISTENT"):
+            expected = _USED_PERSISTENT if oid in users else _CLONE
         is_derived = state in (_READY, _USED, _CLONE, _USED_PERSISTENT) and not is_backup(image)
-        if is_derived and state != right:
+        if is_derived and state != expected:
             rests_on = [key.unchanged, Rows(REFERENCES, (IMAGE_VMS, oid))]
             rests_on += [Key(VM, users[oid]).unchanged] if oid in users else []
-            fix = SetText(*key, "STATE", str(right))
-            yield Finding(f"{key} has STATE {state} instead of {right}", (fix,), tuple(rests_on))
+            fix = SetText(*key, "STATE", str(expected))
+            yield Finding(f"{key} has STATE {state} instead of {expected}", (fix,), tuple(rests_on))
         for count, *lists in (("RUNNING_VMS", "VMS"), ("CLONING_OPS", "CLONES", "APP_CLONES")):
-            if image.number(count) != sum(len(image.ids(each)) for each in lists):
+            if image.number(count) != sum(len(image.ids(tag)) for tag in lists):
                 text = f"{count} of {key} is not the number of its {' and '.join(lists)}"
                 yield Finding(text, (Rewrite(*key),), (key.existing,))
 
 
 def _check_names(content: Content) -> Iterator[Finding]:
-    """An owner may have been deleted, and then its name stays."""
+    """Yield a finding for each outdated copy of another object's name, such as UNAME.
+
+    The name of an object that was deleted may stay.
+    """
     for pool in list(content.pools.values()):
-        for found in pool.values():
+        for source in pool.values():
             for id_in, name_in, table in _NAMES:
-                named = name_in in found and content.pools[table].get(found.number(id_in, -1))
-                if named and (name := named.text("NAME")) != found.text(name_in):
+                named = name_in in source and content.pools[table].get(source.number(id_in, -1))
+                if named and (name := named.text("NAME")) != source.text(name_in):
                     yield Finding(
-                        f'{found.key} has {name_in} "{found.text(name_in)}" instead of "{name}"',
-                        (SetText(*found.key, name_in, name),),
-                        (found.key.unchanged, named.key.unchanged),
+                        f'{source.key} has {name_in} "{source.text(name_in)}" instead of "{name}"',
+                        (SetText(*source.key, name_in, name),),
+                        (source.key.unchanged, named.key.unchanged),
                     )

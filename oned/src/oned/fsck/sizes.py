@@ -9,7 +9,7 @@ from oned.fsck.objects import Items, Object
 
 
 def cpu(vm: Object) -> int:
-    """In hundredths of a core, rounded up."""
+    """Return the VM's CPU in hundredths of a core, rounded up."""
     return ceil(vm.first("TEMPLATE").decimal("CPU") * 100)
 
 
@@ -23,5 +23,8 @@ def disk_mb(disk: Items) -> int:
 
 
 def disk_type(disk: Items) -> disk_types.DiskType:
-    """Return what its backend declares about it. All counting is fsck's own."""
+    """Return the storage backend's description of a disk, by its DISK_TYPE and TM_MAD.
+
+    Only this description is shared with the checked code. All counting is fsck's own.
+    """
     return disk_types.named(disk.text("DISK_TYPE")).with_driver(disk.text("TM_MAD"))

@@ -19,7 +19,10 @@ _OWNED_ROWS = (
     *((table, "oid") for table in ("vm_short_forms", "vm_spellings", "vm_uuids")),
     *((table, "oid >> 32") for table in ("vm_history", "vm_log")),
 )
-"""Closed records of accounting are not among them: they outlast a VM that is purged."""
+"""The tables whose rows need their VM, each with the SQL expression for the VM's ID.
+
+Closed accounting records are not among them: they outlast a VM that is purged.
+"""
 
 _LISTED = ("UID", "GID", "STATE", "LCM_STATE")
 _NOWHERE = -1
@@ -37,6 +40,7 @@ _VM_GROUPS = Derived(
 
 
 def check(content: Content) -> Iterator[Finding]:
+    """Yield findings for rows of missing VMs, and for rows that disagree with their VM."""
     for table, column in _OWNED_ROWS:
         yield from content.orphans(table, column, VM)
     yield from content.orphans("vm_accounting", "vm", VM, only="etime = 0")
@@ -49,8 +53,12 @@ def check(content: Content) -> Iterator[Finding]:
 
 
 def _group_members(content: Content) -> Iterator[tuple[int, int, str, int, int]]:
+    """Yield the expected membership rows of VM groups.
+
+    Each is (group ID, VM ID, role, current host ID, target host ID), with -1 for no host.
+    """
     hosts = defaultdict[tuple[int, str], int](lambda: _NOWHERE)
-    hosts |= {(each.vm, each.role): each.host_id for each in placements.on_hosts(content)}
+    hosts |= {(placed.vm, placed.role): placed.host_id for placed in placements.on_hosts(content)}
     for oid, vm in content.live_vms.items():
         for named in vm.each("TEMPLATE/VMGROUP"):
             # A VM keeps naming a group that was deleted.
@@ -61,6 +69,7 @@ def _group_members(content: Content) -> Iterator[tuple[int, int, str, int, int]]
 
 
 def _check_operations(content: Content) -> Iterator[Finding]:
+    """Yield findings for ended VMs with an open operation, and VMs in transition without one."""
     kinds = dict(content.select("operations", "vm, kind"))
     for oid, vm in content.pools[VM].items():
         state = vm.state
@@ -73,6 +82,7 @@ def _check_operations(content: Content) -> Iterator[Finding]:
 
 
 def _security_groups(vm: Object) -> set[int]:
+    """Return the IDs of the security groups on the VM's NICs that are in a network."""
     return {
         oid
         for nic in vm.each("TEMPLATE/NIC")
@@ -82,7 +92,10 @@ def _security_groups(vm: Object) -> set[int]:
 
 
 def _check_security_groups(content: Content) -> Iterator[Finding]:
-    pairs = [(oid, it) for oid, vm in content.live_vms.items() for it in _security_groups(vm)]
+    """Yield findings for wrong rows in ``secgroup_vms``, and for VMs that name a missing group."""
+    pairs = [
+        (oid, group_id) for oid, vm in content.live_vms.items() for group_id in _security_groups(vm)
+    ]
     yield from content.compare(_SECURITY_GROUPS, pairs)
     for oid, group in pairs:
         if group not in content.pools[SECURITY_GROUP]:
@@ -90,20 +103,25 @@ def _check_security_groups(content: Content) -> Iterator[Finding]:
 
 
 def _check_short_forms(content: Content) -> Iterator[Finding]:
-    right = set()
+    """Yield a finding for each VM whose abridged XML for lists is missing or outdated."""
+    up_to_date = set()
     for oid, body in content.scan("vm_short_forms"):
         if vm := content.pools[VM].get(oid):
             with suppress(Unreadable):
                 form = parse(vm.key, body)
-                listed = {it: text for it in _LISTED if (text := form.findtext(it))}
-                if "STATE" in listed and all(vm.text(it) in ("", listed[it]) for it in listed):
-                    right.add(oid)
-    for key in (vm.key for oid, vm in content.pools[VM].items() if oid not in right):
+                listed = {tag: text for tag in _LISTED if (text := form.findtext(tag))}
+                if "STATE" in listed and all(vm.text(tag) in ("", listed[tag]) for tag in listed):
+                    up_to_date.add(oid)
+    for key in (vm.key for oid, vm in content.pools[VM].items() if oid not in up_to_date):
         text = f"the form of {key} in lists is missing or outdated"
         yield Finding(text, (Rewrite(*key),), (key.existing,))
 
 
 def _check_records(content: Content) -> Iterator[Finding]:
+    """Yield findings for live VMs whose current history record is inconsistent.
+
+    It must have a higher number than the earlier records and, while it is open, an accounting row.
+    """
     last = dict(content.select("vm_history", "oid >> 32, max(oid) & 0xFFFFFFFF", "GROUP BY 1"))
     accounted = {oid for (oid,) in content.scan("vm_accounting", "oid")}
     for oid, vm in content.live_vms.items():

@@ -20,10 +20,10 @@ NAME = "ONED_IMPORT"
 """Its row in ``system_attributes``. A zone that was not imported has none."""
 
 COPY = "ONED_COPY"
-"""The same for a zone that was restored or copied."""
+"""The row in ``system_attributes`` of a zone that was restored or copied."""
 
 SUCCESSOR = "obeys the zone that has taken over"
-"""Part of the reason of a zone that a host has refused for good."""
+"""Occurs in ``Copy.reason`` if a host has permanently refused this zone for another."""
 
 SURVEY = "survey"
 """The one query that an inactive zone sends. It only reads, and needs no agent on the host."""
@@ -55,6 +55,7 @@ class Import(msgspec.Struct, frozen=True, kw_only=True):
     last_image: int = -1
 
     def row(self) -> attributes.Attribute:
+        """Encode the import's state as its row in ``system_attributes``."""
         return attributes.Attribute(NAME, msgspec.json.encode(self).decode())
 
 
@@ -71,44 +72,50 @@ class Copy(msgspec.Struct, frozen=True, kw_only=True):
     reason: str = ""
 
     def row(self) -> attributes.Attribute:
+        """Encode the copy's state as its row in ``system_attributes``."""
         return attributes.Attribute(COPY, msgspec.json.encode(self).decode())
 
 
 def read(reader: Reader) -> Import | None:
-    """Return None for a zone that was not imported."""
+    """Return the state of the zone's import from OpenNebula, or None if it was not imported."""
     body = attributes.read(reader, NAME)
     return None if body is None else msgspec.json.decode(body, type=Import)
 
 
 def is_inactive_import(reader: Reader) -> bool:
-    found = read(reader)
-    return found is not None and found.phase is Phase.INACTIVE
+    imported = read(reader)
+    return imported is not None and imported.phase is Phase.INACTIVE
 
 
 def read_copy(reader: Reader) -> Copy | None:
-    """Return None for a zone that was never restored or copied."""
+    """Return the activation state of a restored or copied zone, or None for any other zone."""
     body = attributes.read(reader, COPY)
     return None if body is None else msgspec.json.decode(body, type=Copy)
 
 
 def inactive_copy(reader: Reader) -> Copy | None:
-    """Return None unless the zone is a copy that is not active yet."""
-    found = read_copy(reader)
-    return found if found and found.phase is not Phase.ACTIVE else None
+    """Return the state of a restored or copied zone that is not active yet, or else None."""
+    copy = read_copy(reader)
+    return copy if copy and copy.phase is not Phase.ACTIVE else None
 
 
 def may_archive(reader: Reader) -> bool:
-    """A copy has its original's settings, and must not write to that archive."""
+    """Return True if the zone may write to the configured archive of its changes.
+
+    An inactive copy may not, because it has its original's settings. A zone that has handed over to
+    its standby still may.
+    """
     return inactive_copy(reader) is None or standby.has_handed_over(reader)
 
 
 def phase(reader: Reader) -> Phase:
-    found = inactive_copy(reader) or read(reader)
-    return found.phase if found else Phase.ACTIVE
+    """Return the zone's activation phase: ACTIVE if it was never imported, restored or copied."""
+    state = inactive_copy(reader) or read(reader)
+    return state.phase if state else Phase.ACTIVE
 
 
 def advice(reader: Reader) -> str:
-    """Say why a copy is not active, and what activates it; empty in any other zone."""
+    """Return a message on why a copied zone is inactive and what to do; "" for any other zone."""
     if (copy := inactive_copy(reader)) is None:
         return ""
     if text := standby.advice(reader):
@@ -124,7 +131,7 @@ def advice(reader: Reader) -> str:
 
 
 def refusal(reader: Reader) -> Failure:
-    """Build the failure of a call that needs a host or another site too early."""
+    """Build the failure for a call that the zone refuses because it is not active."""
     if text := advice(reader):
         return action_error(f"Nothing was changed. {text}")
     if phase(reader) is Phase.ACTIVATING:

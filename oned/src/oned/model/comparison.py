@@ -1,7 +1,11 @@
-"""How far a restored zone has compared itself with its hosts, and what it refuses meanwhile.
+"""Stores a restored zone's progress in comparing its database with what its hosts really run.
 
-``oned.resources.zone.restores`` compares. The rows are written at every zone level, because a
-backup may be of any: a server that does not know them ignores them.
+A *source* is a host or shared datastore that has yet to be compared. A VM's *standing* is its
+result so far. A VM's *record* is the description of it that is kept on its host or datastore. While
+the comparison is *open*, calls that could collide with an unknown VM wait or are refused.
+
+``oned.resources.zone.restores`` does the comparing. The rows are written at every zone level,
+because a backup may be of any: a server that does not know them ignores them.
 """
 
 from __future__ import annotations
@@ -29,28 +33,29 @@ PREFIX = "RESTORE_"
 BASELINE = f"{PREFIX}BASELINE"
 
 AWAIT_QUERY = "await-comparison"
-"""The leader answers it once the comparison has ended, or waits only for silent hosts."""
+"""A query that the leader answers once the comparison has ended, or awaits only silent hosts."""
 
 _VMS_PER_ROW = 512
 _HOSTS_NAMED = 3
 
 
 class Standing(StrEnum):
-    """What the comparison knows of a VM of the restored database."""
+    """The result of the comparison so far, for one VM of the restored database."""
 
     CONFIRMED = "."
-    """It is as the database has it. So is every VM of a zone that was never restored."""
+    """The VM matches the database. This also applies in a zone that was never restored."""
     UNSEEN = "u"
     DOUBTED = "d"
-    """Its home agrees, but that does not prove that no other host runs it."""
+    """The VM's host agrees with the database, but another host might also run the VM."""
     RECORDED = "r"
-    """Its record on shared storage agrees, so only its home has yet to answer."""
+    """The VM's record on shared storage agrees, so only its host has yet to answer."""
     DIFFERS = "x"
     ENDED = "e"
     """It was terminated after the restored point."""
 
     @property
     def is_undecided(self) -> bool:
+        """Whether it is still unknown if the VM matches the database."""
         return self in (Standing.UNSEEN, Standing.DOUBTED, Standing.RECORDED)
 
 
@@ -87,7 +92,7 @@ class Source(Struct, frozen=True, omit_defaults=True):
     error: str = ""
 
     def may_run(self, clusters: Collection[int] | None) -> bool:
-        """Whether it could run a guest that needs one of these clusters; None stands for any."""
+        """Return True if this is a hypervisor that may be in one of ``clusters`` (None: in any)."""
         is_member = clusters is None or self.cluster_id < 0 or self.cluster_id in clusters
         return bool(self.hypervisor) and is_member
 
@@ -113,11 +118,12 @@ LOST_DATASTORES = JsonRows(f"{PREFIX}LOST_DATASTORE_", int)
 
 
 def address_key(network_id: int, range_id: int, index: int) -> str:
+    """Return the key of a network address in ``CLAIMS``."""
     return f"{network_id}_{range_id}_{index}"
 
 
 def host_key(name: str) -> str:
-    """Return the key of a host's rows. Its name may be too long for one."""
+    """Return a hash of a host's name as the key of its rows. The name itself may be too long."""
     return sha256(name.encode()).hexdigest()[:24]
 
 
@@ -126,14 +132,17 @@ def was_restored(reader: Reader) -> bool:
 
 
 def is_open(reader: Reader) -> bool:
+    """Return True while the comparison is in progress."""
     return OPEN.get(reader) is not None
 
 
 def source(reader: Reader, name: str) -> Source | None:
+    """Return the source with this name, or None if it needs no comparison."""
     return SOURCES.get(reader, host_key(name))
 
 
 def put_source(draft: Draft, host: Source) -> None:
+    """Store a source's state in the draft."""
     SOURCES.put(draft, host_key(host.name), host)
 
 
@@ -156,18 +165,20 @@ def is_at_rest(reader: Reader) -> bool:
 
 
 def holds_orders(reader: Reader, name: str) -> bool:
-    """Whether a host must be compared before it gets orders for VMs."""
+    """Return True if the host ``name`` must be compared before it is sent any work for VMs."""
     host = source(reader, name)
     return host is not None and host.status in (Status.AWAITED, Status.FENCED)
 
 
 def standing(reader: Reader, vm_id: int) -> Standing:
+    """Return a VM's standing, which is CONFIRMED if none is stored."""
     key, offset = divmod(vm_id, _VMS_PER_ROW)
     letters = _STANDINGS.get(reader, key)
     return Standing(letters[offset]) if letters else Standing.CONFIRMED
 
 
 def drafted_standing(draft: Draft, vm_id: int) -> Standing:
+    """Return a VM's standing, taking the draft's writes into account."""
     key, offset = divmod(vm_id, _VMS_PER_ROW)
     letters = _STANDINGS.drafted(draft, key)
     return Standing(letters[offset]) if letters else Standing.CONFIRMED
@@ -182,7 +193,10 @@ def unconfirmed(reader: Reader) -> Iterator[tuple[int, Standing]]:
 
 
 def set_standing(draft: Draft, vm_id: int, new: Standing) -> None:
-    """Store a VM's standing as one letter, so that VMs which agree share their writes."""
+    """Store a VM's standing in the draft.
+
+    Each VM is one letter in a shared row, so that confirming many VMs takes few writes.
+    """
     key, offset = divmod(vm_id, _VMS_PER_ROW)
     all_confirmed = Standing.CONFIRMED * _VMS_PER_ROW
     letters = _STANDINGS.drafted(draft, key) or all_confirmed
@@ -219,7 +233,10 @@ def describe_wait(hosts: Sequence[Source]) -> str:
 
 
 def refusal(call: Call, risk: str, hosts: Sequence[Source]) -> Failure:
-    """Wait for the hosts that answer, and then return the failure for what is still at risk."""
+    """Build the failure that refuses a call because of ``risk``, naming the awaited ``hosts``.
+
+    A client's call is first delayed and retried, as in ``wait_for_answers``.
+    """
     wait_for_answers(call)
     return action_error(f"{risk}. {describe_wait(hosts)}")
 

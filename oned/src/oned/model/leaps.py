@@ -1,6 +1,6 @@
-"""The periods in which the zone's time turned out to be behind, as before an accepted leap.
+"""Records *leaps*: periods in which the zone's time was behind, until it jumped forward.
 
-What the zone recorded then is not rewritten: bills and retention convert those times on reading.
+Timestamps from such a period are not rewritten. Billing and retention convert them on reading.
 """
 
 from __future__ import annotations
@@ -21,6 +21,11 @@ class Leaps:
     """The stored leaps and the latest one, without those that the clocks have taken back."""
 
     def __init__(self, call: Call) -> None:
+        """Read the leaps into ``stored``, and compute those that are ``valid``.
+
+        These include this server's latest leap, and exclude those undone by setting the clocks
+        back.
+        """
         text = attributes.read(call.reader, NAME) or "[]"
         self.stored = [Leap(*fields) for fields in json.loads(text)]
         self.valid = [
@@ -38,7 +43,7 @@ class Leaps:
         return recorded
 
     def recorded(self, actual: int) -> int:
-        """Return what the zone's time was at an actual time."""
+        """Convert a true time to the time that the zone's clock showed at that moment."""
         for leap in self.valid:
             if leap.since < actual <= leap.until + leap.seconds:
                 return max(actual - leap.seconds, leap.since)
@@ -46,7 +51,10 @@ class Leaps:
 
 
 def record_leaps(call: Call) -> None:
-    """Store the latest leap, and delete those that were taken back before their date comes."""
+    """Set the call's change to store the latest leap and drop undone ones, if there are any.
+
+    An undone leap must be dropped before its date comes, or it would count again.
+    """
     leaps = Leaps(call)
     if leaps.valid != leaps.stored:
         with Draft(call) as draft:

@@ -1,4 +1,4 @@
-"""What a leader sees of its hosts. It changes too often for the log, and nothing depends on it."""
+"""The leader's latest data from hosts. It changes too often for the log, and decides nothing."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from oned.model.samples import Samples
 
 @dataclass(slots=True)
 class Progress:
-    """Of an open order: how often this leader has tried it, and the last line that it got."""
+    """How often this leader has tried an open order, and the order's last line of output."""
 
     attempts: int = 0
     output: str = ""
@@ -40,7 +40,7 @@ class Observed:
     """Reads this server's ``one_key``, which may be newer than the key that it has loaded."""
 
     def end_term(self) -> None:
-        """Forget what only a leader keeps current."""
+        """Clear order progress, host reports and unwritten records, which only a leader updates."""
         self.orders.clear()
         self.hosts.clear()
         self.unwritten_records.clear()

@@ -101,7 +101,7 @@ class VmSample(_Sample, tag=VM, frozen=True):
     disks: tuple[tuple[int, int], ...]
 
     def to_xml(self, previous: VmSample | None = None) -> str:
-        """With the VM's previous sample, each counter is followed by its rate since then."""
+        """Render the MONITORING element. With ``previous``, it includes the counters' rates."""
         read_bytes, reads, written_bytes, writes, received, sent = self._counters(previous)
         sizes = [
             f"<DISK_SIZE><ID>{disk_id}</ID><SIZE>{size_mb}</SIZE></DISK_SIZE>"
@@ -114,9 +114,12 @@ class VmSample(_Sample, tag=VM, frozen=True):
         )
 
     def _counters(self, previous: VmSample | None) -> list[str]:
-        """A counter has no rate if a boot or migration has reset it."""
+        """Return the XML of each disk and network counter, with its rate since ``previous``.
+
+        The rate is omitted without ``previous``, or if a boot or migration has reset the counter.
+        """
         values = _counted(self)
-        texts = [f"<{name}>{it}</{name}>" for name, it in zip(_COUNTERS, values, strict=True)]
+        texts = [f"<{name}>{value}</{name}>" for name, value in zip(_COUNTERS, values, strict=True)]
         if previous is None or previous.host_id != self.host_id:
             return texts
         elapsed_ms = self.clock_ms - previous.clock_ms
@@ -149,11 +152,12 @@ class Samples:
         self.saved_ids: Callable[[int, int], list[int]] = lambda *_: []
 
     def publish(self, samples: list[Sample]) -> None:
-        """Add samples that this server has taken."""
+        """Make this server's new samples current, and queue them to be sent to peers and saved."""
         self.make_current(samples)
         self.unsent.extend(samples)
 
     def make_current(self, samples: list[Sample]) -> None:
+        """Set each sample as the current one of its host or VM, in memory."""
         for sample in samples:
             if isinstance(sample, VmSample):
                 self.vms[sample.oid] = sample
@@ -161,11 +165,12 @@ class Samples:
                 self.hosts[sample.oid] = sample
 
     def expire(self, before: int) -> None:
-        """Stop treating older samples as current."""
+        """Drop the current samples that were taken before the time ``before``."""
         self.hosts = {oid: it for oid, it in self.hosts.items() if it.time >= before}
         self.vms = {oid: it for oid, it in self.vms.items() if it.time >= before}
 
     def current(self, kind: int, oid: int) -> Sample | None:
+        """Return the current sample of a host or VM, or None. ``kind`` is ``HOST`` or ``VM``."""
         return self.vms.get(oid) if kind == VM else self.hosts.get(oid)
 
     def ids(self, kind: int, after: int) -> list[int]:
@@ -177,7 +182,10 @@ class Samples:
         return self.current(kind, oid) or self.last_saved(kind, oid, after)
 
     def series(self, kind: int, oid: int, after: int) -> Iterator[list[Sample]]:
-        """Like ``saved``, followed by the current sample if that is not saved yet."""
+        """Yield an object's samples after a time, in batches, oldest first.
+
+        The last batch has the current sample if that is not saved yet, and is otherwise empty.
+        """
         newest = after
         for run in self.saved(kind, oid, after):
             newest = run[-1].time if run else newest

@@ -1,4 +1,7 @@
-"""The rows of a standby zone, and of a primary that has handed over to one.
+"""Stores the state of a standby zone, and of a primary that has handed over to one.
+
+A *standby* replays the changes that its *primary* zone writes to an archive, until it is *promoted*
+to take over. In a *handover*, the primary stops accepting changes first, so that none is lost.
 
 Both zones are inactive copies (``oned.model.activation``), and also read-only: a write would make
 the standby differ from its primary, or be lost with the primary.
@@ -62,33 +65,38 @@ class Standby(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def place(self) -> tuple[str, int, int, int]:
+        """The position of the last applied entry in the archive: (history, index, term, CRC)."""
         return self.history, self.index, self.term, self.crc
 
     @property
     def is_partial(self) -> bool:
+        """Whether the standby is reloading a full copy of the primary, and has only part of it."""
         return self.index == PARTIAL
 
     @property
     def knows_primary(self) -> bool:
+        """Whether the primary's oneadmin user and ENDPOINT are both recorded."""
         return self.admin is not None and self.endpoint is not None
 
     def row(self) -> attributes.Attribute:
+        """Encode this state as its row in ``system_attributes``."""
         return attributes.Attribute(NAME, msgspec.json.encode(self).decode())
 
 
 def _stored(reader: Reader) -> Standby | None:
+    """Return the stored standby state, even after a promotion; None if there is none."""
     body = attributes.read(reader, NAME)
     return None if body is None else msgspec.json.decode(body, type=Standby)
 
 
 def read(reader: Reader) -> Standby | None:
-    """Return None unless the zone is a standby."""
-    found = _stored(reader)
-    return found if found and not found.is_promoted else None
+    """Return the standby's replay state, or None if the zone is not, or no longer, a standby."""
+    state = _stored(reader)
+    return state if state and not state.is_promoted else None
 
 
 def was_promoted(reader: Reader) -> bool:
-    return (found := _stored(reader)) is not None and found.is_promoted
+    return (state := _stored(reader)) is not None and state.is_promoted
 
 
 def has_handed_over(reader: Reader) -> bool:
@@ -103,11 +111,12 @@ def has_handover(reader: Reader) -> bool:
 
 
 def is_read_only(reader: Reader) -> bool:
+    """Return True if the zone is a standby, or has handed over to one."""
     return read(reader) is not None or has_handed_over(reader)
 
 
 def advice(reader: Reader) -> str:
-    """Say why the zone is read-only, and what ends that; empty in any other zone."""
+    """Return a message on why the zone is read-only and how to end that, or "" if it is not."""
     zone = membership.zone_id(reader)
     if has_handed_over(reader):
         return (

@@ -1,4 +1,4 @@
-"""One host's word that another zone has taken over, until it is confirmed or cleared.
+"""Stores one host's report that another zone has taken over, until it is confirmed or cleared.
 
 The host may be wrong, so the zone stays active. It may be right, so the zone neither fences a host
 nor restarts a VM: its successor may be running them.
@@ -16,11 +16,11 @@ from oned.model.tables.levels import Level
 NAME = "ONED_TAKEOVER"
 
 LEVEL = Level.FITNESS
-"""Below this zone level, a leader may not know the row. There, the word makes the zone inactive."""
+"""Below this zone level, a leader may ignore the row, so a report makes the zone inactive."""
 
 
 class Word(msgspec.Struct, frozen=True):
-    """A host's refusal. ``text`` names the host, and what it says about the successor."""
+    """A host's report of a takeover. ``text`` names the host, and describes the successor."""
 
     host: str
     text: str
@@ -28,10 +28,12 @@ class Word(msgspec.Struct, frozen=True):
     endpoint: str = ""
 
     def row(self) -> attributes.Attribute:
+        """Encode the report as its row in ``system_attributes``."""
         return attributes.Attribute(NAME, msgspec.json.encode(self).decode())
 
 
 def read(reader: Reader) -> Word | None:
+    """Return the stored report of a takeover, or None."""
     body = attributes.read(reader, NAME)
     return None if body is None else msgspec.json.decode(body, type=Word)
 
@@ -41,7 +43,7 @@ def is_reported(reader: Reader) -> bool:
 
 
 def advice(reader: Reader) -> str:
-    """Say what a host has reported, and what ends that; empty if none has."""
+    """Return a message with the host's report and how to resolve it, or "" without a report."""
     if (word := read(reader)) is None:
         return ""
     return (

@@ -116,6 +116,10 @@ class State(Enum):
     is_on_host: bool
 
     def __new__(cls, *declared: Any) -> Self:
+        """Create a member from STATE, LCM_STATE and ``Holds``.
+
+        Only the two numbers form its value.
+        """
         member = object.__new__(cls)
         member._value_ = declared[:2]
         member.exists, member.counts_as_running, member.is_on_host = declared[2]
@@ -123,6 +127,7 @@ class State(Enum):
 
     @property
     def value(self) -> tuple[int, int]:
+        """OpenNebula's numbers for the state: (STATE, LCM_STATE)."""
         return cast("tuple[int, int]", self._value_)
 
     @property
@@ -131,7 +136,10 @@ class State(Enum):
 
     @property
     def without_backup(self) -> State:
-        """The state in which another operation finds the VM, since a backup gives way."""
+        """RUNNING or POWEROFF for the corresponding backup state; otherwise this state.
+
+        Other operations go by this state, because they take precedence over a backup.
+        """
         if self.is_backup:
             return State.RUNNING if self is State.BACKUP else State.POWEROFF
         return self

@@ -30,6 +30,7 @@ def _write_servers(
     servers: Mapping[int, Mapping[str, str]],
     names: Callable[[Mapping[str, str]], list[str]] = sorted,
 ) -> str:
+    """Render the SERVER_POOL element. ``names`` gives the order of each server's items."""
     vectors = [
         "".join([f"<{name}>{xml.cdata(server[name])}</{name}>" for name in names(server)])
         for _, server in sorted(servers.items())
@@ -39,6 +40,7 @@ def _write_servers(
 
 
 def _read_servers(body: xml.Body) -> dict[int, dict[str, str]]:
+    """Return the attributes of each server in SERVER_POOL, by server ID."""
     return {int(server["ID"]): server for server in body.nested("SERVER_POOL")}
 
 
@@ -66,7 +68,10 @@ class Zone(PoolObject):
     servers: dict[int, dict[str, str]] = field(default_factory=dict)
 
     def add_server(self, server_id: int, attributes: Mapping[str, str]) -> None:
-        """Register a server; clients look for both endpoints, although no server offers gRPC."""
+        """Add a server to ``servers``.
+
+        ENDPOINT_GRPC defaults to empty: clients look for it, although no server offers gRPC.
+        """
         self.servers[server_id] = {"ENDPOINT_GRPC": "", **attributes, "ID": str(server_id)}
 
     def normalize_template(self) -> None:
@@ -78,9 +83,10 @@ class Zone(PoolObject):
 
 @lru_cache(maxsize=8)  # Clients poll their zone.
 def shown(body: str) -> str:
-    """Order each server's items as OpenNebula's schema does. The others follow by name."""
+    """Return a zone's XML for clients, with each server's items in OpenNebula's schema order."""
 
     def names(server: Mapping[str, str]) -> list[str]:
+        """Return a server's item names: ENDPOINT, ID and NAME first, then the others sorted."""
         ordered = dict.fromkeys(("ENDPOINT", "ID", "NAME", *sorted(server)))
         return [name for name in ordered if name in server]
 
@@ -88,7 +94,10 @@ def shown(body: str) -> str:
 
 
 def server_fault(attributes: Mapping[str, str], zone: Zone) -> str | None:
-    """Why a server cannot be registered, None when it can."""
+    """Return an error message if a new server's name or endpoints are missing, invalid or taken.
+
+    Return None if the server can be registered.
+    """
     for name in ("NAME", "ENDPOINT"):
         if not attributes.get(name):
             return f"Missing {name} in SERVER"
@@ -116,16 +125,16 @@ def with_scheme(endpoint: str, scheme: str) -> str:
 
 
 def peer_endpoint(attributes: Mapping[str, str]) -> str:
-    """``host:port`` where a server listens for its peers."""
-    given = attributes.get("ENDPOINT_PEER")
-    if given:
-        return given
+    """Return a server's ``host:port`` for peers: ENDPOINT_PEER, or else derived from ENDPOINT."""
+    explicit = attributes.get("ENDPOINT_PEER")
+    if explicit:
+        return explicit
     host = urlsplit(attributes["ENDPOINT"]).hostname or ""
     return f"[{host}]:{PEER_PORT}" if ":" in host else f"{host}:{PEER_PORT}"
 
 
 def member(server_id: int, attributes: Mapping[str, str], *, voter: bool = False) -> Member:
-    """The member of the Raft configuration that a SERVER vector stands for."""
+    """Build a member of the Raft configuration from a server's attributes."""
     return Member(
         ServerId(server_id),
         attributes["NAME"],

@@ -94,16 +94,20 @@ class Rule:
         return bool(self.resource & kind and self.resource & INDIVIDUAL)
 
     def is_within(self, groups: frozenset[int]) -> bool:
-        """Whether the rule is about what belongs to one of ``groups``, and nothing else."""
+        """Return True if the rule selects its objects by group, and that is one of ``groups``."""
         return bool(self.resource & GROUP) and self.resource & ID in groups
 
     def reaches(self, other: Rule) -> bool:
-        """Whether the rule is about the same objects as ``other``, or about more, of one type."""
+        """Return True if this rule's object selector and zone each equal ``other``'s, or are "all".
+
+        Users, object types and rights are not compared.
+        """
         objects = KINDS | ID
         same_or_all = self.resource & objects in (ALL, other.resource & objects)
         return same_or_all and self.zone in (ALL, other.zone)
 
     def names_user(self, uid: int) -> bool:
+        """Return True if the rule grants its rights to exactly this user."""
         return self.user == INDIVIDUAL | uid
 
     def names(self, kind: ObjectType, oid: int) -> bool:
@@ -122,6 +126,10 @@ class Rule:
 
 
 def _selector(number: int, kinds: int) -> str:
+    """Format a rule's selector as ``@group``, ``#id``, ``%cluster`` or ``*``.
+
+    Only the kind bits in ``kinds`` count. Return "??" if none of them is set.
+    """
     oid = number & ID
     if number & kinds & GROUP:
         return f"@{oid}"

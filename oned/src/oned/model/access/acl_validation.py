@@ -37,11 +37,12 @@ _FEDERATED = (
 
 
 def faults(rule: Rule) -> list[str]:
-    """Describe the faults of a rule; empty if it is valid."""
+    """Return an error message for each fault of a rule; none if it is valid."""
     return [*_of_user(rule), *_of_resource(rule), *_of_rights(rule), *_of_zone(rule)]
 
 
 def _of_user(rule: Rule) -> Iterator[str]:
+    """Yield an error message for each fault in the rule's ``user`` field."""
     kinds = rule.user & (INDIVIDUAL | GROUP | ALL)
     for both, text in (
         (INDIVIDUAL | GROUP, "INDIVIDUAL (#) and GROUP (@)"),
@@ -58,6 +59,7 @@ def _of_user(rule: Rule) -> Iterator[str]:
 
 
 def _of_resource(rule: Rule) -> Iterator[str]:
+    """Yield an error message for each fault in the rule's ``resource`` field."""
     kinds = rule.resource & KINDS
     types = rule.resource & _TYPES
     if kinds.bit_count() > 1:
@@ -79,6 +81,7 @@ def _of_resource(rule: Rule) -> Iterator[str]:
 
 
 def _of_rights(rule: Rule) -> Iterator[str]:
+    """Yield an error message if the rule has no rights, or unknown ones."""
     if rule.rights <= 0:
         yield "wrong [rights], it cannot be 0"
     if rule.rights > _RIGHTS_MAX:
@@ -86,6 +89,7 @@ def _of_rights(rule: Rule) -> Iterator[str]:
 
 
 def _of_zone(rule: Rule) -> Iterator[str]:
+    """Yield an error message for each fault in the rule's zone, or its use with the resource."""
     kinds = rule.zone & (INDIVIDUAL | ALL)
     if rule.zone & GROUP:
         yield "[zone] GROUP (@) bit is not supported"
@@ -105,6 +109,7 @@ def _of_zone(rule: Rule) -> Iterator[str]:
 
 
 def _of_id(name: str, number: int) -> Iterator[str]:
+    """Yield error messages if the ID in the field ``name`` is out of range, or set with ALL."""
     oid = number & ID
     if number < 0 or oid > _INT32_MAX:
         yield f"[{name}] ID cannot be negative"

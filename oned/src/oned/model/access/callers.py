@@ -24,7 +24,7 @@ class Caller:
         token: the login token that a restricted session was opened with, or empty.
         zone_id: the slave zone that has forwarded the call, or -1.
         address: the client's, for the audit trail.
-        via: the way in.
+        via: the interface that the call came through, such as "api" or "console".
         service: the account that acts for the user, such as serveradmin.
         gets_tokens: False for a provider's user with a login token, who could otherwise keep
             access forever without the provider.
@@ -52,7 +52,9 @@ class Caller:
 
     @property
     def is_admin(self) -> bool:
-        """Whether permissions and rules do not matter (locks still do)."""
+        """Whether the session has oneadmin's rights, which bypass permissions and ACLs but not
+        locks.
+        """
         return ONEADMIN in self.groups or (self.uid == ONEADMIN and not self.restricted)
 
 

@@ -46,14 +46,14 @@ class Permissions:
 
     @classmethod
     def from_fields(cls, fields: dict[str, str]) -> Permissions:
-        """Read the elements of PERMISSIONS."""
+        """Build permissions from the texts in a PERMISSIONS element, given by tag."""
         mode = 0
         for name in _BITS:
             mode = mode << 1 | (fields.get(name) == "1")
         return cls(mode)
 
     def changed(self, bits: Sequence[int]) -> Permissions:
-        """These permissions after a chmod with nine numbers, each ``KEEP``, 0 or 1.
+        """Return the permissions after a chmod with nine numbers, each ``KEEP``, 0 or 1.
 
         Raises:
             ValueError: another number, with OpenNebula's text.
@@ -70,12 +70,15 @@ class Permissions:
         return Permissions(mode)
 
     def owner(self, right: Right) -> bool:
+        """Return True if the owner's bits grant ``right``."""
         return bool(self.mode & _RIGHT_BIT.get(right, 0) << 6)
 
     def group(self, right: Right) -> bool:
+        """Return True if the group's bits grant ``right``."""
         return bool(self.mode & _RIGHT_BIT.get(right, 0) << 3)
 
     def other(self, right: Right) -> bool:
+        """Return True if the bits for all other users grant ``right``."""
         return bool(self.mode & _RIGHT_BIT.get(right, 0))
 
     def to_xml(self) -> str:
@@ -133,6 +136,7 @@ class Lock:
 
     @classmethod
     def from_fields(cls, fields: dict[str, str]) -> Lock:
+        """Build a lock from the texts in a LOCK element, given by tag."""
         return cls(
             int(fields["LOCKED"]),
             int(fields["OWNER"]),

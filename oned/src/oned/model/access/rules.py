@@ -46,6 +46,7 @@ class Rules:
     """All rules of this zone at one version of the table."""
 
     def __init__(self, rules: Iterable[Rule], *, zone_id: int) -> None:
+        """Keep all ``rules``, and index those that apply in the zone ``zone_id`` for evaluation."""
         self.rules = tuple(rules)
         self._in_zones = {zone_id: self}
         self._by_user: dict[int, list[Rule]] = {}
@@ -54,21 +55,30 @@ class Rules:
                 self._by_user.setdefault(rule.user, []).append(rule)
 
     def in_zone(self, zone_id: int) -> Rules:
-        """The same rules, as a zone of the federation evaluates them."""
+        """Return the same rules, set up to be evaluated for the zone ``zone_id``.
+
+        This is cached.
+        """
         if zone_id not in self._in_zones:
             self._in_zones[zone_id] = Rules(self.rules, zone_id=zone_id)
         return self._in_zones[zone_id]
 
     def listed(self) -> list[Rule]:
-        """All rules: those of users, of groups, then of everybody."""
+        """Return all rules in list order: those for users, for groups, and then for everybody."""
         return sorted(self.rules, key=lambda rule: (rule.user, rule.oid))
 
     @classmethod
     def read(cls, reader: Reader, *, zone_id: int) -> Rules:
-        found = reader.rows("SELECT userset, resource, rights, zone, oid FROM acl ORDER BY oid")
-        return cls((Rule(*map(int, row)) for row in found), zone_id=zone_id)  # type: ignore[arg-type]
+        """Load all stored rules, to be evaluated for the zone ``zone_id``."""
+        stored = reader.rows("SELECT userset, resource, rights, zone, oid FROM acl ORDER BY oid")
+        return cls((Rule(*map(int, row)) for row in stored), zone_id=zone_id)  # type: ignore[arg-type]
 
     def _of(self, caller: Caller) -> Iterable[Rule]:
+        """Yield this zone's rules that apply to the caller: for everybody, its groups or itself.
+
+        In a session restricted to one group, the user's own rules count only for that group's
+        objects.
+        """
         for user in (ALL, *(GROUP | gid for gid in caller.groups)):
             yield from self._by_user.get(user, ())
         for rule in self._by_user.get(INDIVIDUAL | caller.uid, ()):
@@ -102,9 +112,11 @@ class Rules:
         *,
         clusters: Iterable[int] | None = (),
     ) -> bool:
-        """Whether a rule gives ``right``; without an id, on the whole type.
+        """Return True if a rule grants the caller ``right`` on an object, or without IDs on its
+        type.
 
-        ``clusters`` is None for a private object, which only rules on its id or group reach.
+        ``oid``, ``gid`` and ``clusters`` describe the object. ``clusters`` is None for a private
+        object, which only rules on its ID or group cover.
         """
         targets = _targets(oid, gid, clusters)
         return any(
@@ -117,7 +129,9 @@ class Rules:
     def giving(
         self, right: Right, kind: ObjectType, oid: int, gid: int, clusters: Iterable[int] | None
     ) -> list[Rule]:
-        """Return the rules by which ``allow`` gives anybody a right on an object."""
+        """Return this zone's rules that grant anybody ``right`` on an object, given as in
+        ``allow``.
+        """
         targets = _targets(oid, gid, clusters)
         return [
             rule
@@ -142,19 +156,24 @@ class Rules:
         )
 
     def equal_to(self, rule: Rule) -> Rule | None:
-        """Find a stored rule with the same meaning."""
+        """Return the stored rule that equals ``rule`` apart from its ID, or None."""
         return self._by_meaning.get(rule.with_id(-1))
 
     @cached_property
     def _by_meaning(self) -> dict[Rule, Rule]:
+        """The stored rules, each keyed by a copy of itself without the ID."""
         return {rule.with_id(-1): rule for rule in self.rules}
 
     def numbered(self, oid: int) -> Rule | None:
+        """Return the rule with this ID, or None."""
         return next((rule for rule in self.rules if rule.oid == oid), None)
 
 
 def _targets(oid: int, gid: int, clusters: Iterable[int] | None) -> set[int]:
-    """The selectors of rules that cover an object."""
+    """Return the encoded selectors that cover an object: by ID, group, cluster, or "all".
+
+    ``clusters`` is None for a private object, which only the first two cover.
+    """
     targets = set() if clusters is None else {ALL, *(CLUSTER | each for each in clusters)}
     if oid >= 0:
         targets.add(INDIVIDUAL | oid)
@@ -164,6 +183,7 @@ def _targets(oid: int, gid: int, clusters: Iterable[int] | None) -> set[int]:
 
 
 def row(rule: Rule) -> RuleRow:
+    """Convert a rule to its row in the ``acl`` table."""
     return RuleRow(rule.oid, int(rule.user), int(rule.resource), int(rule.rights), int(rule.zone))
 
 

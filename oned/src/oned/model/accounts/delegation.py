@@ -1,6 +1,6 @@
 """Limits delegated administration, so that nobody can use it to gain a right.
 
-Whoever may change a user can log in as that user: with a new password, a login token or another
+Anyone who may change a user can log in as that user: with a new password, a login token or another
 driver. A right on a user therefore counts only on users who may do no more than the caller. Rules
 and permissions are checked first, in ``oned.model.calls``. This module restricts them further, for
 every method that changes a user or a group. Group oneadmin is not restricted.
@@ -24,7 +24,7 @@ _CHANGES = Right.MANAGE | Right.ADMIN
 
 
 def refusal(caller: Caller, right: Right, kind: ObjectType, target: object, rules: Rules) -> str:
-    """Why ``caller``, who has ``right`` on a user or a group, may not use it; empty if it may.
+    """Return the reason why ``caller`` may not exercise a granted right on an account, or "".
 
     Args:
         caller: not in group oneadmin.
@@ -55,12 +55,16 @@ def refusal(caller: Caller, right: Right, kind: ObjectType, target: object, rule
 
 
 def may_appoint(caller: Caller, given: tuple[Rule, ...], rules: Rules) -> bool:
-    """Whether ``caller`` may give somebody the rights in ``given``: only what it has itself."""
+    """Return True if ``caller`` has all rights in ``given`` itself, and so may grant them."""
     return caller.is_admin or all(rules.include(caller, rule) for rule in given)
 
 
 def may_set_driver(caller: Caller, driver: str) -> bool:
-    """Whether ``caller`` may give a user this driver, which acts for or as somebody else."""
+    """Return True if ``caller`` may give a user this authentication driver.
+
+    Only administrators may set the service and OIDC drivers, whose users act for or as somebody
+    else.
+    """
     return caller.is_admin or not (driver.startswith(SERVICE_DRIVERS) or driver == OIDC_DRIVER)
 
 

@@ -1,8 +1,9 @@
-"""Denials: what a zone has revoked while it could not change shared rows.
+"""Stores *denials*: local revocations of a user's account or login tokens in a federation.
 
-The zone's copy of a user stays the master's. Whatever checks or shows a user adds the denials that
-this copy lacks. The master notes a denial's ID in the user's row, together with its effect, so it
-counts once, however often it arrives, and every copy of the row tells whether it has that effect.
+Only the master zone can change a user's row. A zone that cannot have it changed stores a denial
+instead, and applies it whenever it checks or shows the user. Later the master stores the denial's
+effect in the user's row, together with its ID. So a denial counts once, however often it arrives,
+and every copy of the row tells whether it already has the effect.
 """
 
 from __future__ import annotations
@@ -43,11 +44,14 @@ class Denial(NamedTuple):
     author: int
 
     def is_due(self, user: User) -> bool:
-        """Whether it is about this account, which does not have its effect yet."""
+        """Return True if the denial concerns ``user``, and is not yet listed there as applied."""
         return (user.oid, user.name) == (self.uid, self.name) and self.id not in user.denied
 
     def revoke(self, user: User) -> None:
-        """Make its change, without a note."""
+        """Remove the denied tokens from ``user``, and disable it if the account is denied.
+
+        Unlike ``apply``, this does not record the denial's ID in the user.
+        """
         for token in [it.token for it in user.tokens]:
             if self.subject in (ACCOUNT, ALL_TOKENS, of_token(token)):
                 user.remove_token(token)
@@ -55,7 +59,11 @@ class Denial(NamedTuple):
             user.enabled = False
 
     def apply(self, user: User) -> None:
-        """Make its change and note that, if it is due."""
+        """Revoke the tokens or the account in ``user``, and add the ID to ``user.denied``.
+
+        Denying the account also replaces ``user.stamp``. Nothing happens if the denial concerns
+        another user, or was already applied.
+        """
         if not self.is_due(user):
             return
         self.revoke(user)
@@ -79,23 +87,23 @@ LOGIN_TABLES = (users.KIND.table, groups.KIND.table, DENIALS.name)
 
 
 def of_token(token: str) -> str:
-    """Return the subject that names a token, without revealing it."""
+    """Return the SHA-256 hash by which a denial names a token without revealing it."""
     return hashlib.sha256(token.encode()).hexdigest()
 
 
 def add_to(reader: Reader, user: User) -> User:
     """Apply this zone's denials to a user, and return it."""
-    for each in DENIALS.find(reader, uid=user.oid):
-        each.apply(user)
+    for denial in DENIALS.find(reader, uid=user.oid):
+        denial.apply(user)
     return user
 
 
 def load(reader: Reader, uid: int) -> User | None:
-    """Load a user as it counts in this zone."""
+    """Load a user with this zone's denials applied; None if there is no such user."""
     user = User.load(reader, uid)
     return user and add_to(reader, user)
 
 
 def body_with(reader: Reader, uid: int, body: str) -> str:
-    """Return a user's stored body as it counts in this zone."""
+    """Return a user's XML with this zone's denials applied."""
     return add_to(reader, User.parse(body)).body() if DENIALS.count(reader, uid) else body
