@@ -16,7 +16,7 @@ from oned.agent.storage.files.content import require_closed
 
 
 async def create(attempt: Attempt, work: DiskWork) -> Result:
-    """Create a disk, after renaming any data that an earlier disk with its ID has left."""
+    """Create a disk, after freeing its name of any data that an earlier disk with its ID left."""
     volume = storage.volume(attempt, work["machine"], work["disk"])
     # Disk IDs are reused, and a failed deletion or a restored database can leave a file behind.
     if not attempt.noted("vacated"):

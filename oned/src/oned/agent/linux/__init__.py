@@ -1,6 +1,12 @@
-"""The primitives of ``system`` and ``facets`` on a real host: programs, libvirt and system calls.
+"""Implements the agent's host interfaces on a real host, with programs, libvirt and system calls.
 
-Nothing here knows about orders, because the simulator replaces this folder and would not test it.
+Begin reading at ``Linux`` below, which implements ``oned.agent.system.System``, and at
+``programs``, which runs commands. A *facet* is one of the further interfaces in
+``oned.agent.facets``. The module of the same name here implements it, and returns the
+implementation from its function ``facet``.
+
+No logic about orders belongs here, because the simulator replaces this package and would not test
+it.
 """
 
 from __future__ import annotations
@@ -29,6 +35,7 @@ class Linux:
         self.write = files.Reserve(f"{self.home}/.journal-reserve").write
 
     def facet(self, facet: Facet[T]) -> T:
+        """Import the module that implements a facet, and return its implementation."""
         return cast("T", import_module(facet.linux).facet())
 
     now = staticmethod(time.time)

@@ -1,7 +1,7 @@
-"""Keeps QEMU within the AppArmor profile that libvirt writes for each domain, with no further rule.
+"""Makes guests work under the AppArmor profile that libvirt generates, without extra rules.
 
 libvirt's virt-aa-helper grants the real paths of the files in the domain's XML. It appends the
-target of a block job, and writes the profile anew from the XML when such a job ends.
+target of a block job, and regenerates the profile from the XML when such a job ends.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ _LIBVIRT_STATE = "/var/lib/libvirt/qemu"
 """libvirt gives this directory to QEMU's user."""
 _BACKING = ("full-backing-filename", "backing-filename-format")
 _CHAIN_MAX = 200
-"""libvirt's own limit."""
+"""The longest chain of backing files, as in libvirt."""
 
 
 def is_confined(domain: ET.Element) -> bool:
@@ -41,12 +41,13 @@ def reopens_mirror(disk: ET.Element) -> bool:
 
 
 async def renew_profile(domain: ET.Element, lock: Lock) -> None:
-    """Grant a running domain the paths that its disks have now.
+    """Make libvirt regenerate a confined domain's profile for the current paths of its disks.
 
-    No call of libvirt does only that, but it cleans up so after a copy that QEMU refuses.
+    libvirt has no call for that. So this starts a block copy that QEMU refuses, and libvirt's
+    clean-up rewrites the profile.
     """
-    idle = [it for it in domain.iterfind("devices/disk[source]") if it.find("mirror") is None]
-    devices = [it.attrib["dev"] for disk in idle for it in disk.iterfind("target")]
+    idle = [disk for disk in domain.iterfind("devices/disk[source]") if disk.find("mirror") is None]
+    devices = [target.attrib["dev"] for disk in idle for target in disk.iterfind("target")]
     if is_confined(domain) and devices:
         with tempfile.NamedTemporaryFile() as empty, suppress(Failed):
             copy = (domain.findtext("uuid", ""), devices[0], empty.name, "--format=qcow2")
@@ -56,9 +57,10 @@ async def renew_profile(domain: ET.Element, lock: Lock) -> None:
 
 
 async def name_backing_files(xml: str) -> str:
-    """Complete the chains that libvirt left out of a saved domain because it had detected them.
+    """Return a domain's XML with the backing files of its disks added, if it is confined.
 
-    Otherwise virt-aa-helper reads the files' headers, which its own profile forbids.
+    libvirt leaves the chains that it has detected out of a saved domain. virt-aa-helper would then
+    read the files' headers, which its own profile forbids.
     """
     domain = ET.fromstring(xml)  # noqa: S314 (written by libvirt)
     disks = domain.findall("devices/disk/source[@file]/..") if is_confined(domain) else []
@@ -71,9 +73,10 @@ async def name_backing_files(xml: str) -> str:
 
 
 async def _add_chain(layer: ET.Element, path: str, disk_format: str) -> None:
+    """Add nested ``<backingStore>`` elements to ``layer`` for the backing files of ``path``."""
     for _ in range(_CHAIN_MAX):
         info = await disk_files.image_info(path, disk_format) if disk_format == "qcow2" else {}
-        path, disk_format = (info.get(it, "") for it in _BACKING)
+        path, disk_format = (info.get(key, "") for key in _BACKING)
         if path and not disk_format:
             return  # libvirt decides whether it is safe to probe that file.
         layer = ET.SubElement(layer, "backingStore")
@@ -85,7 +88,10 @@ async def _add_chain(layer: ET.Element, path: str, disk_format: str) -> None:
 
 
 def fit_nic(domain: ET.Element, xml: str) -> str:
-    """Let a new NIC do without vhost-net unless the profile has it, which takes another NIC."""
+    """Return the XML of a NIC to hotplug, with vhost-net turned off if the profile forbids it.
+
+    The profile allows vhost-net only if another NIC of the domain uses it.
+    """
     nic = ET.fromstring(xml)  # noqa: S314 (written by the leader)
     is_granted = any(map(_uses_vhost, domain.iterfind("devices/interface")))
     if is_granted or domain.get("type") != "kvm" or not (is_confined(domain) and _uses_vhost(nic)):

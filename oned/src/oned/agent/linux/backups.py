@@ -1,4 +1,7 @@
-"""Backups of disks: through libvirt's backup job while a guest runs, and otherwise qemu-img."""
+"""Backs up disks: through libvirt's backup job while a guest runs, and otherwise with qemu-img.
+
+A *checkpoint* is a dirty bitmap in a qcow2 file. A *chain* is a full copy and its increments.
+"""
 
 from __future__ import annotations
 
@@ -31,16 +34,20 @@ _BACKUP = "9"
 
 class _Backups:
     async def checkpoints(self, file: DiskFile) -> dict[str, bool] | None:
+        """Return by name whether each checkpoint is valid, or None if the file supports none."""
         details = (await disk_files.image_info(file.path, file.format)).get("format-specific", {})
         if details.get("data", {}).get("compat") != "1.1":
             return None
         if file.uuid:  # QEMU writes its bitmaps only when it closes the file.
             return {
-                it["name"]: it["recording"] and not it.get("inconsistent")
-                for it in (await _node(file)).get("dirty-bitmaps", ())
-                if it["persistent"]
+                bitmap["name"]: bitmap["recording"] and not bitmap.get("inconsistent")
+                for bitmap in (await _node(file)).get("dirty-bitmaps", ())
+                if bitmap["persistent"]
             }
-        return {it["name"]: it["flags"] == ["auto"] for it in details["data"].get("bitmaps", ())}
+        return {
+            bitmap["name"]: bitmap["flags"] == ["auto"]
+            for bitmap in details["data"].get("bitmaps", ())
+        }
 
     async def add_checkpoint(self, path: str, name: str, lock: Lock) -> None:
         await disk_files.edit(lock, "bitmap", "--add", "-f", "qcow2", path, name)
@@ -55,6 +62,10 @@ class _Backups:
     async def export(
         self, disk: Location, disk_format: str, since: str, path: str, lock: Lock
     ) -> None:
+        """Copy a disk that no guest has open to a new qcow2 file at ``path``.
+
+        If ``since`` names a checkpoint, copy only the changes after it.
+        """
         source = disk["path"]
         if not since:
             await _convert(lock, "-f", disk_format, "-O", "qcow2", source, path)
@@ -65,7 +76,13 @@ class _Backups:
     async def start_job(
         self, copies: Mapping[DiskFile, str], since: str, checkpoint: str, lock: Lock
     ) -> None:
-        backup, (uuid,) = ET.Element("domainbackup", mode="push"), {it.uuid for it in copies}
+        """Start a running domain's job that copies each disk, as it is now, to its given path.
+
+        If ``since`` names a checkpoint, only the changes after it are copied. A new checkpoint is
+        added unless ``checkpoint`` is empty.
+        """
+        backup = ET.Element("domainbackup", mode="push")
+        (uuid,) = {file.uuid for file in copies}
         if since:
             ET.SubElement(backup, "incremental").text = since
             known = _checkpoint_xml(since, list(copies))
@@ -85,9 +102,13 @@ class _Backups:
             await _change(lock, *arguments, text=ET.tostring(backup, encoding="unicode"))
 
     async def job(self, uuid: str) -> Progress | None:
+        """Return the progress of a domain's backup job, or None once it has succeeded.
+
+        Raises ``Failed`` if it has failed or was aborted.
+        """
         stats = await _job_stats(uuid)
         if stats["type"] != _NO_JOB:
-            done, total = (int(stats.get(f"disk_{it}", 0)) for it in ("processed", "total"))
+            done, total = (int(stats.get(f"disk_{key}", 0)) for key in ("processed", "total"))
             return Progress(done, total - done, total)
         stats = await _job_stats(uuid, "--completed", "--keep-completed")
         if (stats["type"], stats.get("operation")) != (_COMPLETED, _BACKUP):
@@ -95,6 +116,10 @@ class _Backups:
         return None
 
     async def end_job(self, uuid: str, lock: Lock) -> None:
+        """Abort a domain's backup job if it runs, and drop libvirt's metadata of checkpoints.
+
+        The files keep their checkpoints.
+        """
         for _ in range(_ABORT_POLLS):
             stats = await _job_stats(uuid)
             if stats["type"] == _NO_JOB or stats.get("operation") != _BACKUP:
@@ -109,24 +134,34 @@ class _Backups:
             await _change(lock, "checkpoint-delete", uuid, name, "--metadata")
 
     async def pause(self, uuid: str, lock: Lock) -> None:
+        """Stop the guest's CPUs."""
         await _change(lock, "suspend", uuid)
 
     async def flatten(self, chain: Sequence[str], path: str, disk_format: str, lock: Lock) -> None:
+        """Create a standalone disk from a full copy and the changes that follow it."""
         await _convert(lock, "-O", disk_format, _layered(chain), path)
 
     async def overwrite(
         self, chain: Sequence[str], disk: Location, disk_format: str, lock: Lock
     ) -> None:
+        """Write a chain's content, zeros included, over an existing disk.
+
+        The disk may be anything large enough that QEMU can open.
+        """
         options = ("-n", "-t", "writeback", "-O", disk_format)
         await _convert(lock, *options, _layered(chain), disk["path"])
 
 
 def facet() -> DiskBackups:
+    """Return the implementation of this module's interface, for ``System.facet``."""
     return _Backups()
 
 
 def _layered(chain: Sequence[str]) -> str:
-    """Name each backing file: the headers have none, or in OpenNebula's backups a dead one."""
+    """Return a ``json:`` file name for QEMU that opens each file on top of the one before it.
+
+    The headers name no backing file, or in OpenNebula's backups one that is gone.
+    """
     top: object = None
     for path in chain:
         top = {"driver": "qcow2", "file": {"driver": "file", "filename": path}, "backing": top}
@@ -144,7 +179,10 @@ def _checkpoint_xml(name: str, disks: Sequence[DiskFile]) -> str:
 
 
 async def _node(file: DiskFile) -> Any:
-    """Return QEMU's description of the top layer. libvirt cannot list or sweep bitmaps."""
+    """Return QEMU's block node for the top layer of a running guest's disk, or raise ``Failed``.
+
+    QEMU is asked directly, because libvirt cannot list or remove arbitrary bitmaps.
+    """
     domain = ET.fromstring(await _ask("dumpxml", file.uuid))  # noqa: S314
     source = domain.find(f"devices/disk/target[@dev='{file.device}']/../source")
     name = "" if source is None else f"libvirt-{source.get('index')}-format"
@@ -155,6 +193,7 @@ async def _node(file: DiskFile) -> Any:
 
 
 async def _monitor(uuid: str, command: str, **arguments: object) -> Any:
+    """Send a QMP command to a domain's QEMU, and return its result or raise ``Failed``."""
     request = json.dumps({"execute": command, "arguments": arguments})
     answer = json.loads(await _ask("qemu-monitor-command", uuid, request))
     if "error" in answer:
@@ -163,18 +202,22 @@ async def _monitor(uuid: str, command: str, **arguments: object) -> Any:
 
 
 async def _job_stats(uuid: str, *options: str) -> dict[str, str]:
+    """Return the fields of ``virsh domjobinfo``. Without a job, ``type`` is ``_NO_JOB``."""
     output = await _ask("domjobinfo", uuid, "--rawstats", "--anystats", *options)
     stats = dict(re.findall(r"^(?:Job )?(\w+) *[:=] *(.*?) *$", output, re.MULTILINE))
     return {"type": _NO_JOB, **stats}
 
 
 async def _convert(lock: Lock, *arguments: str) -> None:
+    """Run ``qemu-img convert``."""
     await programs.run("qemu-img", "convert", *arguments, lock=lock)
 
 
 async def _ask(*arguments: str) -> str:
+    """Run a virsh command with a timeout, and return its output."""
     return await libvirt.change(*arguments, seconds=_ANSWER_SECONDS)
 
 
 async def _change(lock: Lock, *arguments: str, text: str = "") -> None:
+    """Run virsh with ``text`` as input and no timeout. It keeps ``lock`` if the agent is killed."""
     await libvirt.change(*arguments, text=text, lock=lock, outlives_agent=True)

@@ -1,4 +1,8 @@
-"""Bridges and uplinks. A Linux bridge that is ready costs no process and needs no sudo."""
+"""Reads and changes Linux bridges, Open vSwitch bridges (*switches*), and VLAN and VXLAN devices.
+
+A Linux bridge that is ready costs no process and needs no sudo. Programs inherit ``lock``, so that
+it stays held for as long as they run.
+"""
 
 from __future__ import annotations
 
@@ -24,18 +28,22 @@ _ALLOW_SWITCH = _ALLOW.format("/usr/bin/ovs-vsctl -t 20 -- *", "ovs")
 
 
 def existing() -> list[str]:
+    """Return the names of the host's Linux bridges, sorted."""
     return sorted(path.parent.name for path in _INTERFACES.glob("*/bridge"))
 
 
 def exists(name: str) -> bool:
+    """Return True if the host has a network interface of this name, of any kind."""
     return (_INTERFACES / name).exists()
 
 
 async def require_links() -> None:
+    """Raise ``Failed`` unless the agent can run ``ip link`` with sudo."""
     await _link(None, "show", "dev", "lo")
 
 
 async def require_switch() -> None:
+    """Raise ``Failed`` unless Open vSwitch runs, and the agent can use ovs-vsctl with sudo."""
     try:
         await vsctl(None, "list-br")
     except Failed as error:
@@ -47,12 +55,14 @@ async def require_switch() -> None:
 
 class _Bridges:
     async def inspect(self, name: str) -> Interface | None:
+        """Return the state of a network interface, or None if it does not exist."""
         return _inspect(name)
 
     async def addresses(self, name: str) -> list[str]:
+        """Return the host's global IP addresses on an interface."""
         query = ("-json", "address", "show", "dev", name, "scope", "global")
         links = json.loads(await programs.run("ip", *query, seconds=_SECONDS))
-        return [it["local"] for link in links for it in link.get("addr_info", ()) if it]
+        return [info["local"] for link in links for info in link.get("addr_info", ()) if info]
 
     async def ports(self, bridge: str) -> list[str]:
         return sorted(path.name for path in (_INTERFACES / bridge).glob("brif/*"))
@@ -61,6 +71,7 @@ class _Bridges:
         await _link(lock, "add", "name", name, "type", "bridge")
 
     async def create_uplink(self, uplink: Uplink, lock: Lock) -> None:
+        """Create the VLAN or VXLAN device of an uplink."""
         phydev = uplink["phydev"]
         if uplink["kind"] == "vlan":
             device = ["link", phydev, "type", "vlan"]
@@ -73,15 +84,18 @@ class _Bridges:
         await _link(lock, "add", "name", uplink["name"], *device, *uplink["options"])
 
     async def set_master(self, name: str, bridge: str, lock: Lock) -> None:
+        """Add an interface to a Linux bridge, or remove it from its bridge if ``bridge`` is ""."""
         await _link(lock, "set", "dev", name, *(("master", bridge) if bridge else ("nomaster",)))
 
     async def set_up(self, name: str, lock: Lock) -> None:
+        """Bring a network interface up."""
         await _link(lock, "set", "dev", name, "up")
 
     async def set_mtu(self, name: str, mtu: int, lock: Lock) -> None:
         await _link(lock, "set", "dev", name, "mtu", str(mtu))
 
     async def delete(self, name: str, lock: Lock) -> None:
+        """Delete a network interface, such as a Linux bridge or a VLAN device."""
         await _link(lock, "delete", "dev", name)
 
     async def switch_ports(self, bridge: str) -> list[str]:
@@ -95,16 +109,20 @@ class _Bridges:
         await vsctl(lock, "--if-exists", "del-br", name)
 
     async def add_port(self, bridge: str, name: str, lock: Lock) -> None:
+        """Add a port to a switch. Raise ``Failed`` if it is a port of another one."""
         await vsctl(lock, "--may-exist", "add-port", bridge, name)
 
     async def reserve_port(self, bridge: str, tap: str, lock: Lock) -> None:
+        """Add a switch port that passes no traffic, unless it exists, for a future tap to use."""
         closed = f"trunks={CLOSED_VLAN}", "vlan_mode=trunk"
         await vsctl(lock, "--may-exist", "add-port", bridge, tap, *closed)
 
     async def remove_port(self, name: str, lock: Lock) -> None:
+        """Remove a port from its switch, if it exists."""
         await vsctl(lock, "--if-exists", "del-port", name)
 
     async def tag_port(self, name: str, tags: Tags, lock: Lock) -> None:
+        """Replace all VLAN settings of a switch port atomically."""
         columns = {"tag": tags["vlan"] or "", "trunks": tags["trunks"], "cvlans": tags["inner"]}
         words = [f"{column}=[{value}]" for column, value in columns.items()]
         if tags["inner"]:
@@ -118,10 +136,12 @@ class _Bridges:
 
 
 def facet() -> Bridges:
+    """Return the implementation of this module's interface, for ``System.facet``."""
     return _Bridges()
 
 
 def _inspect(name: str) -> Interface | None:
+    """Read an interface's state from sysfs; None if missing. An invalid name raises ``Failed``."""
     if not re.fullmatch(r"\w[\w.-]{0,14}", name, re.ASCII):
         raise Failed(f"{name!r} is not a valid name for a network interface")
     path = _INTERFACES / name
@@ -135,15 +155,22 @@ def _inspect(name: str) -> Interface | None:
 
 
 async def _link(lock: Lock | None, *arguments: str) -> None:
+    """Run ``ip link`` with sudo."""
     await _sudo(lock, ALLOW_SUDO, "ip", "link", *arguments)
 
 
 async def vsctl(lock: Lock | None, *arguments: str) -> str:
+    """Run ovs-vsctl with sudo, and return its output."""
     programs.find("ovs-vsctl")
     return await _sudo(lock, _ALLOW_SWITCH, "ovs-vsctl", "-t", "20", "--", *arguments)
 
 
 async def _sudo(lock: Lock | None, rule: str, *command: str) -> str:
+    """Run a command with sudo, and return its output or raise ``Failed``.
+
+    If sudo refuses, the error suggests ``rule``, the shell command that adds the missing
+    permission.
+    """
     try:
         return await programs.run("sudo", "-n", *command, lock=lock, seconds=_SECONDS)
     except programs.ProgramFailed as error:

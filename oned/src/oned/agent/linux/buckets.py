@@ -41,6 +41,7 @@ async def directories(store: ObjectStore) -> list[str]:
 
 
 async def _list(store: ObjectStore, query: Mapping[str, str]) -> bytes:
+    """Request one page of a bucket's listing, and return the XML of the response."""
     answer = await asyncio.to_thread(_request, store, "GET", "", {"list-type": "2", **query})
     if b"<ListBucketResult" not in answer:
         raise Failed("RESTIC_S3_ENDPOINT does not answer like S3")
@@ -52,6 +53,10 @@ async def delete(store: ObjectStore, key: str) -> None:
 
 
 def _request(store: ObjectStore, method: str, key: str, query: Mapping[str, str]) -> bytes:
+    """Send a signed, blocking request to S3, and return up to 1 MB of the response's body.
+
+    Raises ``Unavailable`` for an error that may pass, and ``Failed`` for any other.
+    """
     url = urlsplit(signed_url(store["bucket"], method, key, query, now=time.time()))
     connection = (
         HTTPSConnection(url.netloc, timeout=_SILENCE_SECONDS, context=_trust(store))
@@ -77,6 +82,7 @@ def _request(store: ObjectStore, method: str, key: str, query: Mapping[str, str]
 
 
 def _trust(store: ObjectStore) -> ssl.SSLContext:
+    """Return a TLS context with the store's CA and its setting for verification."""
     try:
         context = client_context(cafile=store["authority"] or None)
     except OSError as error:

@@ -1,4 +1,4 @@
-"""``virsh save`` and ``virsh restore``."""
+"""Saves a guest's memory to a file, the *checkpoint*, and restores it, with virsh."""
 
 from __future__ import annotations
 
@@ -18,12 +18,19 @@ _RECONNECT_SECONDS = (0, 0.2, 0.4, 0.8)
 
 class _Checkpoints:
     async def save(self, uuid: str, path: str, lock: Lock) -> None:
+        """Write a domain to an existing file, and stop it. After a failure it still runs."""
         await libvirt.change("save", uuid, path, lock=lock, outlives_agent=True)
 
     async def is_complete(self, path: str) -> bool:
+        """Whether libvirt has finished writing this existing file."""
         return await files.in_thread(_header, path, len(_COMPLETE)) == _COMPLETE
 
     async def restore(self, path: str, lock: Lock) -> None:
+        """Start a domain paused from a checkpoint, with its disks' paths brought up to date.
+
+        If the file names OpenNebula's emulator and that is missing, the name is blanked in the
+        file.
+        """
         await migrations.drop_missing_emulator(path)
         command = ["restore", "--paused", path]
         saved = await definition(path)
@@ -33,6 +40,7 @@ class _Checkpoints:
         await libvirt.change(*command, text=xml, lock=lock, outlives_agent=True)
 
     async def set_clock(self, uuid: str) -> None:
+        """Set the guest's clock to the host's time. Do nothing if it has no guest agent."""
         for pause in _RECONNECT_SECONDS:
             await asyncio.sleep(pause)
             try:
@@ -44,6 +52,7 @@ class _Checkpoints:
 
 
 def facet() -> Checkpoints:
+    """Return the implementation of this module's interface, for ``System.facet``."""
     return _Checkpoints()
 
 
@@ -55,5 +64,6 @@ async def definition(path: str) -> str:
 
 
 def _header(path: str, size: int) -> bytes:
+    """Return the first ``size`` bytes of a file."""
     with open(path, "rb") as file:
         return file.read(size)

@@ -18,14 +18,17 @@ class _Devices:
         return await libvirt.query("dumpxml", "--domain", uuid)
 
     async def attach(self, uuid: str, xml: str, lock: Lock) -> None:
+        """Add a device. Never cancelled: libvirt might still add it later."""
         if xml.startswith("<interface"):
             xml = apparmor.fit_nic(ET.fromstring(await self.domain_xml(uuid)), xml)  # noqa: S314
         await _change("attach-device", uuid, text=xml, lock=lock, outlives_agent=True)
 
     async def detach(self, uuid: str, xml: str, lock: Lock) -> None:
+        """Ask the guest to release a device, which it may do at once, later or never."""
         await _change("detach-device", uuid, text=xml, lock=lock, seconds=_ANSWER_SECONDS)
 
     async def change_media(self, uuid: str, xml: str, lock: Lock) -> None:
+        """Insert the ``<source>`` of a CD-ROM drive, or eject the CD if there is none."""
         # A guest that has mounted the CD keeps the tray locked.
         await _change(
             "update-device", uuid, "--force", text=xml, lock=lock, seconds=_ANSWER_SECONDS
@@ -33,9 +36,11 @@ class _Devices:
 
 
 def facet() -> Devices:
+    """Return the implementation of this module's interface, for ``System.facet``."""
     return _Devices()
 
 
 async def _change(command: str, uuid: str, *flags: str, **options: Any) -> None:
+    """Run a virsh device command on a running domain. The option ``text`` has the device's XML."""
     arguments = ("--domain", uuid, "--file", "/proc/self/fd/0", "--live", *flags)
     await libvirt.change(command, *arguments, **options)

@@ -33,6 +33,7 @@ _DOWNLOAD = (
 
 
 async def copy(source: Location, target: Location, lock: Lock) -> None:
+    """Copy a file with its holes. At most one of the two is on another host."""
     if not (await remote.is_remote(source["host"]) or await remote.is_remote(target["host"])):
         await files.refresh(source["path"])
         options = ("--reflink=auto", "--sparse=always", "--no-preserve=mode", "-T", "--")
@@ -50,9 +51,13 @@ async def copy(source: Location, target: Location, lock: Lock) -> None:
 async def pipe(
     source: str, pack: Sequence[str], target: str, unpack: Sequence[str], lock: Lock
 ) -> None:
-    """Feed the output of a command on one host to a command on another. Either may be this one."""
+    """Pipe the output of the command ``pack`` on host ``source`` to ``unpack`` on ``target``.
+
+    Either host may be this one.
+    """
 
     async def run(host: str, command: Sequence[str], end: BinaryIO, stream: str) -> None:
+        """Run a command on a host with the pipe's ``end`` as stdin or stdout, then close that."""
         options: dict[str, Any] = {stream: end.fileno()}
         with end:
             if await remote.is_remote(host):
@@ -71,6 +76,7 @@ async def pipe(
 
 
 async def create(path: str, disk_format: str, size_mb: int, filesystem: str, lock: Lock) -> None:
+    """Create an empty disk, formatted with ``filesystem`` unless that is ""."""
     _check_format(disk_format)
     if not filesystem:
         await _qemu_img(lock, "create", "-f", disk_format, path, f"{size_mb}M")
@@ -86,6 +92,7 @@ async def create(path: str, disk_format: str, size_mb: int, filesystem: str, loc
 
 
 async def grow(path: str, disk_format: str, size_mb: int, lock: Lock) -> None:
+    """Grow a disk to ``size_mb`` if it is smaller."""
     _check_format(disk_format)
     if await files.in_thread(virtual_mb, path, disk_format) < size_mb:
         await _qemu_img(lock, "resize", "-f", disk_format, path, f"{size_mb}M")
@@ -94,6 +101,7 @@ async def grow(path: str, disk_format: str, size_mb: int, lock: Lock) -> None:
 async def examine(
     source: str, safe_addresses: Sequence[str] = (), reading: Reading | None = None
 ) -> ImageInfo:
+    """Return the format and size that ``fetch`` would give a file or URL as a disk image."""
     return await _download(source=source, safe_addresses=safe_addresses, reading=reading or {})
 
 
@@ -104,6 +112,10 @@ async def fetch(
     safe_addresses: Sequence[str] = (),
     reading: Reading | None = None,
 ) -> ImageInfo:
+    """Copy, unpack and convert a path or URL to ``target``, and return its format and size.
+
+    Raises ``Failed`` if the image is clearly above ``limit_mb``, or is a damaged qcow2 file.
+    """
     info = await _download(
         source=source,
         safe_addresses=safe_addresses,
@@ -118,11 +130,13 @@ async def fetch(
 
 
 async def _download(**request: object) -> ImageInfo:
+    """Run ``oned.agent.transfers.download`` in a subprocess; return the image's format and size."""
     command = (sys.executable, "-IS", "-c", _DOWNLOAD, *sys.path)
     return ImageInfo(*json.loads(await programs.run(*command, text=json.dumps(request))))
 
 
 async def _check_qcow2(path: str) -> None:
+    """Run ``qemu-img check`` with resource limits, and raise ``Failed`` if the file is damaged."""
     check = (programs.find("prlimit"), *_CHECK_LIMITS, programs.find("qemu-img"), "check")
     try:
         # It prints a line for each bad cluster, which could fill the agent's memory.
@@ -136,6 +150,11 @@ async def _check_qcow2(path: str) -> None:
 
 
 def virtual_mb(path: str, disk_format: str) -> int:
+    """Return a disk's size as a guest sees it.
+
+    Unless it is raw, raise ``Failed`` if its header has another format, or names a backing or data
+    file.
+    """
     if disk_format == "raw":
         return megabytes(os.path.getsize(path))
     with open(path, "rb") as file:
@@ -146,6 +165,7 @@ def virtual_mb(path: str, disk_format: str) -> int:
 
 
 def _check_format(disk_format: str) -> None:
+    """Raise ``Failed`` unless the disk format is supported."""
     if disk_format not in image_headers.SUPPORTED:
         raise Failed(
             f"FORMAT is {disk_format!r}, but must be {' or '.join(image_headers.SUPPORTED)}"

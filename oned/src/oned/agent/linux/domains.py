@@ -51,10 +51,14 @@ class Domains:
                 return listing.result()
             self._blocked.add(listing)
         await libvirt.query("uri")  # Raises unless libvirt answers a call that needs no domain.
-        return {name: it.uuid for name, it in (await _processes()).items()}
+        return {name: process.uuid for name, process in (await _processes()).items()}
 
     async def halted(self, uuid: str = "") -> dict[str, str]:
-        """Return the states of halted domains. One that is not asked keeps its last state."""
+        """Return the states of the paused, sleeping and crashed domains, by name.
+
+        While a mount hangs or libvirt is blocked, only the domain ``uuid`` is queried, or without
+        it the unaffected domains. The others keep their last known state.
+        """
         text, left_out = await self._statistics(("--state", "--list-active"), uuid)
         kept = {name: state for name, state in self._halted.items() if name in left_out}
         self._halted = kept | libvirt.parse_halted(text)
@@ -65,21 +69,27 @@ class Domains:
         return (await self._statistics(options, ""))[0]
 
     async def _statistics(self, options: tuple[str, ...], wanted: str) -> tuple[str, set[str]]:
-        """Run ``domstats``. Return its output, and the names of the domains that it omits."""
+        """Run ``virsh domstats``. Return its output, and the names of the domains left out.
+
+        While a mount hangs or libvirt is blocked, it covers only the UUID ``wanted``, or without
+        one the unaffected domains.
+        """
         command = ("domstats", "--nowait", *options)
         if not ((hanging := await self._hanging()) or self._blocked):
             return await libvirt.query(*command), set()
         running = await _processes()
         if wanted:
-            left_out = {name for name, it in running.items() if it.uuid != wanted.lower()}
+            left_out = {name for name, process in running.items() if process.uuid != wanted.lower()}
         else:
             # A file server that has restarted answers, but opens no file in its grace period.
             suspects = _network_mounts() if self._blocked else hanging
             left_out = await asyncio.to_thread(_users_of, running, suspects)
-        uuids = [it.uuid for name, it in running.items() if name not in left_out]
+        uuids = [process.uuid for name, process in running.items() if name not in left_out]
         return await libvirt.query(*command, *uuids) if uuids else "", left_out
 
     async def _hanging(self) -> list[str]:
+        """Return the mount points of the network file systems that do not answer in time."""
+
         async def hangs(point: str) -> bool:
             try:
                 await self._mounts.read(files.space, point)
@@ -88,10 +98,11 @@ class Domains:
             return False
 
         points = _network_mounts()
-        found = await asyncio.gather(*map(hangs, points))
-        return [point for point, is_hanging in zip(points, found) if is_hanging]
+        answers = await asyncio.gather(*map(hangs, points))
+        return [point for point, is_hanging in zip(points, answers) if is_hanging]
 
     def _forget(self, listing: asyncio.Future[dict[str, str]]) -> None:
+        """Unregister a finished listing, and retrieve its exception so asyncio logs nothing."""
         self._blocked.discard(listing)
         if not listing.cancelled():
             listing.exception()  # Its caller may have given up.
@@ -103,40 +114,46 @@ def _network_mounts() -> list[str]:
 
 
 async def _processes() -> dict[str, _Process]:
+    """Return the PID and UUID of each domain's QEMU by domain name, without asking libvirt."""
     return await files.in_thread(_read_processes, libvirt.STATUS_FILES)
 
 
 def _read_processes(status_files: str) -> dict[str, _Process]:
-    """Find each domain's QEMU by libvirt's PID file. A process that is exiting has no arguments."""
+    """Return each domain's QEMU process by name, from the PID files in ``status_files``.
+
+    A process that is exiting has no arguments, and is left out. Raises ``Unavailable`` if /proc
+    hides other users' processes.
+    """
     if not os.path.exists("/proc/1"):
         raise Unavailable(
             "A mount hangs or libvirt is blocked, and /proc hides the processes of guests."
             " To find the mount, run on the host: findmnt"
         )
-    found = {}
-    for name in (it[:-4] for it in os.listdir(status_files) if it.endswith(".pid")):
+    processes = {}
+    for name in (file[:-4] for file in os.listdir(status_files) if file.endswith(".pid")):
         with suppress(FileNotFoundError, ProcessLookupError):
             pid = _text(f"{status_files}/{name}.pid").strip()
             arguments = _text(f"/proc/{pid}/cmdline") if pid.isdecimal() else ""
             uuid = re.search(r"\0-uuid\0([-0-9a-f]+)\0", arguments)
             if uuid and f"\0-name\0guest={name.replace(',', ',,')}," in arguments:
-                found[name] = _Process(pid, uuid[1])
-    return found
+                processes[name] = _Process(pid, uuid[1])
+    return processes
 
 
 def _users_of(running: dict[str, _Process], points: list[str]) -> set[str]:
     """Name the domains that have files open on these mounts, or may have."""
-    found = set()
+    users = set()
     for name, process in running.items():
         paths = []
         for link in glob(f"/proc/{process.pid}/fd/*"):
             with suppress(OSError):  # Reading such a link does not touch its target.
                 paths.append(os.readlink(link))
         if not paths or any(is_within(it, points) for it in paths):
-            found.add(name)
-    return found
+            users.add(name)
+    return users
 
 
 def _text(path: str) -> str:
+    """Return a file's text, with invalid bytes replaced."""
     with open(path, errors="replace") as file:
         return file.read()

@@ -21,7 +21,10 @@ _POLL_SECONDS = 0.05
 
 
 async def dirty(path: str, bitmap: str, lock: Lock) -> list[Extent]:
-    """List what a bitmap of a qcow2 file marks. Only an NBD server can read it."""
+    """Return the extents that a dirty bitmap of a qcow2 file marks as changed.
+
+    This starts a temporary qemu-nbd, because only an NBD server can read the bitmap.
+    """
     with tempfile.TemporaryDirectory() as directory:
         socket = f"{directory}/socket"
         pid_file = f"{directory}/pid"
@@ -41,13 +44,18 @@ async def dirty(path: str, bitmap: str, lock: Lock) -> list[Extent]:
             server.cancel()
             await asyncio.gather(server, return_exceptions=True)
     # In this mode, the dirty parts appear as holes.
-    return [(it["start"], it["length"]) for it in json.loads(output) if not it["data"]]
+    return [
+        (extent["start"], extent["length"]) for extent in json.loads(output) if not extent["data"]
+    ]
 
 
 async def copy(
     source: str, source_format: str, wanted: Sequence[Extent], path: str, lock: Lock
 ) -> None:
-    """Create a qcow2 file with only these parts, by reading them through it with copy-on-read."""
+    """Create a qcow2 file at ``path`` that has only the ``wanted`` extents of ``source``.
+
+    It is filled by copy-on-read, and has no backing file afterwards.
+    """
     await programs.run(
         "qemu-img", "create", "-f", "qcow2", "-F", source_format, "-b", source, path, lock=lock
     )

@@ -14,7 +14,7 @@ from oned.agent.system import Lock
 _LOG_TIME = re.compile(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d+ ")
 _STATUS_SECONDS = 30
 _SECRET_MIN = 5
-"""Any longer option may come from a Kubernetes Secret."""
+"""Options of at least this length are hidden in errors: any may be from a Kubernetes Secret."""
 _IS_OFF = 2
 """The exit status with which an agent answers that the power is off."""
 
@@ -23,6 +23,11 @@ class _FenceAgents:
     async def power_off(
         self, agent: str, options: dict[str, str], seconds: int, lock: Lock
     ) -> None:
+        """Run a fence agent until it reports that the power is off, for ``seconds`` at most.
+
+        Raises ``Failed`` otherwise. The program keeps the lock for as long as it may act, even if
+        its caller is killed.
+        """
         await _run(agent, options, "off", seconds, lock)
 
 
@@ -37,6 +42,7 @@ async def is_powered_on(device: FenceDevice) -> bool:
 
 
 def find(agent: str) -> str:
+    """Return a fence agent's path. Raise ``Failed`` if its name is invalid or it is missing."""
     if not re.fullmatch(r"fence_\w+", agent):
         raise Failed("FENCE_AGENT is not the name of a fence agent")
     try:
@@ -49,7 +55,11 @@ def find(agent: str) -> str:
 async def _run(
     agent: str, options: dict[str, str], action: str, seconds: int, lock: Lock | None
 ) -> None:
-    """Run a fence agent. If a lock is given, the program outlives this process."""
+    """Run a fence agent's ``action`` for at most ``seconds``, or raise a censored
+    ``ProgramFailed``.
+
+    If a lock is given, the program outlives this process.
+    """
     # Agents strip one pair of quotes, which keeps a value's own quotes and blanks.
     lines = [f'{name}="{value}"\n' for name, value in options.items() if value]
     try:
@@ -66,7 +76,10 @@ async def _run(
 
 
 def censored(message: str, options: dict[str, str]) -> str:
-    """Remove the secrets from an error, whose blanks are collapsed and whose start may be cut."""
+    """Return an error message with secret option values masked, and timestamps removed.
+
+    This allows for the message's whitespace being collapsed, and its start being cut off.
+    """
     others = (it for it in options.values() if len(it) >= _SECRET_MIN)
     for secret in filter(None, (options.get("password"), options.get("ip"), *others)):
         words = " ".join(secret.split())
@@ -79,4 +92,5 @@ def censored(message: str, options: dict[str, str]) -> str:
 
 
 def facet() -> FenceAgents:
+    """Return the implementation of this module's interface, for ``System.facet``."""
     return _FenceAgents()

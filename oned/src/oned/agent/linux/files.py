@@ -1,7 +1,10 @@
-"""Files here and on storage hosts. Threads do the work: a slow disk must not silence the agent.
+"""File operations on this host, or by SSH on another ``host``.
 
-NFS remembers for up to a minute which names a directory has or lacks, and asks its server again
-only when the directory is opened. Each call here does that first, so it sees the work of other
+Local ones run in threads, so that a slow disk does not block the event loop. The private functions
+are their blocking parts.
+
+NFS caches for up to a minute which names a directory has or lacks, and asks its server again only
+when the directory is opened. ``in_thread`` does that first, so each call sees the work of other
 hosts, and so do the programs that follow it.
 """
 
@@ -28,7 +31,7 @@ from oned.agent.protocol.disks import MB
 
 _MISSING = (FileNotFoundError, NotADirectoryError)
 _THREADS = ThreadPoolExecutor(512)
-"""Started on demand. A mount that hangs keeps those that were using it."""
+"""Threads are started on demand. There are many, because a hanging mount blocks all that use it."""
 _CLOSE_POLLS_MAX, _CLOSE_POLL_SECONDS = 50, 0.2
 """How long a deletion waits for a program on this host to close its files."""
 
@@ -36,7 +39,13 @@ T = TypeVar("T")
 
 
 async def in_thread(function: Callable[..., T], path: str, *arguments: Any) -> T:
+    """Return ``function(path, *arguments)``, run in a thread after refreshing the NFS cache.
+
+    An ``OSError`` is raised as ``Failed``.
+    """
+
     def call() -> T:
+        """Refresh the NFS cache of the path's directories, and return the function's result."""
         _refresh(os.path.dirname(path))
         return function(path, *arguments)
 
@@ -47,12 +56,15 @@ async def in_thread(function: Callable[..., T], path: str, *arguments: Any) -> T
 
 
 async def refresh(path: str) -> None:
-    """Call this before a program opens a file that another host may have created or replaced."""
+    """Refresh the NFS cache of the directories above ``path``.
+
+    Call this before a program opens a file that another host may have created or replaced.
+    """
     await in_thread(str, path)
 
 
 class Reserve:
-    """Space for the journal on a full disk. Without it, no order could delete anything there."""
+    """A file that reserves space for the journal, so that orders can delete data on a full disk."""
 
     _BYTES = 2 * MB
 
@@ -60,9 +72,14 @@ class Reserve:
         self._path = path
 
     async def write(self, path: str, content: bytes) -> None:
+        """Write a file. On a full disk, delete the reserve file to make room, and retry."""
         await in_thread(self._write, path, content)
 
     def _write(self, path: str, content: bytes) -> None:
+        """Write a file, deleting the reserve file if the disk is full.
+
+        Afterwards, create a missing reserve file if there is enough space.
+        """
         try:
             _write(path, content)
         except OSError as error:
@@ -76,6 +93,7 @@ class Reserve:
 
 
 async def try_lock(path: str) -> FileLock | None:
+    """Lock a file exclusively. Return None if it is locked already, even by this process."""
     try:
         lock = FileLock(_private(path, os.O_RDWR | os.O_CREAT))
         try:
@@ -94,6 +112,7 @@ async def try_lock(path: str) -> FileLock | None:
 
 
 async def read(path: str) -> bytes | None:
+    """Return the content of a small file, or None if it is missing."""
     return await in_thread(_read, path)
 
 
@@ -104,6 +123,7 @@ async def exists(path: str, host: str = "") -> bool:
 
 
 async def names(directory: str, host: str = "") -> list[str]:
+    """Return a directory's entries, sorted; none if it is missing or not a directory."""
     if await remote.is_remote(host):
         script = '[ ! -d "$0" ] || ls -A -- "$0"'
         return sorted((await remote.run(host, "sh", "-c", script, directory)).splitlines())
@@ -111,10 +131,12 @@ async def names(directory: str, host: str = "") -> list[str]:
 
 
 async def make_directory(path: str) -> None:
+    """Create a directory and its parents durably, unless they exist."""
     await in_thread(_make_directory, path)
 
 
 async def sync(path: str, host: str = "") -> None:
+    """Make the content of a file, or the entries of a directory, durable. May be cancelled."""
     if await remote.is_remote(host):
         await remote.run(host, "sync", "--", path)
     else:
@@ -129,6 +151,7 @@ async def rename(path: str, target: str, host: str = "") -> None:
 
 
 async def remove(path: str, host: str = "") -> None:
+    """Delete a file or a tree, if it exists."""
     if await remote.is_remote(host):
         await remote.run(host, "rm", "-rf", "--", path)
     else:
@@ -140,18 +163,25 @@ async def real_path(path: str) -> str:
 
 
 async def real_user_path(path: str) -> str:
-    """In a process, which unlike a thread can be killed."""
+    """Resolve the links in a user's path, in a process, which unlike a thread can be killed."""
     return (await programs.run("realpath", "-mz", "--", path)).removesuffix("\0")
 
 
 async def space(directory: str) -> Space:
-    """Refresh a directory for the order that begins with this call, and measure its space."""
+    """Refresh a directory's NFS cache, and return the space of its file system.
+
+    Orders begin with this call, so they see the directory's current entries.
+    """
     await in_thread(_refresh, directory)
     return await in_thread(_space, directory)
 
 
 def nearest_existing(path: str) -> str:
-    """A stale or failing mount raises: the disk that it is mounted on must not count instead."""
+    """Return ``path``, or its nearest parent that exists and is accessible, as an absolute path.
+
+    A stale or failing mount raises ``OSError``, so that the disk it is mounted on is not used
+    instead.
+    """
     with suppress(*_MISSING, PermissionError):
         os.stat(path := os.path.abspath(path))
         return path
@@ -159,7 +189,7 @@ def nearest_existing(path: str) -> str:
 
 
 def _refresh(directory: str) -> None:
-    """Open each directory on the way to this one, from the top."""
+    """Refresh the NFS cache by opening each directory from the root down to this one."""
     with suppress(OSError):  # The rest of the way is missing.
         for path in filter(None, accumulate(directory.split("/"), "{}/{}".format)):
             with suppress(PermissionError):
@@ -167,6 +197,7 @@ def _refresh(directory: str) -> None:
 
 
 def _failure(path: str, error: OSError) -> Failed:
+    """Convert an ``OSError`` to a ``Failed``, with advice for the common causes."""
     directory = os.path.dirname(error.filename or path)
     advice = {
         errno.ENOSPC: f". To see what uses it, run on the host: du -xh -d2 {directory}",
@@ -178,10 +209,12 @@ def _failure(path: str, error: OSError) -> Failed:
 
 
 def _private(path: str, flags: int) -> int:
+    """Open a file, and return its descriptor. A new file gets mode 0600."""
     return os.open(path, flags, 0o600)
 
 
 def _read(path: str) -> bytes | None:
+    """Return a file's content, or None if it is missing."""
     with suppress(*_MISSING), open(path, "rb") as file:
         return file.read()
     return None
@@ -193,7 +226,11 @@ def _write(path: str, content: bytes) -> None:
 
 
 def _exists(path: str) -> bool:
-    """Unlike ``os.path.exists``, it does not take an I/O error for a missing disk."""
+    """Return True if the path exists, even as a broken link.
+
+    Unlike ``os.path.exists``, this raises on an I/O error, which must not be mistaken for a missing
+    disk.
+    """
     with suppress(*_MISSING):
         os.lstat(path)
         return True
@@ -201,12 +238,14 @@ def _exists(path: str) -> bool:
 
 
 def _names(directory: str) -> list[str]:
+    """Return a directory's entries, sorted; none if it is missing or not a directory."""
     with suppress(*_MISSING):
         return sorted(os.listdir(directory))
     return []
 
 
 def _make_directory(path: str) -> None:
+    """Create a directory and its missing parents durably, with mode 0711."""
     path = os.path.abspath(path)
     if not os.path.isdir(path):
         _make_directory(os.path.dirname(path))
@@ -218,6 +257,7 @@ def _make_directory(path: str) -> None:
 
 
 def _sync(path: str) -> None:
+    """Call fsync(2) on a file or directory."""
     descriptor = os.open(path, os.O_RDONLY)
     try:
         os.fsync(descriptor)
@@ -226,6 +266,7 @@ def _sync(path: str) -> None:
 
 
 def _remove(path: str) -> None:
+    """Delete a file or a directory tree, if it exists."""
     try:
         with suppress(*_MISSING):
             os.unlink(path)
@@ -234,7 +275,10 @@ def _remove(path: str) -> None:
 
 
 def _remove_tree(path: str) -> None:
-    """NFS keeps a deleted file under a name like .nfs0001 until this host has closed it."""
+    """Delete a directory tree, retrying for about ten seconds while it is busy.
+
+    NFS keeps a deleted file under a name like .nfs0001 until this host has closed it.
+    """
     for _ in range(_CLOSE_POLLS_MAX):
         try:
             shutil.rmtree(path)
@@ -248,5 +292,6 @@ def _remove_tree(path: str) -> None:
 
 
 def _space(directory: str) -> Space:
+    """Measure the file system where the directory is, or would be created."""
     usage = shutil.disk_usage(nearest_existing(directory))
     return Space(total_mb=usage.total // MB, used_mb=usage.used // MB, free_mb=usage.free // MB)

@@ -27,7 +27,7 @@ _ECHO_SECONDS = 2
 
 
 async def connect(nic: Nic, ip: str, port: int) -> socket.socket:
-    """Return a blocking socket, or raise ``Failed``."""
+    """Connect to the guest behind ``nic``, and return a blocking socket or raise ``Failed``."""
     device = await _direct_route(nic, ip)
     await _await_guest(nic, ip, device)
     with ExitStack() as stack:
@@ -44,7 +44,11 @@ async def connect(nic: Nic, ip: str, port: int) -> socket.socket:
 
 
 async def _direct_route(nic: Nic, ip: str) -> str:
-    """Return the interface for this address: the bridge, or another one on its segment."""
+    """Return the interface through which the host routes to ``ip``.
+
+    Raises ``Failed`` unless the route is direct, and uses the NIC's bridge or an interface on its
+    segment.
+    """
     try:
         (route,) = await _table("ip", "route", "get", ip)
     except programs.ProgramFailed:
@@ -61,7 +65,10 @@ async def _direct_route(nic: Nic, ip: str) -> str:
 
 
 def _share_segment(device: str, bridge: str) -> bool:
-    """Whether a random datagram from one arrives at the other. IPv6 needs no setup for that."""
+    """Return True if two interfaces are on the same Ethernet segment.
+
+    This sends a random datagram from one to the other by IPv6 multicast, which needs no setup.
+    """
     if device == bridge:
         return True
     nonce = os.urandom(16)
@@ -78,6 +85,7 @@ def _share_segment(device: str, bridge: str) -> bool:
 
 
 async def _await_guest(nic: Nic, ip: str, device: str) -> None:
+    """Send probes until ``ip`` resolves to the guest's NIC, or raise ``Failed`` after a timeout."""
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
         for _ in range(_PROBES):
             probe.sendto(b"", (ip, _DISCARD_PORT))  # makes the kernel send an ARP request
@@ -88,13 +96,15 @@ async def _await_guest(nic: Nic, ip: str, device: str) -> None:
 
 
 async def _leads_to_guest(nic: Nic, ip: str, device: str) -> bool:
+    """Return True if ARP maps ``ip`` to the NIC's MAC, and the bridge maps that to its tap only."""
     neighbours = await _table("ip", "neighbour", "show", "to", ip, "dev", device)
-    if [each.get("lladdr") for each in neighbours] != [nic["mac"]]:
+    if [neighbour.get("lladdr") for neighbour in neighbours] != [nic["mac"]]:
         return False
     learned = await _table("bridge", "fdb", "show", "br", nic["bridge"])
-    return {each["ifname"] for each in learned if each["mac"] == nic["mac"]} == {nic["tap"]}
+    return {entry["ifname"] for entry in learned if entry["mac"] == nic["mac"]} == {nic["tap"]}
 
 
 async def _table(program: str, *arguments: str) -> list[dict[str, Any]]:
+    """Run ``ip`` or ``bridge`` with JSON output, and return the rows."""
     output = await programs.run(program, "-json", *arguments, seconds=CONNECT_SECONDS)
     return list(json.loads(output or "[]"))

@@ -12,14 +12,19 @@ _LOADERS = ("usr/share/*VMF/*_CODE*.fd", "usr/share/edk2/*/*_CODE*.fd")
 
 
 def attributes(root: str = "/") -> dict[str, str]:
-    """Return them as host attributes. A missing or empty one means unknown."""
-    emulated = {it for it in ("aarch64", "x86_64") if programs.is_installed(f"qemu-system-{it}")}
-    found = firmware(root)
-    pairs = (f"{name}:{family}" for name in found for family in found[name])
+    """Return the host attributes for guest architectures, swtpm and UEFI firmware.
+
+    A missing or empty attribute means unknown.
+    """
+    emulated = {
+        arch for arch in ("aarch64", "x86_64") if programs.is_installed(f"qemu-system-{arch}")
+    }
+    families = firmware(root)
+    pairs = (f"{name}:{family}" for name in families for family in families[name])
     return {
         "GUEST_ARCHS": " ".join(sorted({os.uname().machine, *emulated})),
         "SWTPM": "YES" if programs.is_installed("swtpm") else "NO",
-        "UEFI_FIRMWARE": " ".join(found) or "NONE",
+        "UEFI_FIRMWARE": " ".join(families) or "NONE",
         "UEFI_MACHINES": " ".join(pairs),
     }
 
@@ -32,10 +37,12 @@ def firmware(root: str = "/") -> dict[str, list[str]]:
     """
     named: defaultdict[str, set[str]] = defaultdict(set)
     loaders: defaultdict[str, set[str]] = defaultdict(set)
-    for each in uefi.described(root):
-        loaders[os.path.realpath(os.path.join(root, each.loader.lstrip("/")))] |= each.families
-        for architecture in each.architectures if each.is_selectable else ():
-            named[architecture + ("-secure" if each.has_keys else "")] |= each.families
+    for descriptor in uefi.described(root):
+        loaders[os.path.realpath(os.path.join(root, descriptor.loader.lstrip("/")))] |= (
+            descriptor.families
+        )
+        for architecture in descriptor.architectures if descriptor.is_selectable else ():
+            named[architecture + ("-secure" if descriptor.has_keys else "")] |= descriptor.families
     paths = sorted(path for pattern in _LOADERS for path in glob(os.path.join(root, pattern)))
     return {
         **{name: sorted(named[name]) for name in sorted(named)},

@@ -1,4 +1,8 @@
-"""Reads the facts for a check of the host."""
+"""Reads the facts for a check of the host's configuration.
+
+A ``require_`` method raises ``Failed`` or ``Unavailable``, with the fix, if the host lacks
+something.
+"""
 
 from __future__ import annotations
 
@@ -55,18 +59,20 @@ class _Health:
         self._listeners: list[socket.socket] = []
 
     async def account(self) -> Account:
+        """Return the user and groups that the agent runs as."""
         return await asyncio.to_thread(_account)
 
     async def setup(self) -> Setup:
-        found = None
+        """Return how the host is installed: its account, libvirt, AppArmor and firmware."""
+        daemon = None
         with suppress(Unavailable):  # The report says why.
             answers = libvirt.query("capabilities"), libvirt.query("version", "--daemon")
-            found = Libvirt(*await asyncio.gather(*answers), libvirt.daemon_unit())
+            daemon = Libvirt(*await asyncio.gather(*answers), libvirt.daemon_unit())
         paths = sorted(path for pattern in _GUEST_RULES for path in glob(pattern))
         return Setup(
             account=await self.account(),
             hostname=socket.gethostname(),
-            libvirt=found,
+            libvirt=daemon,
             qemu_conf=_text(QEMU_CONF),
             has_apparmor=self.has_apparmor(),
             guest_rules={it: _text(it) or "" for it in paths},
@@ -75,6 +81,7 @@ class _Health:
         )
 
     async def version(self, program: str) -> str:
+        """Return the first line of a program's ``--version``, or "" if it is not installed."""
         if not programs.is_installed(program):
             return ""
         try:  # Without setpriv, which may be the program that is too old.
@@ -87,9 +94,14 @@ class _Health:
         return os.path.isdir("/sys/kernel/security/apparmor")
 
     async def directory(self, path: str) -> Directory:
+        """Return the facts about access to a directory, or to its nearest existing parent."""
         return await files.in_thread(inspect_directory, path)
 
     async def stamp(self, path: str) -> Stamp:
+        """Return a directory's change time and whether it is mounted.
+
+        The leader compares these to tell whether hosts share the directory.
+        """
         is_mounted = await files.exists(f"{path}/{SHARED_MARKER}")
         is_mounted = is_mounted or await volumes.facet().is_mounted(path)
         return Stamp(number=await files.in_thread(_changed_us, path), is_mounted=is_mounted)
@@ -98,6 +110,7 @@ class _Health:
         programs.find(program)
 
     async def require_tool(self, program: str) -> None:
+        """Check that the agent can run a network tool as root, with a command that only reads."""
         programs.find(program)
         await _TOOLS[program]()
 
@@ -110,6 +123,7 @@ class _Health:
                 raise Failed(f"QEMU lacks {protocol}. Run on the host: {install}") from None
 
     async def require_login(self, host: str) -> None:
+        """Check that this host can log in to another by SSH. For this host itself, do nothing."""
         if await remote.is_remote(host):
             await remote.run(host, "true", seconds=_SECONDS * patience.longest())
 
@@ -120,9 +134,13 @@ class _Health:
     is_powered_on = staticmethod(fence_agents.is_powered_on)
 
     def listen(self, candidates: Sequence[range]) -> list[int]:
-        """The kernel completes the handshakes, so nothing is accepted or read."""
+        """Listen on the first free TCP port of each range, and return those ports.
+
+        They are closed after a timeout, or by the next call. The kernel completes the handshakes,
+        so nothing is accepted or read.
+        """
         _close(self._listeners)
-        self._listeners = [it for ports in candidates if (it := _listen(ports))]
+        self._listeners = [listener for ports in candidates if (listener := _listen(ports))]
         asyncio.get_running_loop().call_later(
             LISTEN_SECONDS * patience.longest(), _close, self._listeners
         )
@@ -141,27 +159,34 @@ class _Health:
 
 @cache
 def facet() -> Health:
+    """Return the implementation of this module's interface, for ``System.facet``."""
     return _Health()
 
 
 def inspect_directory(path: str) -> Directory:
+    """Return the facts about access to a directory, or to its nearest existing parent."""
     real = Path(os.path.realpath(files.nearest_existing(path)))
     mounts = mount_table.parse(volumes.read_mount_table())
     mount = mount_table.mount_of(mounts, str(real))
     on_nfs = [
-        it
-        for it in (real, *real.parents)
-        if mount_table.mount_of(mounts, str(it)).kind in ("nfs", "nfs4")
+        directory
+        for directory in (real, *real.parents)
+        if mount_table.mount_of(mounts, str(directory)).kind in ("nfs", "nfs4")
     ]
     return Directory(
         is_writable=os.access(real, os.W_OK | os.X_OK),
         read_only_mount=(mount.point or "/") if "ro" in mount.options else "",
-        closed=[str(it) for it in on_nfs if not it.stat().st_mode & stat.S_IXOTH],
+        closed=[
+            str(directory) for directory in on_nfs if not directory.stat().st_mode & stat.S_IXOTH
+        ],
     )
 
 
 def _changed_us(path: str) -> int:
-    """Opening it makes NFS fetch the attributes again."""
+    """Return a directory's ctime in microseconds, or 0 if it is missing.
+
+    The directory is opened, which makes NFS fetch its attributes again.
+    """
     try:
         descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY)
     except (FileNotFoundError, NotADirectoryError):
@@ -173,6 +198,7 @@ def _changed_us(path: str) -> int:
 
 
 def _account() -> Account:
+    """Return this process's user, with its groups now and at its next login."""
     user = pwd.getpwuid(os.getuid())
     return Account(
         name=user.pw_name,
@@ -185,18 +211,21 @@ def _account() -> Account:
 
 
 def _group(gid: int) -> str:
+    """Return a group's name, or ``+GID`` if it has none."""
     with suppress(KeyError):
         return grp.getgrgid(gid).gr_name
     return f"+{gid}"
 
 
 def _text(path: str) -> str | None:
+    """Return a file's text, or None if it cannot be read."""
     with suppress(OSError):
         return Path(path).read_text("utf-8", "replace")
     return None
 
 
 def _listen(ports: range) -> socket.socket | None:
+    """Return a socket that listens on the first free one of these ports, or None."""
     has_both = socket.has_dualstack_ipv6()
     family = socket.AF_INET6 if has_both else socket.AF_INET
     for port in ports:
@@ -206,5 +235,5 @@ def _listen(ports: range) -> socket.socket | None:
 
 
 def _close(listeners: Iterable[socket.socket]) -> None:
-    for each in listeners:
-        each.close()
+    for listener in listeners:
+        listener.close()

@@ -1,4 +1,4 @@
-"""libvirt, through virsh."""
+"""Calls libvirt through virsh, and converts its errors."""
 
 from __future__ import annotations
 
@@ -41,13 +41,20 @@ _STATE = re.compile(r"Domain: '(.*)'\s+state\.state=(\d+)\s+state\.reason=(\d+)"
 
 
 async def domains(*, is_patient: bool = False) -> dict[str, str]:
-    """This blocks while libvirt has any domain locked: see ``linux.domains``."""
+    """Return the UUIDs of the active domains, by name. With ``is_patient``, there is no timeout.
+
+    This blocks while libvirt has any domain locked: see ``linux.domains``.
+    """
     lines = (await query("list", "--uuid", "--name", is_patient=is_patient)).splitlines()
     pairs = (line.strip().partition(" ") for line in lines)
     return {name.strip(): uuid for uuid, _, name in pairs if uuid}
 
 
 def parse_halted(domstats: str) -> dict[str, str]:
+    """Return the states of paused, sleeping and crashed domains by name, from ``virsh domstats``.
+
+    Pauses that libvirt ends by itself, as during a migration, are left out.
+    """
     states = {
         name: _PAUSED_BY.get(reason, "paused (unknown)") if state == _PAUSED else _HALTED.get(state)
         for name, state, reason in _STATE.findall(domstats)
@@ -56,12 +63,16 @@ def parse_halted(domstats: str) -> dict[str, str]:
 
 
 async def resume_domain(uuid: str, state: str) -> None:
+    """Wake a domain if ``state`` is ``ASLEEP``, and otherwise resume it."""
     command = "dompmwakeup" if state == ASLEEP else "resume"
     await change(command, "--domain", uuid, seconds=_RESUME_SECONDS)
 
 
 def daemon_unit(root: str = "") -> str:
-    """The systemd unit that serves QEMU here. Starting the other one would stop it."""
+    """Return which of the systemd units virtqemud and libvirtd serves QEMU on this host.
+
+    Starting the other one would stop it.
+    """
     for pattern in (
         "/run/systemd/units/invocation:{}.s*",  # active
         "/etc/systemd/system/*.wants/{}.s*",  # enabled
@@ -74,7 +85,10 @@ def daemon_unit(root: str = "") -> str:
 
 
 async def domains_version() -> int | None:
-    """Each active domain has files in one directory, whose time anybody may read."""
+    """Return a number that changes when a domain starts or stops, or None if it is unavailable.
+
+    It is the modification time of libvirt's directory of status files, which anybody may read.
+    """
     try:
         return os.stat(STATUS_FILES).st_mtime_ns
     except OSError:
@@ -82,19 +96,27 @@ async def domains_version() -> int | None:
 
 
 async def domain_types() -> set[str]:
-    """What it can run guests of this host's architecture with: ``qemu``, ``kvm``."""
+    """Return libvirt's domain types for this host's architecture, such as ``qemu`` and ``kvm``."""
     capabilities = ET.fromstring(await query("capabilities"))  # noqa: S314
-    found = capabilities.iterfind(f"guest/arch[@name='{os.uname().machine}']/domain")
-    return {domain.attrib["type"] for domain in found}
+    offered = capabilities.iterfind(f"guest/arch[@name='{os.uname().machine}']/domain")
+    return {domain.attrib["type"] for domain in offered}
 
 
 async def start_domain(xml: str, lock: Lock, *, validate: bool = False) -> None:
-    """Without a timeout: while libvirt may still start it, virsh has to keep the VM's lock."""
+    """Start a transient domain. With ``validate``, the XML must match libvirt's schema.
+
+    There is no timeout, because virsh has to keep the VM's lock while libvirt may still start the
+    domain.
+    """
     options = ["--validate"] if validate else []
     await change("create", "/proc/self/fd/0", *options, text=xml, lock=lock, outlives_agent=True)
 
 
 async def signal_domain(uuid: str, signal: Signal, lock: Lock) -> None:
+    """Shut down, destroy, reboot or reset a domain. Raise ``Failed`` if it does not exist.
+
+    ``shutdown`` only presses the power button.
+    """
     if signal == "destroy":
         await change(signal, "--domain", uuid, lock=lock, outlives_agent=True)
     else:
@@ -105,6 +127,10 @@ async def signal_domain(uuid: str, signal: Signal, lock: Lock) -> None:
 
 
 async def query(*arguments: str, is_patient: bool = False) -> str:
+    """Run a read-only virsh command, and return its output. Any failure raises ``Unavailable``.
+
+    With ``is_patient``, there is no timeout.
+    """
     try:
         return await virsh(*arguments, seconds=None if is_patient else _ANSWER_SECONDS)
     except (programs.ProgramFailed, Unavailable) as error:
@@ -114,6 +140,12 @@ async def query(*arguments: str, is_patient: bool = False) -> str:
 
 
 async def change(*arguments: str, **options: Any) -> str:
+    """Run a virsh command with the options of ``programs.run``, and return its output.
+
+    Raises:
+        Failed: libvirt has refused the command.
+        Unavailable: virsh timed out, was killed or lost its connection, so the effect is unknown.
+    """
     try:
         return await virsh(*arguments, **options)
     except programs.ProgramFailed as error:
@@ -130,13 +162,14 @@ async def change(*arguments: str, **options: Any) -> str:
 
 
 async def virsh(*arguments: str, seconds: float | None = None, **options: Any) -> str:
-    """``seconds`` is the limit with the default of TIMEOUTS/LIBVIRT."""
+    """Run virsh, and return its output. The timeout ``seconds`` scales with TIMEOUTS/LIBVIRT."""
     options["seconds"] = seconds and round(seconds * patience.FACTORS["libvirt"])
     connection = ("--connect=qemu:///system", "--keepalive-interval=0")
     return await programs.run("virsh", "--quiet", *connection, *arguments, **options)
 
 
 def _unavailable(error: Exception) -> Unavailable:
+    """Return the error that libvirt does not answer, with the cause and its likely fix."""
     if re.search("Permission denied|authentication|access denied", str(error)):
         fix = "sudo usermod -aG libvirt oneadmin && sudo loginctl terminate-user oneadmin"
     else:

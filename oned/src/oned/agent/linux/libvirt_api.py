@@ -46,6 +46,7 @@ class Domain:
         return stream
 
     def receive(self, stream: c_void_p, most: int) -> bytes:
+        """Read up to ``most`` bytes from a console's stream."""
         buffer = ctypes.create_string_buffer(most)
         count = self._call("virStreamRecv", c_int, stream, buffer, c_size_t(most))
         return buffer.raw[:count]
@@ -55,6 +56,7 @@ class Domain:
             data = data[self._call("virStreamSend", c_int, stream, data, c_size_t(len(data))) :]
 
     def ask_guest_agent(self, command: bytes) -> bytes:
+        """Send a JSON command to the guest agent, and return its JSON reply."""
         return bytes(
             self._call(
                 "virDomainQemuAgentCommand", c_char_p, self._domain, command, AGENT_SECONDS, 0
@@ -62,9 +64,14 @@ class Domain:
         )
 
     def _pointer(self, name: str, *arguments: object) -> c_void_p:
+        """Call a C function that returns a pointer, and return that. NULL raises ``OSError``."""
         return c_void_p(self._call(name, c_void_p, *arguments))
 
     def _call(self, name: str, returns: Any, *arguments: object) -> Any:
+        """Call the C function ``name``, whose result has the ctypes type ``returns``.
+
+        Return the result, or raise ``OSError`` with libvirt's message if it is NULL or negative.
+        """
         function = getattr(self._library, name)
         function.restype = returns
         result = function(*arguments)

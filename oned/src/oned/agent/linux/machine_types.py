@@ -30,21 +30,30 @@ async def attributes(hypervisor: str) -> dict[str, str]:
 
 
 def parse(host: str, domain: str, cpu: str, architecture: str) -> dict[str, str]:
-    """Read the output of virsh's ``capabilities``, ``domcapabilities`` and ``cpu-baseline``."""
+    """Return the host attributes from the XML that virsh prints.
+
+    ``host`` is the output of ``capabilities``, ``domain`` of ``domcapabilities``, and ``cpu`` of
+    ``cpu-baseline``.
+    """
     capabilities, offers, baseline = map(ET.fromstring, (host, domain, cpu))
     machines = capabilities.findall(f"guest/arch[@name='{architecture}']//machine")
-    aliases = (f"{it.text}:{name}" for it in machines if (name := it.get("canonical")))
+    aliases = (
+        f"{machine.text}:{name}" for machine in machines if (name := machine.get("canonical"))
+    )
     models = offers.iterfind("cpu/mode[@name='custom']/model")
     return {
-        "KVM_MACHINES": " ".join(dict.fromkeys(it.text or "" for it in machines)),
+        "KVM_MACHINES": " ".join(dict.fromkeys(machine.text or "" for machine in machines)),
         "MACHINE_ALIASES": " ".join(dict.fromkeys(aliases)),
         "KVM_CPU_MODEL": capabilities.findtext("host/cpu/model", ""),
-        "KVM_CPU_MODELS": " ".join(it.text or "" for it in models if it.get("usable") != "no"),
+        "KVM_CPU_MODELS": " ".join(
+            model.text or "" for model in models if model.get("usable") != "no"
+        ),
         "KVM_CPU_FEATURES": ",".join(
-            it.attrib["name"] for it in baseline.iterfind("feature[@policy='require']")
+            feature.attrib["name"] for feature in baseline.iterfind("feature[@policy='require']")
         ),
     }
 
 
 async def _ask(*arguments: str, text: str = "") -> str:
+    """Run virsh with a short timeout and ``text`` as its input, and return its output."""
     return await libvirt.virsh(*arguments, text=text, seconds=_ANSWER_SECONDS)

@@ -1,4 +1,4 @@
-"""``oned.agent.facets.marketplaces`` on a real host."""
+"""Handles the files of marketplace apps: ``oned.agent.facets.marketplaces`` on a real host."""
 
 from __future__ import annotations
 
@@ -23,6 +23,7 @@ class _Marketplaces:
         return (await programs.run("md5sum", "--", path)).lstrip("\\")[:32]
 
     async def make_public(self, file: Location) -> None:
+        """Let everybody read a file, as its web server must."""
         command = ("chmod", "644", "--", file["path"])
         if await remote.is_remote(file["host"]):
             await remote.run(file["host"], *command)
@@ -30,12 +31,15 @@ class _Marketplaces:
             await programs.run(*command)
 
     async def upload(self, path: str, bucket: Bucket, key: str, lock: Lock) -> None:
+        """Create or replace an S3 object atomically from a file. An empty ``path`` deletes it."""
         request = json.dumps({"path": path, "bucket": bucket, "key": key})
         await programs.run(sys.executable, "-IS", "-c", _S3, *sys.path, text=request, lock=lock)
 
     async def delete(self, bucket: Bucket, key: str, lock: Lock) -> None:
+        """Delete an object and its unfinished uploads, if there are any."""
         await self.upload("", bucket, key, lock)
 
 
 def facet() -> Marketplaces:
+    """Return the implementation of this module's interface, for ``System.facet``."""
     return _Marketplaces()

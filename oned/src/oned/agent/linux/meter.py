@@ -30,7 +30,11 @@ class Meter:
         self._reading: asyncio.Task[_Reading] | None = None
 
     async def read(self) -> Usage:
-        """Return the counters. If libvirt is slow, the next call returns those of the domains."""
+        """Return the usage counters of the host and its domains, waiting a second at most.
+
+        If libvirt takes longer, the domains' counters are older or missing, and a later call
+        returns the new ones.
+        """
         late = self._collect()
         self._reading = self._reading or asyncio.create_task(self._read_domains())
         await asyncio.wait([self._reading], timeout=_WAIT_SECONDS)
@@ -45,6 +49,7 @@ class Meter:
         )
 
     def _collect(self) -> _Reading | None:
+        """Return and clear the finished background reading, or return None if there is none."""
         if self._reading is None or not self._reading.done():
             return None
         finished = self._reading
@@ -52,6 +57,7 @@ class Meter:
         return finished.result()
 
     async def _read_domains(self) -> _Reading:
+        """Return the monotonic time, and the counters by domain name; none if libvirt fails."""
         try:
             text = await self._domstats("--list-running", *_GROUPS)
         except (Failed, Unavailable):  # The report's problems say why.
@@ -60,7 +66,10 @@ class Meter:
 
 
 def parse(domstats: str) -> dict[str, DomainUsage]:
-    """Read the output of ``virsh domstats``. A busy domain lacks its disks, and is left out."""
+    """Return the counters by domain name, from the output of ``virsh domstats``.
+
+    A busy domain has incomplete counters, and is left out.
+    """
     parts = re.split(r"^Domain: '(.*)'$", domstats, flags=re.MULTILINE)
     return {
         name: _domain(text)
@@ -70,7 +79,10 @@ def parse(domstats: str) -> dict[str, DomainUsage]:
 
 
 def _domain(text: str) -> DomainUsage:
+    """Parse the counters in one domain's section of ``virsh domstats``."""
+
     def total(key: str, unit: int = 1) -> int:
+        """Sum the counters that match the regex ``key``, in ``unit``, modulo ``_WRAP``."""
         return sum(map(int, re.findall(rf" {key}=(\d+)", text))) // unit % _WRAP
 
     return DomainUsage(
@@ -87,8 +99,13 @@ def _domain(text: str) -> DomainUsage:
 
 
 def _traffic() -> tuple[int, int]:
-    """Sum the physical interfaces: bridges, bonds and taps would count the same packets again."""
+    """Return the bytes that the host's physical interfaces have received and sent.
+
+    Bridges, bonds and taps would count the same packets again.
+    """
     with open("/proc/net/dev", errors="replace") as file:
         lines = [line.replace(":", " ").split() for line in file if ":" in line]
-    physical = [it for it in lines if os.path.exists(f"/sys/class/net/{it[0]}/device")]
-    return sum(int(it[1]) for it in physical) % _WRAP, sum(int(it[9]) for it in physical) % _WRAP
+    physical = [row for row in lines if os.path.exists(f"/sys/class/net/{row[0]}/device")]
+    return sum(int(row[1]) for row in physical) % _WRAP, sum(
+        int(row[9]) for row in physical
+    ) % _WRAP

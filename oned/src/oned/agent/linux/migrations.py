@@ -1,4 +1,7 @@
-"""Migrations and disk mirrors, through virsh."""
+"""Migrates domains and mirrors their disks, through virsh.
+
+A *mirror* is libvirt's block copy job. A *checkpoint* is a file with a suspended guest's memory.
+"""
 
 from __future__ import annotations
 
@@ -48,12 +51,15 @@ class _Shell:
         self._process = process
 
     async def has_arrived(self, uuid: str) -> bool:
+        """Return True if the domain has fully arrived on the target, and is still paused."""
         return ARRIVED in await self.ask(f"domstate --reason {quote(uuid)}")
 
     async def resume(self, uuid: str) -> None:
+        """Try to resume a domain. A refusal is not reported."""
         await self.ask(f"resume {quote(uuid)}")
 
     async def ask(self, command: str) -> str:
+        """Run a command in the remote virsh, and return its output or raise ``Unavailable``."""
         reader = self._process.stdout
         writer = self._process.stdin
         assert reader is not None
@@ -73,6 +79,7 @@ class _Shell:
 class _Migrations:
     @asynccontextmanager
     async def connect(self, host: str) -> AsyncIterator[Peer]:
+        """Start virsh on another host by SSH, and yield it once it answers."""
         command = ("env", "LC_ALL=C", "TERM=dumb", *_VIRSH)
         async with remote.session(host, *command) as process:
             shell = _Shell(host, process)
@@ -84,6 +91,12 @@ class _Migrations:
             yield shell
 
     async def migrate(self, transfer: Transfer, lock: Lock) -> None:
+        """Live-migrate a domain, and leave it paused on the target, in the state ``ARRIVED``.
+
+        The transfer outlives the agent, and keeps the lock. After an error, the source runs, is
+        ``IN_TRANSIT`` or is gone, and the target may have a paused copy. After a success, the
+        source is gone or, rarely, still ``IN_TRANSIT``.
+        """
         # Not --p2p: the daemon would log in to the target, and root has no key for that.
         host = quote(transfer.host, safe=":")
         host = f"[{host}]" if ":" in host else host
@@ -103,15 +116,22 @@ class _Migrations:
             raise Failed(f"virsh migrate: {str(error).removeprefix('error: ')}") from error
 
     async def wait_until_exited(self, uuid: str) -> None:
-        """Poll /proc: libvirt notices up to 200 ms later, after QEMU has freed its memory."""
+        """Return as soon as the domain's QEMU process exits; never, if it is not found.
+
+        This polls /proc, because libvirt notices up to 200 ms later, after QEMU has freed its
+        memory.
+        """
         argument = f"\0-uuid\0{uuid.lower()}\0".encode()
-        found = await asyncio.to_thread(
-            lambda: [it for it in glob("/proc/[0-9]*/cmdline") if argument in _command_line(it)]
+        paths = await asyncio.to_thread(
+            lambda: [
+                path for path in glob("/proc/[0-9]*/cmdline") if argument in _command_line(path)
+            ]
         )
-        while not found or any(map(_command_line, found)):  # noqa: ASYNC110
+        while not paths or any(map(_command_line, paths)):  # noqa: ASYNC110
             await asyncio.sleep(_EXIT_POLL_SECONDS)
 
     async def progress(self, uuid: str) -> Progress | None:
+        """Return a migration's progress, or None if the domain is missing or has no migration."""
         try:
             stats = _numbers(await _ask("domjobinfo", uuid, "--rawstats"))
         except Failed as error:
@@ -123,6 +143,7 @@ class _Migrations:
         return Progress(*sizes, *rest) if stats.get("type") else None
 
     async def abort(self, uuid: str) -> None:
+        """Cancel a migration. If it does not end soon, cut the connections that copy its disks."""
         try:
             await _ask("domjobabort", uuid)
         except Unavailable:
@@ -135,9 +156,13 @@ class _Migrations:
         await _close_disk_connections(uuid)
 
     async def state(self, uuid: str) -> str:
+        """Return a domain's state, such as ``running (booted)``, or raise ``Failed`` if it is
+        gone.
+        """
         return (await _ask("domstate", uuid, "--reason")).strip()
 
     async def create_blank(self, like: Location, path: str, disk_format: str, lock: Lock) -> None:
+        """Create an empty disk of exactly the size of one that is in use. May be cancelled."""
         info = ("qemu-img", "info", "--output=json", "-U", "-f", disk_format, like["path"])
         is_remote = await remote.is_remote(like["host"])
         output = await (remote.run(like["host"], *info) if is_remote else programs.run(*info))
@@ -146,7 +171,8 @@ class _Migrations:
         await programs.run("qemu-img", "create", "-f", disk_format, path, str(size), lock=lock)
 
     async def drives(self, uuid: str) -> dict[str, Drive]:
-        found = {}
+        """Return a domain's disks by device name. Raise ``Failed`` if there is no such domain."""
+        by_device = {}
         domain = await _domain(uuid)
         for device, disk in _disks(domain).items():
             mirror = disk.find("mirror")
@@ -159,12 +185,16 @@ class _Migrations:
                 is_in_sync = mirror.get("ready") == "yes" and done == total
                 drive = Drive(drive.path, Progress(done, total - done, total), is_in_sync)
             ends_first = apparmor.is_confined(domain) and apparmor.reopens_mirror(disk)
-            found[device] = drive._replace(ends_first=ends_first)
-        return found
+            by_device[device] = drive._replace(ends_first=ends_first)
+        return by_device
 
     async def start_mirror(
         self, uuid: str, device: str, path: str, disk_format: str, lock: Lock
     ) -> None:
+        """Start to mirror a disk's top layer into an existing file.
+
+        Once the mirror is in sync, the guest's writes wait for both files.
+        """
         options = [f"--format={disk_format}", "--reuse-external", "--synchronous-writes"]
         if _disks(await _domain(uuid))[device].find("backingStore/source") is not None:
             options.append("--shallow")
@@ -173,13 +203,20 @@ class _Migrations:
         )
 
     async def end_mirror(self, uuid: str, device: str, lock: Lock, *, pivot: bool) -> None:
+        """Drop a mirror, or with ``pivot`` use only the mirror from now on."""
         ending = "--pivot" if pivot else "--abort"
         await libvirt.change("blockjob", uuid, device, ending, lock=lock, outlives_agent=True)
 
     async def renew_access(self, uuid: str, lock: Lock) -> None:
+        """Let a confined domain open its disks again, after their paths have changed."""
         await apparmor.renew_profile(await _domain(uuid), lock)
 
     async def relocate_checkpoint(self, path: str, former: str, port: int, lock: Lock) -> None:
+        """Edit the domain XML in a checkpoint that was moved from the directory ``former``.
+
+        Paths in ``former`` get the checkpoint's present directory, and the console gets ``port``
+        unless that is 0.
+        """
         await drop_missing_emulator(path)
         xml = await _ask("save-image-dumpxml", path, "--security-info")
         xml = relocated(xml, {former: os.path.dirname(path)}, port)
@@ -189,19 +226,24 @@ class _Migrations:
 
 
 def facet() -> Migrations:
+    """Return the implementation of this module's interface, for ``System.facet``."""
     return _Migrations()
 
 
 async def block_job(uuid: str, device: str) -> dict[str, int]:
-    """Return the figures of a disk's job; none if it has no job."""
+    """Return the counters of a disk's block job, such as ``cur`` and ``end``; {} without a job."""
     return _numbers(await _ask("blockjob", uuid, device, "--raw"))
 
 
 async def drop_missing_emulator(checkpoint: str) -> None:
-    """Blank it in the file: libvirt reads no checkpoint whose emulator is missing."""
+    """Blank OpenNebula's ``<emulator>`` in a checkpoint file, if this host lacks that program.
+
+    libvirt reads no checkpoint whose emulator is missing.
+    """
     element = f"<emulator>{_OLD_EMULATOR}</emulator>".encode()
 
     def blank(path: str) -> None:
+        """Overwrite the ``<emulator>`` element in the file with spaces, if it is there."""
         with open(path, "rb") as file:
             head = file.read(DEFINITION_BYTES_MAX)
         start = head.find(b"<domain ")
@@ -216,12 +258,19 @@ async def drop_missing_emulator(checkpoint: str) -> None:
 
 
 def names_layers(xml: str) -> bool:
-    """Whether a domain of OpenNebula has paths that only ``relocated`` makes valid elsewhere."""
+    """Return True if a domain's XML names a disk by an OpenNebula layer, like ``disk.0.snap/3``.
+
+    Such XML must go through ``relocated`` before another QEMU uses it.
+    """
     return ".snap/" in xml and layer_names.replace_layers(ET.fromstring(xml))  # noqa: S314
 
 
 def relocated(xml: str, directories: dict[str, str], port: int) -> str:
-    """Return a domain's XML with its files in other directories, and another port unless 0."""
+    """Return a domain's XML with new directories, and with the console on ``port`` unless 0.
+
+    ``directories`` maps old directories to new ones. OpenNebula's layer paths are replaced by those
+    of the disks, and its emulator is removed.
+    """
     domain = ET.fromstring(xml)  # noqa: S314
     layer_names.replace_layers(domain)
     for devices in domain.iterfind("devices"):  # Without an emulator, libvirt takes its default.
@@ -230,6 +279,7 @@ def relocated(xml: str, directories: dict[str, str], port: int) -> str:
     directories = {os.path.normpath(old): new for old, new in directories.items()}
 
     def moved(path: str) -> str:
+        """Return a file's path in its new directory, if its directory has moved."""
         directory, name = os.path.split(path)
         return os.path.join(directories.get(os.path.normpath(directory), directory), name)
 
@@ -244,46 +294,56 @@ def relocated(xml: str, directories: dict[str, str], port: int) -> str:
 
 
 def _peer_seconds() -> float:
+    """Return the timeout for an answer from libvirt on the target host."""
     return _ANSWER_SECONDS * patience.FACTORS["libvirt"]
 
 
 async def _ask(*arguments: str) -> str:
+    """Run a virsh command with a timeout, and return its output."""
     return await libvirt.change(*arguments, seconds=_ANSWER_SECONDS)
 
 
 async def _close_disk_connections(uuid: str) -> None:
-    """Free a copy that hangs on a silent target. QEMU would wait until TCP gives up."""
+    """Have QEMU cut the connections over which a migration copies disks.
+
+    If the target is silent, QEMU would otherwise wait until TCP gives up.
+    """
 
     async def monitor(command: str, **arguments: object) -> Any:
+        """Send a QMP command, and return its result, or [] if QEMU refuses it."""
         request = json.dumps({"execute": command, "arguments": arguments})
         return json.loads(await _ask("qemu-monitor-command", uuid, request)).get("return", [])
 
-    found = await monitor("query-yank")
-    if copies := [it for it in found if it.get("node-name", "").startswith("migration-")]:
+    connections = await monitor("query-yank")
+    if copies := [it for it in connections if it.get("node-name", "").startswith("migration-")]:
         await monitor("yank", instances=copies)
 
 
 async def _domain(uuid: str) -> ET.Element:
+    """Return the domain's current XML."""
     return ET.fromstring(await _ask("dumpxml", uuid))  # noqa: S314
 
 
 def _disks(domain: ET.Element) -> dict[str, ET.Element]:
-    found = domain.iterfind("devices/disk")
-    return {target.attrib["dev"]: disk for disk in found for target in disk.iterfind("target")}
+    """Return a domain's ``<disk>`` elements by target device, such as ``vda``."""
+    disks = domain.iterfind("devices/disk")
+    return {target.attrib["dev"]: disk for disk in disks for target in disk.iterfind("target")}
 
 
 def _numbers(output: str) -> dict[str, int]:
+    """Parse each ``name: 123`` and ``name=123`` in virsh's output."""
     return {name: int(value) for name, value in re.findall(r"(\w+)[:=] *(\d+)", output)}
 
 
 def _virtual_size(info: str) -> int:
+    """Return the size in bytes from the JSON of ``qemu-img info``, or 0 if it has none."""
     with suppress(ValueError, KeyError):
         return int(json.loads(info)["virtual-size"])
     return 0
 
 
 def _command_line(path: str) -> bytes:
-    """Empty once the process has begun to exit."""
+    """Read a /proc/PID/cmdline file. Return b"" if it is unreadable or the process is exiting."""
     with suppress(FileNotFoundError, ProcessLookupError, PermissionError), open(path, "rb") as file:
         return file.read()
     return b""

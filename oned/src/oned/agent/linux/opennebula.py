@@ -1,4 +1,7 @@
-"""``oned.agent.facets.opennebula`` on a real host."""
+"""Converts what OpenNebula has left on a host: qcow2 layers, checkpoints and iptables rules.
+
+This implements ``oned.agent.facets.opennebula``.
+"""
 
 from __future__ import annotations
 
@@ -19,6 +22,10 @@ class _Leftovers:
     saved_definition = staticmethod(checkpoints.definition)
 
     async def start_pull(self, uuid: str, device: str, lock: Lock, *, keeps_base: bool) -> None:
+        """Start a job that copies the backing files of a running guest's disk into its top layer.
+
+        With ``keeps_base``, the lowest file is not copied, and stays the backing file.
+        """
         options = []
         if keeps_base:
             domain = ET.fromstring(await libvirt.query("dumpxml", uuid))  # noqa: S314
@@ -29,10 +36,15 @@ class _Leftovers:
         await libvirt.change("blockpull", uuid, device, *options, lock=lock, outlives_agent=True)
 
     async def pull_progress(self, uuid: str, device: str) -> tuple[int, int] | None:
+        """Return the bytes done and the total of a disk's block pull, or None once it has ended."""
         job = await migrations.block_job(uuid, device)
         return (job["cur"], job["end"]) if "end" in job else None
 
     async def rebase(self, path: str, backing: str, lock: Lock, *, is_same: bool = False) -> None:
+        """Give a closed qcow2 file another backing file, or none, and keep its content.
+
+        With ``is_same``, the new one has the same content as the old one, which may be missing.
+        """
         options = ["-f", "qcow2", "-b", backing]
         if backing:
             options += ["-F", "qcow2"]
@@ -42,11 +54,13 @@ class _Leftovers:
         await programs.run("qemu-img", "rebase", *options, path, lock=lock, outlives_agent=True)
 
     async def used_mb(self, directory: Location, names: Sequence[str]) -> int:
+        """Return the space that these entries of a directory take."""
         paths = [f"{directory['path']}/{name}" for name in names]
         output = await remote.run_anywhere(directory["host"], "du", "-scm", "--", *paths)
         return int(output.split()[-2])
 
     async def fetch(self, source: Location, names: Sequence[str], target: str, lock: Lock) -> None:
+        """Copy entries of a directory, with holes and links, and sync them. May be cancelled."""
         pack = ("tar", "-cSf", "-", "-b", "256", "-C", source["path"], "--", *names)
         unpack = ("tar", "-xf", "-", "-b", "256", "--no-same-owner", "-C", target)
         await disks.pipe(source["host"], pack, "", unpack, lock)
@@ -55,7 +69,10 @@ class _Leftovers:
         await programs.run("sync", "--file-system", "--", target)
 
     async def remove_rules(self, tap: str, lock: Lock) -> None:
+        """Delete the iptables chains and the ipsets of a NIC, if there are any."""
+
         def is_own(name: str) -> bool:
+            """Return True if the chain or ipset of this name belongs to the tap."""
             return name.startswith(f"{tap}-")
 
         for program in filter(programs.is_installed, ("iptables", "ip6tables")):
@@ -72,10 +89,12 @@ class _Leftovers:
 
 
 def facet() -> Leftovers:
+    """Return the implementation of this module's interface, for ``System.facet``."""
     return _Leftovers()
 
 
 async def _destroy_set(lock: Lock, name: str) -> None:
+    """Delete an ipset. Raise ``Unavailable``, for a retry, if it is still in use."""
     try:
         await _as_root(lock, "ipset", "destroy", name)
     except programs.ProgramFailed as error:
@@ -85,6 +104,6 @@ async def _destroy_set(lock: Lock, name: str) -> None:
 
 
 async def _as_root(lock: Lock, program: str, *arguments: str) -> str:
-    """OpenNebula's packages allow these programs."""
+    """Run a program with sudo, and return its output. OpenNebula's sudo rules allow those used."""
     command = ("sudo", "-n", programs.find(program), *arguments)
     return await programs.run(*command, lock=lock, seconds=_SECONDS)

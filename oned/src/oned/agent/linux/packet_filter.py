@@ -32,6 +32,11 @@ class _Nftables:
     async def load(
         self, ruleset: Ruleset, zones: Mapping[str, int], lock: Lock, max_age_seconds: float = 0
     ) -> None:
+        """Replace all rules atomically, unless they are loaded. They also cover future taps.
+
+        ``zones`` has the conntrack zone of each Linux bridge. The kernel need not be asked if it
+        had the same rules at most ``max_age_seconds`` ago.
+        """
         if time.monotonic() - self._seen_at >= max_age_seconds or self._loaded != (ruleset, zones):
             self._loaded = None
             await self._replace(ruleset, zones, lock)
@@ -39,6 +44,10 @@ class _Nftables:
             self._seen_at = time.monotonic()
 
     async def _replace(self, ruleset: Ruleset, zones: Mapping[str, int], lock: Lock) -> None:
+        """Load a rule set unless the kernel has its digest.
+
+        One without ports removes our tables.
+        """
         if not ruleset["ports"]:
             await _nft(nftables.REMOVE, lock)
             return
@@ -56,40 +65,47 @@ class _Nftables:
         await _nft(script, lock)
 
     def has_tap(self, name: str) -> bool:
+        """Return True if a tap device of this name exists on the host."""
         return bridges.exists(name)
 
 
 async def require() -> None:
+    """Raise ``Failed`` unless the agent can run nft with sudo, and br_netfilter is enabled."""
     await _nft("list tables\n", None)
     await _require_settings(None)
 
 
 async def firewall() -> Firewall:
+    """Return the tables that are not ours, and the IP versions that br_netfilter passes to them."""
     return Firewall(await _foreign_tables(None), _bridged_versions())
 
 
 async def _require_settings(lock: Lock | None) -> None:
+    """Raise ``Failed``, with the fix, unless br_netfilter is enabled for IPv4 and IPv6."""
     if len(_bridged_versions()) < len(_SETTINGS):
         tables = await _foreign_tables(lock)
         raise Failed(firewalls.without_br_netfilter(tables, bridges.existing()))
 
 
 def _bridged_versions() -> frozenset[int]:
-    found = set()
+    """Return the IP versions (4, 6) whose bridged packets br_netfilter passes to the firewall."""
+    versions = set()
     for version, name in _SETTINGS.items():
         with suppress(FileNotFoundError), open(f"/proc/sys/net/bridge/{name}") as setting:
             if setting.read().strip() == "1":
-                found.add(version)
-    return frozenset(found)
+                versions.add(version)
+    return frozenset(versions)
 
 
 async def _foreign_tables(lock: Lock | None) -> dict[str, nft_listing.Table]:
+    """Return the nftables tables that are not OneZone's, parsed, by name."""
     names = nft_listing.foreign_tables(await _nft("list tables\n", lock))
     script = "".join(f"list table {it}\n" for it in names)
     return nft_listing.parse(await _nft(script, lock)) if names else {}
 
 
 async def _nft(script: str, lock: Lock | None) -> str:
+    """Run an nft script with sudo, and return its output or raise ``Failed``."""
     command = "sudo", "-n", programs.find("nft"), "-f", "-"
     try:
         return await programs.run(*command, text=script, lock=lock, seconds=_SECONDS)
@@ -100,4 +116,5 @@ async def _nft(script: str, lock: Lock | None) -> str:
 
 @cache
 def facet() -> PacketFilter:
+    """Return the implementation of this module's interface, for ``System.facet``."""
     return _Nftables()

@@ -14,4 +14,5 @@ async def _devices() -> list[Device]:
 
 
 def facet() -> ListDevices:
+    """Return the implementation of this module's interface, for ``System.facet``."""
     return _devices

@@ -1,4 +1,4 @@
-"""The facts of a report: what a host is, and what ``findings.readiness`` judges."""
+"""Gathers the facts for a host's periodic report: capacity, attributes, problems and warnings."""
 
 from __future__ import annotations
 
@@ -38,6 +38,10 @@ class Probes:
         self._meter = meter
 
     async def describe(self, hypervisor: str, *, is_first: bool) -> Report:
+        """Return a new report on the host, without its space, domains and directories.
+
+        With ``is_first``, libvirt's domain types are read again instead of taken from the cache.
+        """
         if is_first:
             self._domain_types = set()
         if (emulators := programs.stamps(*_emulators())) != self._emulators:
@@ -84,20 +88,25 @@ class Probes:
             ticks = [int(field) for field in file.readline().split()[1:9]]
         total = sum(ticks)
         idle = ticks[3] + ticks[4]
-        (last_total, last_idle), self._ticks = self._ticks, (total, idle)
+        last_total, last_idle = self._ticks
+        self._ticks = (total, idle)
         elapsed = total - last_total
         return (elapsed - max(idle - last_idle, 0)) / elapsed if elapsed > 0 else 0
 
     async def _check_emulator(self, report: Report, hypervisor: str, flags: str) -> None:
+        """Add a problem to the report if libvirt lacks ``hypervisor``, else its machine types.
+
+        ``flags`` are those of the CPU. libvirt's answers are cached once the check passes.
+        """
         if hypervisor not in self._domain_types:
             self._domain_types = await libvirt.domain_types()
-        found = readiness.Virtualization(
+        support = readiness.Virtualization(
             domain_types=self._domain_types,
             cpu_flags=flags.split(),
             is_kvm_closed=_is_closed("/dev/kvm"),
             install_qemu=programs.install_command("qemu-system", "qemu-kvm"),
         )
-        if problems := readiness.virtualization(hypervisor, found):
+        if problems := readiness.virtualization(hypervisor, support):
             report["problems"] += problems
         else:
             self._machine_types = self._machine_types or await machine_types.attributes(hypervisor)
@@ -105,12 +114,14 @@ class Probes:
 
 
 async def check_storage(datastores: str) -> Storage:
+    """Return the space, problems and warnings of the directory that holds the datastores."""
     storage = Storage(await files.space(datastores), [], [])
     await files.in_thread(_check_datastores, datastores, storage)
     return storage
 
 
 def _check_programs(report: Report) -> None:
+    """Add a problem to the report if qemu-img is missing, and a warning if ssh or tar is."""
     # ssh and tar are only for copies from and to other hosts.
     for program, findings in (
         ("qemu-img", report["problems"]),
@@ -124,6 +135,7 @@ def _check_programs(report: Report) -> None:
 
 
 def _check_datastores(directory: str, storage: Storage) -> None:
+    """Add problems and warnings about write access, space and mount options to ``storage``."""
     if not os.access(files.nearest_existing(directory), os.W_OK | os.X_OK):
         storage.problems.append(readiness.unwritable(directory))
     free_mb = storage.space["free_mb"]
@@ -135,16 +147,20 @@ def _check_datastores(directory: str, storage: Storage) -> None:
 
 
 def _emulators() -> list[str]:
-    """An upgrade of one of them changes the machine types."""
+    """Return the possible paths of QEMU's programs, whose upgrade changes the machine types."""
     return [*sorted(glob("/usr/bin/qemu-system-*")), "/usr/libexec/qemu-kvm"]
 
 
 def _is_closed(device: str) -> bool:
+    """Return True if a device exists, but this user may not read and write it."""
     return os.path.exists(device) and not os.access(device, os.R_OK | os.W_OK)
 
 
 def _places(datastores: str) -> list[str]:
-    """Where the datastores are. Links are followed only once, since a mount may hang."""
+    """Return the real path of the datastores' directory, and the paths of its entries.
+
+    Links among the entries are followed only once, since a mount may hang.
+    """
     real = os.path.realpath(datastores)
     with suppress(OSError), os.scandir(real) as entries:
         names = (os.readlink(it) if it.is_symlink() else it.name for it in entries)
@@ -163,23 +179,26 @@ def _cgroups() -> dict[str, str]:
 
 
 def _fields(path: str) -> dict[str, str]:
+    """Parse a file of ``name: value`` lines, such as /proc/meminfo."""
     with open(path) as file:
         pairs = (line.partition(":") for line in file)
         return {name.strip(): value.strip() for name, _, value in pairs}
 
 
 async def _identify(report: Report) -> None:
+    """Add the host's boot ID and global IP addresses to the report, if they can be read."""
     with suppress(OSError), open("/proc/sys/kernel/random/boot_id") as file:  # noqa: ASYNC230
         report["boot_id"] = file.read().strip()
     with suppress(Failed, Unavailable, ValueError):
         links = json.loads(await programs.run("ip", "-json", "address", seconds=5))
-        found = (each for link in links for each in link.get("addr_info", ()))
-        report["addresses"] = [each["local"] for each in found if each.get("scope") == "global"]
+        addresses = (info for link in links for info in link.get("addr_info", ()))
+        report["addresses"] = [info["local"] for info in addresses if info.get("scope") == "global"]
 
 
 async def _add_inventory(report: Report) -> None:
+    """Add the NUMA nodes, their usage and up to ``DEVICES_MAX`` PCI devices to the report."""
     report["usage"]["nodes"] = await asyncio.to_thread(sysfs.read_node_usage)
-    report["inventory"] = found = await asyncio.to_thread(sysfs.read_inventory)
-    if len(found["devices"]) > DEVICES_MAX:
-        del found["devices"][DEVICES_MAX:]
+    report["inventory"] = inventory = await asyncio.to_thread(sysfs.read_inventory)
+    if len(inventory["devices"]) > DEVICES_MAX:
+        del inventory["devices"][DEVICES_MAX:]
         report["warnings"].append(f"Only the first {DEVICES_MAX} PCI devices can be given to VMs.")

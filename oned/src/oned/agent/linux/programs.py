@@ -39,7 +39,7 @@ _PACKAGES = {
 
 
 class FileLock(NamedTuple):
-    """flock(2) belongs to the open file: it lasts until every process has closed its copy."""
+    """An flock(2) lock, which lasts until every process has closed its copy of the descriptor."""
 
     descriptor: int
 
@@ -48,12 +48,15 @@ class FileLock(NamedTuple):
 
 
 class ProgramFailed(Failed):
+    """A program has exited with a nonzero ``status``, which is negative after a signal."""
+
     def __init__(self, message: str, status: int) -> None:
         super().__init__(message)
         self.status = status
 
 
 def install_command(debian: str, rhel: str) -> str:
+    """Return the apt or dnf command that installs a package, given its Debian and RHEL names."""
     return f"sudo dnf install {rhel}" if shutil.which("dnf") else f"sudo apt install {debian}"
 
 
@@ -63,14 +66,15 @@ def is_installed(program: str) -> bool:
 
 def stamps(*paths: str) -> list[tuple[str, int]]:
     """Return a value that changes when one of the files is installed, replaced or removed."""
-    found = []
+    ctimes = []
     for path in paths:
         with suppress(OSError):
-            found.append((path, os.stat(path).st_ctime_ns))
-    return found
+            ctimes.append((path, os.stat(path).st_ctime_ns))
+    return ctimes
 
 
 def _which(program: str) -> str | None:
+    """Return a program's path from PATH or the sbin directories, or None."""
     return shutil.which(program) or shutil.which(program, path="/usr/sbin:/sbin")
 
 
@@ -93,18 +97,24 @@ async def run(
     seconds: float | None = None,
     outlives_agent: bool = False,
 ) -> str:
-    """The output of a program. When this returns or is cancelled, the program has ended.
+    """Run a program, and return its output. When this returns or is cancelled, it has ended.
 
     Args:
         program: its name.
         arguments: every user of the host can see these.
         text: its input, which may be secret.
-        variables: more for its environment, which may be secret too.
-        stdin: a descriptor to read instead.
+        variables: additions to its environment, which may be secret too.
+        stdin: a descriptor to read instead of ``text``.
         stdout: a descriptor to write to.
-        lock: one for it to inherit.
-        seconds: after which it is killed, and ``Unavailable`` is raised.
-        outlives_agent: otherwise it is killed with the agent, since nobody could cancel it.
+        lock: a lock for it to inherit.
+        seconds: its timeout.
+        outlives_agent: never kill it. By default it is killed on a timeout or cancellation, and
+            with the agent, since nobody could cancel it then.
+
+    Raises:
+        Failed: it is not installed.
+        ProgramFailed: it has exited with a nonzero status.
+        Unavailable: it could not be started, or has timed out.
     """
     command = [find(program), *arguments]
     if not outlives_agent:
@@ -143,7 +153,10 @@ async def run(
 
 
 def _anonymous_file() -> IO[bytes]:
-    """In memory if possible: the content may be secret, and the disk may be full."""
+    """Open a temporary file without a name, in memory if possible.
+
+    Its content may be secret, and the disk may be full.
+    """
     with suppress(AttributeError, OSError):  # Some builds of Python lack the function.
         return os.fdopen(os.memfd_create("input"), "w+b")
     with suppress(OSError):

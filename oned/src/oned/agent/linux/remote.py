@@ -32,7 +32,11 @@ async def is_remote(host: str) -> bool:
 
 
 async def run(host: str, *command: str, **options: Any) -> str:
-    """As ``programs.run``."""
+    """Run a command on another host, with the options of ``programs.run``; return its output.
+
+    Raises ``Failed`` if the command fails or the login is refused, and ``Unavailable`` if the host
+    is unreachable.
+    """
     try:
         return await programs.run("ssh", *OPTIONS, "--", host, shlex.join(command), **options)
     except programs.ProgramFailed as error:
@@ -42,13 +46,13 @@ async def run(host: str, *command: str, **options: Any) -> str:
 
 
 async def run_anywhere(host: str, *command: str) -> str:
-    """As ``run``, on a host that may be this one."""
+    """Run a command locally if ``host`` is this one, otherwise by SSH, and return its output."""
     return await (run(host, *command) if await is_remote(host) else programs.run(*command))
 
 
 @asynccontextmanager
 async def session(host: str, *command: str) -> AsyncIterator[asyncio.subprocess.Process]:
-    """Run an interactive command, with pipes for its input and output."""
+    """Start a command by SSH, yield the process with pipes for stdin and stdout, then kill it."""
     try:
         process = await asyncio.create_subprocess_exec(
             *(programs.find("ssh"), *OPTIONS, "--", host, shlex.join(command)),
@@ -67,6 +71,7 @@ async def session(host: str, *command: str) -> AsyncIterator[asyncio.subprocess.
 
 
 def _has_own_address(host: str) -> bool:
+    """Return True if the name resolves to one of this host's addresses."""
     with suppress(OSError, UnicodeError):
         for family, kind, _, _, address in socket.getaddrinfo(host, 22, type=socket.SOCK_DGRAM):
             # This sends nothing. The route to one of our addresses starts at that address.
@@ -78,6 +83,7 @@ def _has_own_address(host: str) -> bool:
 
 
 def _explain(host: str, message: str) -> AgentError:
+    """Convert ssh's error to an exception with the fix: ``Unavailable`` if a retry may help."""
     here = socket.gethostname()
     problem = f"{here} cannot log in to {host}"
     fix = f"Run as oneadmin on {here}:"

@@ -1,4 +1,9 @@
-"""Backup datastores, through rsync and restic, in the layout that OpenNebula's drivers use."""
+"""Backup datastores, through rsync and restic, in the layout that OpenNebula's drivers use.
+
+The classes implement ``oned.agent.facets.repositories.Archive``. A backup's *label* is chosen
+before it is stored. Its *source* is its name in the repository: a directory, or the short ID of a
+restic snapshot.
+"""
 
 from __future__ import annotations
 
@@ -37,34 +42,46 @@ class _Server:
     """The repository's host, which may be this one."""
 
     def __init__(self, repository: Repository, lock: Lock | None) -> None:
-        self._repository, self._lock, self._path = repository, lock, repository["path"]
+        self._repository = repository
+        self._lock = lock
+        self._path = repository["path"]
         self._login = f"{repository['user']}@{repository['host']}"
         self._ssh = ("ssh", *remote.OPTIONS, f"-l{repository['user']}")
 
     async def space(self) -> Space:
+        """Create the repository's directory if needed, and return the space of its file system."""
         output = await self._shell('mkdir -p -- "$1" && df -Pm -- "$1"', self._path)
-        if not (found := re.search(r" (\d+) +(\d+) +(\d+) +\S+ +/", output)):
+        if not (match := re.search(r" (\d+) +(\d+) +(\d+) +\S+ +/", output)):
             raise Failed(f"df on {self._repository['host']} does not show {self._path}")
-        total, used, free = map(int, found.groups())
+        total, used, free = map(int, match.groups())
         return Space(total_mb=total, used_mb=used, free_mb=free)
 
     async def directories(self) -> list[str]:
+        """List the repositories of a datastore. This archive must be that of its top directory."""
         return await self._list(self._path)
 
     async def _is_local(self) -> bool:
+        """Return True if the repository's host and user are the agent's, so no SSH is needed."""
         is_own = self._repository["user"] == pwd.getpwuid(os.getuid()).pw_name
         return is_own and not await remote.is_remote(self._repository["host"])
 
     async def _shell(self, script: str, *arguments: str) -> str:
+        """Run a shell script on the repository's host, and return its output."""
         command = ("sh", "-c", f"umask 077; {script}", "sh", *arguments)
         if await self._is_local():
             return await programs.run(*command, lock=self._lock)
         return await remote.run(self._login, *command, lock=self._lock)
 
     async def _list(self, directory: str) -> list[str]:
+        """List a directory on the repository's host. Return [] if it is missing."""
         return (await self._shell('[ ! -e "$1" ] || ls -- "$1"', directory)).splitlines()
 
     async def _run(self, program: str, *arguments: str, **options: Any) -> str:
+        """Run a program on this host, and return its output.
+
+        Raises ``Unavailable`` if it was killed or lost its connection, and ``Failed`` for other
+        errors.
+        """
         try:
             return await programs.run(program, *arguments, lock=self._lock, **options)
         except ProgramFailed as error:
@@ -79,9 +96,11 @@ class _Rsync(_Server):
     """A backup is a directory. Its label is its source."""
 
     async def labels(self) -> dict[str, str]:
+        """Return each complete backup's directory name, as both its source and its label."""
         return {name: name for name in await self._list(self._path) if _SOURCE.fullmatch(name)}
 
     async def store(self, directory: str, label: str, vm: int) -> str:  # noqa: ARG002
+        """Store the files of a local directory as a new backup, and return its source."""
         partial = f"{self._directory(label)}.part"
         await self._shell('mkdir -p -- "$1"', partial)
         target = await self._address(f"{partial}/")
@@ -90,21 +109,29 @@ class _Rsync(_Server):
         return label
 
     async def sync(self) -> None:
+        """Make all listed backups durable, also one whose ``store`` was interrupted at its end."""
         await self._shell('sync -- "$1" "$1/.."', self._path)
 
     async def names(self, source: str) -> list[str]:
+        """List the files of a backup."""
         return await self._list(self._directory(source))
 
     async def stat(self, source: str) -> dict[str, StoredFile]:
+        """Describe the files of a backup, by name."""
         script = 'find "$1" -maxdepth 1 -type f -exec stat -c "%s %Y %n" -- {} +'
         output = await self._shell(script, self._directory(source))
         lines = re.findall(r"^(\d+) (\d+) (.+)$", output, re.MULTILINE)
         return {basename(path): StoredFile(int(size), int(time)) for size, time, path in lines}
 
     async def read(self, source: str, name: str) -> str:
+        """Return the text of a small file."""
         return await self._shell('cat -- "$1"', f"{self._directory(source)}/{name}")
 
     async def fetch(self, source: str, name: str, path: str) -> str:
+        """Copy a backup's file to ``path`` and return that.
+
+        For a local one, return its own path.
+        """
         stored = f"{self._directory(source)}/{name}"
         if await self._is_local():
             return stored
@@ -117,14 +144,17 @@ class _Rsync(_Server):
         await self._shell(f"{script} || exit; done", *map(self._directory, sources))
 
     async def discard(self, label: str) -> None:
+        """Delete the partial directory of an interrupted ``store``."""
         await self._shell('rm -rf -- "$1"', f"{self._directory(label)}.part")
 
     def _directory(self, source: str) -> str:
+        """Return the path of a backup. Raise ``Failed`` if ``source`` is not a valid name."""
         if not _SOURCE.fullmatch(source):
             raise Failed(f"{source[:64]!r} is not the name of a backup")
         return f"{self._path}/{source}"
 
     async def _address(self, path: str) -> str:
+        """Return a path in the repository as rsync needs it: with ``host:`` unless it is local."""
         host = self._repository["host"]
         return path if await self._is_local() else f"{f'[{host}]' if ':' in host else host}:{path}"
 
@@ -139,29 +169,34 @@ class _Restic(_Server):
     _snapshots: dict[str, Any] | None = None
 
     async def labels(self) -> dict[str, str]:
+        """Return the label of each complete backup, by source. OpenNebula's have none."""
         return {
-            source: next((it[len(_TAG) :] for it in found.get("tags", ()) if _TAG in it), "")
-            for source, found in (await self._listed()).items()
+            source: next((tag[len(_TAG) :] for tag in snapshot.get("tags", ()) if _TAG in tag), "")
+            for source, snapshot in (await self._listed()).items()
         }
 
     async def store(self, directory: str, label: str, vm: int) -> str:
+        """Back up a directory's files, creating the repository if needed, and return the source."""
         if not await self._exists():
             await self._create()
         paths = [f"{directory}/{name}" for name in await files.names(directory)]
         tags = (f"--tag=one-{vm}", f"--tag={_TAG}{label}")
         self._snapshots = None
         output = await self._restic("backup", "--json", "--force", *tags, "--", *paths)
-        if not (found := re.search(r'"snapshot_id": ?"([0-9a-f]{8})', output)):
+        if not (match := re.search(r'"snapshot_id": ?"([0-9a-f]{8})', output)):
             raise Failed("restic has not named the new snapshot")
-        return found[1]
+        return match[1]
 
     async def sync(self) -> None:
+        """Make all listed backups durable, also one whose ``store`` was interrupted at its end."""
         await self._shell('sync -f -- "$1"', self._path)  # Over SFTP, restic syncs nothing.
 
     async def names(self, source: str) -> list[str]:
+        """List the files of a backup."""
         return sorted(await self._paths(source))
 
     async def stat(self, source: str) -> dict[str, StoredFile]:
+        """Describe the files of a backup, by name."""
         output = await self._restic("ls", "--no-lock", "--json", "--", source)
         return {
             node["name"]: StoredFile(node.get("size", 0), _seconds(node["mtime"]))
@@ -170,9 +205,11 @@ class _Restic(_Server):
         }
 
     async def read(self, source: str, name: str) -> str:
+        """Return the text of a small file."""
         return await self._restic("dump", "--no-lock", source, (await self._paths(source))[name])
 
     async def fetch(self, source: str, name: str, path: str) -> str:
+        """Copy a backup's file to ``path``, and return that path."""
         stored = (await self._paths(source))[name]
         flags = os.O_WRONLY | os.O_CREAT | os.O_TRUNC
         descriptor = await files.in_thread(os.open, path, flags, 0o600)
@@ -183,6 +220,7 @@ class _Restic(_Server):
         return path
 
     async def delete(self, sources: Sequence[str]) -> None:
+        """Delete backups and free their space. Missing ones are skipped."""
         if await self._exists():
             present = sorted(set(sources) & (await self._listed()).keys())
             pruning = [it for it in self._repository["options"] if it.startswith(_PRUNING)]
@@ -191,30 +229,45 @@ class _Restic(_Server):
             await self._restic(*command, *pruning)
 
     async def discard(self, label: str) -> None:  # noqa: ARG002
+        """Remove the stale restic locks that an interrupted ``store`` has left."""
         # Only this host can tell at once that its killed restic no longer needs its lock.
         if await self._exists():
             await self._restic("unlock")
 
     async def _create(self) -> None:
-        """Restic cannot repair a repository whose creation was interrupted."""
+        """Initialize the repository under a temporary name, and rename it.
+
+        restic cannot repair a repository whose creation was interrupted.
+        """
         new = f"{self._path}.new"
         await self._shell('rm -rf -- "$1"; mkdir -p -- "$1"', new)
         await self._restic("init", path=new)
         await self._shell('mv -T -- "$1" "$2" && sync -f -- "$2"', new, self._path)
 
     async def _exists(self) -> bool:
+        """Return True if the repository has been initialized."""
         return "config" in await self._list(self._path)
 
     async def _listed(self) -> dict[str, Any]:
+        """Return restic's snapshots by short ID, cached; none if the repository is missing."""
         if self._snapshots is None:
             text = await self._exists() and await self._restic("snapshots", "--no-lock", "--json")
-            self._snapshots = {it["id"][:8]: it for it in json.loads(text or "[]") or ()}
+            self._snapshots = {
+                snapshot["id"][:8]: snapshot for snapshot in json.loads(text or "[]") or ()
+            }
         return self._snapshots
 
     async def _paths(self, source: str) -> dict[str, str]:
-        return {basename(it): it for it in (await self._listed()).get(source, {}).get("paths", ())}
+        """Return the full paths in a snapshot by file name; none if the snapshot is missing."""
+        return {
+            basename(path): path for path in (await self._listed()).get(source, {}).get("paths", ())
+        }
 
     async def _restic(self, command: str, *arguments: str, path: str = "", **options: Any) -> str:
+        """Run a restic command on the repository, or on that at ``path``, and return its output.
+
+        If it is locked, remove stale locks and raise ``Unavailable``, so that the caller retries.
+        """
         settings = [it for it in self._repository["options"] if not it.startswith(_PRUNING)]
         settings += ["--no-cache", "--quiet", "--password-file=/proc/self/fd/0"]
         settings += await self._location(path or self._path)
@@ -229,30 +282,40 @@ class _Restic(_Server):
             raise Unavailable(f"Waiting for another restic to unlock {self._path}") from error
 
     async def _location(self, path: str) -> list[str]:
+        """Return restic's options for reaching the repository at ``path``, locally or by SFTP."""
         if await self._is_local():
             return [f"--repo={path}"]
         ssh = shlex.join((*self._ssh, "-s", "--", self._repository["host"], "sftp"))
         return [f"--repo=sftp:server:{path}", f"--option=sftp.command={ssh}"]
 
     def _variables(self) -> dict[str, str]:
+        """Return further environment variables for restic. Only S3 needs any."""
         return {}
 
 
 class _ResticInS3(_Restic):
-    """The path is a prefix in the bucket."""
+    """A restic repository in S3. Its path is a prefix in the bucket."""
 
     async def space(self) -> Space:
-        """A bucket has no size, so this only tests the access. The leader counts the backups."""
+        """Test the access to the bucket, and return zeros.
+
+        A bucket has no size, so the leader adds up the backups instead.
+        """
         await buckets.names(self._repository["store"], "")
         return Space(total_mb=0, used_mb=0, free_mb=0)
 
     async def sync(self) -> None:
-        """An object is durable once it is listed."""
+        """Do nothing, because an object is durable once it is listed."""
 
     async def directories(self) -> list[str]:
+        """List the bucket's top-level prefixes, which are the datastore's repositories."""
         return await buckets.directories(self._repository["store"])
 
     async def _create(self) -> None:
+        """Initialize the repository, after deleting the keys of an interrupted creation.
+
+        Raises ``Failed`` if there is other data under its prefix.
+        """
         store = self._repository["store"]
         left = await buckets.names(store, f"{self._path}/")
         if not all(name.startswith("keys/") for name in left):
@@ -262,15 +325,18 @@ class _ResticInS3(_Restic):
         await self._restic("init")
 
     async def _exists(self) -> bool:
+        """Return True if the repository has been initialized."""
         return "" in await buckets.names(self._repository["store"], f"{self._path}/config")
 
     async def _location(self, path: str) -> list[str]:
+        """Return restic's options for the repository's S3 URL and TLS verification."""
         store = self._repository["store"]
         trust = [f"--cacert={store['authority']}"] if store["authority"] else []
         trust += [] if store["verifies"] else ["--insecure-tls"]
         return [f"--repo=s3:{store['bucket']['url']}/{path}", *trust]
 
     def _variables(self) -> dict[str, str]:
+        """Return the environment variables that give restic the bucket's keys and region."""
         bucket = self._repository["store"]["bucket"]
         return {
             "AWS_ACCESS_KEY_ID": bucket["access_key"],
@@ -280,12 +346,15 @@ class _ResticInS3(_Restic):
 
 
 def _seconds(time: str) -> int:
-    """Convert one of restic's times. Python 3.9 parses no nanoseconds."""
+    """Convert a restic timestamp to Unix time, without the nanoseconds that Python 3.9 rejects."""
     return int(datetime.strptime(re.sub(r"\.\d+", "", time), "%Y-%m-%dT%H:%M:%S%z").timestamp())
 
 
 def facet() -> Archives:
+    """Return the implementation of this module's interface, for ``System.facet``."""
+
     def archive(repository: Repository, lock: Lock | None) -> Archive:
+        """Return a client for a repository: rsync, restic, or restic in S3."""
         if "store" in repository:
             return _ResticInS3(repository, lock)
         return (_Restic if repository["driver"] == "restic" else _Rsync)(repository, lock)

@@ -1,7 +1,8 @@
-"""Loads flows with ``ovs-ofctl``, and puts patch ports between each filtered tap and its switch.
+"""Enforces security groups on Open vSwitch, with OpenFlow flows that ``ovs-ofctl`` loads.
 
-Flows end with ovs-vswitchd, but the database lasts. There a filtered tap has only a VLAN that no
-network uses, so a restart cuts its guest off instead of leaving it unfiltered.
+It puts a pair of patch ports between each filtered tap and its switch. Flows are lost when
+ovs-vswitchd stops, but its database persists. There a filtered tap has only a VLAN that no network
+uses, so a restart cuts its guest off instead of leaving it unfiltered.
 """
 
 from __future__ import annotations
@@ -47,6 +48,10 @@ class _Flows:
     async def load(
         self, ruleset: Ruleset, _zones: Mapping[str, int], lock: Lock, max_age_seconds: float = 0
     ) -> None:
+        """Apply a rule set to the bridge, or raise ``Failed``. Do nothing if the bridge is gone.
+
+        Unchanged flows that were verified within ``max_age_seconds`` are not checked again.
+        """
         try:
             if await _is_switch(self._bridge):
                 await self._converge(ruleset, lock, max_age_seconds)
@@ -57,13 +62,18 @@ class _Flows:
                 ) from error
 
     async def _converge(self, ruleset: Ruleset, lock: Lock, max_age_seconds: float) -> None:
-        """Flows come before ports: if they cannot be loaded, a running guest stays as it is."""
+        """Make the bridge's flows and patch ports match a rule set, replacing OpenNebula's flows.
+
+        This is skipped if nothing has changed since a call within ``max_age_seconds``. Flows come
+        before ports: if they cannot be loaded, a running guest stays as it is.
+        """
         ports = await Ports.read(self._bridge)
         numbers = ports.numbers(ruleset["ports"])
         wanted = ruleset, numbers, ports.host_macs()
         if self._rendered[0] != wanted:
             self._rendered = wanted, openflow.render(*wanted)
-        changes, (seen, seen_at) = ports.changes(numbers), self._seen
+        changes = ports.changes(numbers)
+        seen, seen_at = self._seen
         state = wanted, _starts()
         if not changes and seen == state and time.monotonic() - seen_at < max_age_seconds:
             return
@@ -78,19 +88,20 @@ class _Flows:
         self._seen = state, time.monotonic()
 
     async def _replace(self, flows: list[str], lock: Lock) -> None:
+        """Replace all our flows on the bridge atomically, unless these are already loaded."""
         cookie = _COOKIE + hashlib.sha256("\n".join(flows).encode()).hexdigest()[:10]
         if flows:
-            found = await self._ofctl(lock, "dump-aggregate", f"cookie={cookie}/-1")
-            if f"flow_count={len(flows)}" in found.split():
+            summary = await self._ofctl(lock, "dump-aggregate", f"cookie={cookie}/-1")
+            if f"flow_count={len(flows)}" in summary.split():
                 return
         lines = [f"delete cookie={_COOKIE}{'0' * 10}/{_COOKIE_MASK}"]
         await self._change([*lines, *(f"add cookie={cookie},{it}" for it in flows)], lock)
 
     async def _remove_opennebulas(self, numbers: set[int], lock: Lock) -> None:
         """Remove OpenNebula's flows for these ports: they allow only a NIC's former addresses."""
-        found = await self._ofctl(lock, "dump-flows", "table=0,cookie=0/-1") if numbers else ""
+        flows = await self._ofctl(lock, "dump-flows", "table=0,cookie=0/-1") if numbers else ""
         lines = []
-        for number in sorted(numbers.intersection(map(int, _OF_OPENNEBULA.findall(found)))):
+        for number in sorted(numbers.intersection(map(int, _OF_OPENNEBULA.findall(flows)))):
             own = f"cookie=0/-1,in_port={number}"
             lines += [f"delete table={table},{own}" for table in (10, 20)]
             lines.append(f"delete_strict table=0,priority=100,{own}")
@@ -98,21 +109,26 @@ class _Flows:
             await self._change(lines, lock)
 
     async def _change(self, lines: list[str], lock: Lock) -> None:
+        """Apply these additions and deletions of flows in one atomic bundle."""
         await self._ofctl(lock, "add-flows", "-", "--bundle", text="\n".join(lines))
 
     async def _ofctl(self, lock: Lock, verb: str, *arguments: str, text: str = "") -> str:
+        """Run an ovs-ofctl command on this bridge with ``text`` as input, and return its output."""
         options = "--no-names", f"--timeout={_SECONDS - 5}", "--protocols=OpenFlow13,OpenFlow14"
         return await _sudo(lock, verb, *options, verb, self._bridge, *arguments, text=text)
 
     def has_tap(self, name: str) -> bool:
+        """Return True if a tap device of this name exists on the host."""
         return bridges.exists(name)
 
 
 async def require() -> None:
+    """Raise ``Failed`` unless the agent can run ovs-ofctl with sudo."""
     await _sudo(None, "--version", "--version")
 
 
 async def _sudo(lock: Lock | None, verb: str, *arguments: str, text: str = "") -> str:
+    """Run ovs-ofctl with sudo, and return its output. ``verb`` is only for the error message."""
     command = "sudo", "-n", programs.find("ovs-ofctl"), *arguments
     try:
         return await programs.run(*command, text=text, lock=lock, seconds=_SECONDS)
@@ -122,17 +138,21 @@ async def _sudo(lock: Lock | None, verb: str, *arguments: str, text: str = "") -
 
 
 async def _is_switch(name: str) -> bool:
-    found = await bridges.facet().inspect(name)
-    return found is not None and found.kind != "bridge"
+    """Return True if the interface exists and is not a Linux bridge."""
+    interface = await bridges.facet().inspect(name)
+    return interface is not None and interface.kind != "bridge"
 
 
 def _starts() -> set[str]:
-    """Return the age of each bridge's OpenFlow socket, which ovs-vswitchd creates with it."""
-    found = set()
+    """Return the name and ctime of each bridge's OpenFlow socket, to detect restarts.
+
+    ovs-vswitchd creates the socket together with the bridge.
+    """
+    starts = set()
     with suppress(OSError):
         for path in _SOCKETS.glob("*.mgmt"):
-            found.add(f"{path.name} {path.stat().st_ctime_ns}")
-    return found
+            starts.add(f"{path.name} {path.stat().st_ctime_ns}")
+    return starts
 
 
 class _SwitchFilters:
@@ -142,14 +162,19 @@ class _SwitchFilters:
         self._bridges: dict[str, _Flows] = {}
 
     def of(self, bridge: str) -> PacketFilter:
-        self._bridges = {name: it for name, it in self._bridges.items() if bridges.exists(name)}
+        """Return a bridge's cached filter, and drop those of bridges that no longer exist."""
+        self._bridges = {
+            name: flows for name, flows in self._bridges.items() if bridges.exists(name)
+        }
         return self._bridges.setdefault(bridge, _Flows(bridge))
 
     async def release(self, bridge: str, tap: str, lock: Lock) -> None:
+        """Take one tap out of the filter. This works even if no rules can be loaded."""
         if await _is_switch(bridge) and (changes := (await Ports.read(bridge)).release(tap)):
             await bridges.vsctl(lock, *changes)
 
 
 @cache
 def facet() -> SwitchFilters:
+    """Return the implementation of this module's interface, for ``System.facet``."""
     return _SwitchFilters()

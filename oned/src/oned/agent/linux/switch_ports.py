@@ -1,4 +1,8 @@
-"""The ports of filtered taps in Open vSwitch's database. ``formats.openflow`` has the picture."""
+"""Reads the ports in Open vSwitch's database, and plans the ovs-vsctl commands that filter taps.
+
+A filtered tap reaches its switch through a pair of patch ports: ``filter_port`` on the guest's
+side, and ``switch_port`` on the network's. ``formats.openflow`` has the picture.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +33,9 @@ class Ports:
     """The names on one bridge, and the columns of all ports and interfaces of the host."""
 
     def __init__(self, bridge: str, listed: str) -> None:
-        self._bridge, self._names = bridge, set[str]()
+        """Parse ``listed``, the output of the ovs-vsctl command in ``read``."""
+        self._bridge = bridge
+        self._names = set[str]()
         self._rows: dict[str, dict[str, str]] = {}
         row: dict[str, str] = {}
         for line in filter(None, listed.splitlines()):
@@ -46,7 +52,7 @@ class Ports:
         return cls(bridge, await bridges.vsctl(None, "list-ports", bridge, *_LIST))
 
     def patched(self) -> set[str]:
-        """The taps that have both patch ports."""
+        """Return the taps that have both patch ports, with a port number from our range."""
         return {
             tap
             for tap in self._taps_of_patches()
@@ -55,14 +61,20 @@ class Ports:
         }
 
     def _taps_of_patches(self) -> set[str]:
+        """Return the taps that have at least one patch port on the bridge."""
         patches = (it for it in self._names if self._rows[it].get("type") == "patch")
         pairs = ((name, name.rpartition("+")[0]) for name in patches)
         return {tap for name, tap in pairs if name in (filter_port(tap), switch_port(tap))}
 
     def numbers(self, taps: Iterable[str]) -> dict[str, int]:
-        """Number those of the taps that the bridge has. A tap keeps its number and connections."""
-        taken = {self._number(it, key) for it in self._rows for key in ("ofport", "ofport_request")}
-        free = (it for it in _NUMBERS if not {it, it + 1} & taken)
+        """Choose an OpenFlow port number for each of these taps that is on the bridge.
+
+        A patched tap keeps its number, and so its tracked connections.
+        """
+        taken = {
+            self._number(name, key) for name in self._rows for key in ("ofport", "ofport_request")
+        }
+        free = (number for number in _NUMBERS if not {number, number + 1} & taken)
         patched = self.patched()
         return {
             tap: self._number(filter_port(tap), "ofport_request") - 1
@@ -72,12 +84,16 @@ class Ports:
         }
 
     def on_switch(self) -> set[int]:
-        """The port numbers by which the switch and the flows of others know filtered taps."""
+        """Return the OpenFlow number of each patched tap's ``switch_port``.
+
+        The switch and other software's flows see a filtered tap under that number.
+        """
         return {self._number(switch_port(tap)) for tap in self.patched()}
 
     def host_macs(self) -> list[str]:
-        own = (it for it in self._rows.values() if it.get("type") == "internal")
-        return sorted(it["mac_in_use"].strip('"') for it in own if it["admin_state"] == "up")
+        """Return the MAC addresses of the host's own (internal) interfaces that are up."""
+        own = (row for row in self._rows.values() if row.get("type") == "internal")
+        return sorted(row["mac_in_use"].strip('"') for row in own if row["admin_state"] == "up")
 
     def changes(self, numbers: Mapping[str, int]) -> list[str]:
         """Return the arguments of one ``ovs-vsctl`` transaction that filters just these taps."""
@@ -97,10 +113,15 @@ class Ports:
         return _joined(commands)
 
     def release(self, tap: str) -> list[str]:
+        """Return the ovs-vsctl arguments that remove a tap's patch ports; [] if it has none."""
         return _joined(self._unpatch(tap)) if tap in self._taps_of_patches() else []
 
     def _patch(self, tap: str, number: int) -> Iterator[list[str]]:
-        """The switch's side gets the tap's VLANs and port number, so others' flows still apply."""
+        """Yield the commands that create a tap's pair of patch ports.
+
+        The network's side gets the tap's VLANs and port number, so other software's flows still
+        apply.
+        """
         tags = {column: self._rows[tap][column] for column in _TAGS}
         sides = (
             (switch_port(tap), filter_port(tap), tags, self._ordinary_number(tap)),
@@ -113,7 +134,13 @@ class Ports:
             yield ["set", "Interface", name, *settings]
 
     def _unpatch(self, tap: str) -> Iterator[list[str]]:
-        yield from (["--if-exists", "del-port", it] for it in (filter_port(tap), switch_port(tap)))
+        """Yield the commands that delete a tap's patch ports, and reset its own port.
+
+        If the tap device is gone, its port is deleted instead.
+        """
+        yield from (
+            ["--if-exists", "del-port", port] for port in (filter_port(tap), switch_port(tap))
+        )
         if tap in self._names and not bridges.exists(tap):  # reserved, or left by a power failure
             yield ["--if-exists", "del-port", tap]
         elif tap in self._names:
@@ -122,7 +149,10 @@ class Ports:
             yield _set("Interface", tap, f"ofport_request={number}")
 
     def check(self, numbers: Mapping[str, int]) -> None:
-        """Fail unless the switch has made the ports. ovs-vsctl succeeds even if it could not."""
+        """Raise ``Failed`` unless the ports of these taps exist with the expected numbers.
+
+        ovs-vsctl succeeds even if the switch could not create them.
+        """
         for tap, number in numbers.items():
             if tap in self._names and (
                 self._number(filter_port(tap)) != number + 1
@@ -134,22 +164,28 @@ class Ports:
                 )
 
     def _number(self, name: str, column: str = "ofport") -> int:
-        """-1 if there is none, as for a tap that does not exist yet."""
+        """Return a port's number in ``column``, or -1 if it has none, as for a future tap."""
         text = self._rows.get(name, {}).get(column, "")
         return int(text) if text.isdecimal() else -1
 
     def _ordinary_number(self, name: str) -> str:
+        """Return a port's number if it is below our range, or else ``[]``, which means unset."""
         return str(number) if 0 < (number := self._number(name)) < _NUMBERS.start else "[]"
 
 
 def _joined(commands: Iterable[list[str]]) -> list[str]:
+    """Join commands with ``--`` into the arguments of one ovs-vsctl call."""
     return [word for command in commands for word in ("--", *command)][1:]
 
 
 def _set(table: str, name: str, *settings: str) -> list[str]:
-    """The row may be gone: libvirt deletes it when the guest stops."""
+    """Return a command that sets columns of a row, if that exists.
+
+    libvirt deletes the row when the guest stops.
+    """
     return ["--if-exists", "set", table, name, *settings]
 
 
 def _words(columns: Mapping[str, str]) -> list[str]:
+    """Format columns as ``column=value`` arguments."""
     return [f"{column}={value}" for column, value in columns.items()]

@@ -16,24 +16,26 @@ _NAME_MAX = 80
 
 
 def read_inventory(root: Path = Path("/")) -> Inventory:
-    found = Inventory(nodes=[], devices=[])
+    """Return the host's NUMA nodes, and its PCI devices except bridges."""
+    inventory = Inventory(nodes=[], devices=[])
     for directory in root.glob("sys/devices/system/node/node[0-9]*"):
         with suppress(OSError, ValueError):
-            found["nodes"].append(_node(directory, root / "sys/devices/system/cpu"))
-    found["nodes"].sort(key=lambda node: node["id"])
+            inventory["nodes"].append(_node(directory, root / "sys/devices/system/cpu"))
+    inventory["nodes"].sort(key=lambda node: node["id"])
     for directory in sorted(root.glob("sys/bus/pci/devices/*")):
         with suppress(OSError):
             if (device := _device(directory, root))["ids"][2] not in _BRIDGES:
-                found["devices"].append(device)
-    return found
+                inventory["devices"].append(device)
+    return inventory
 
 
 def read_node_usage(root: Path = Path("/")) -> list[NodeUsage]:
-    found = []
+    """Return the free and used memory, and the free huge pages, of each NUMA node."""
+    nodes = []
     for directory in root.glob("sys/devices/system/node/node[0-9]*"):
         with suppress(OSError, ValueError):
             total_kb, free_kb = _memory_kb(directory, "MemTotal"), _memory_kb(directory, "MemFree")
-            found.append(
+            nodes.append(
                 NodeUsage(
                     id=int(directory.name.removeprefix("node")),
                     free_kb=free_kb,
@@ -41,15 +43,17 @@ def read_node_usage(root: Path = Path("/")) -> list[NodeUsage]:
                     free_pages=_pages(directory, "free_hugepages"),
                 )
             )
-    return sorted(found, key=lambda node: node["id"])
+    return sorted(nodes, key=lambda node: node["id"])
 
 
 def _memory_kb(node: Path, name: str) -> int:
-    found = re.search(rf"{name}:\s*([0-9]+)", (node / "meminfo").read_text())
-    return int(found[1]) if found else 0
+    """Return a field of a NUMA node's meminfo, such as MemFree, or 0 if it is missing."""
+    match = re.search(rf"{name}:\s*([0-9]+)", (node / "meminfo").read_text())
+    return int(match[1]) if match else 0
 
 
 def _pages(node: Path, counter: str) -> list[tuple[int, int]]:
+    """Return (page size in kB, value of ``counter``) for each size of huge pages on a node."""
     return sorted(
         (int(re.sub(r"\D", "", pool.name)), int((pool / counter).read_text()))
         for pool in node.glob("hugepages/hugepages-*kB")
@@ -57,6 +61,7 @@ def _pages(node: Path, counter: str) -> list[tuple[int, int]]:
 
 
 def _node(directory: Path, cpus: Path) -> Node:
+    """Read a NUMA node's online cores, memory, huge pages and distances."""
     online = _cpu_list(directory / "cpulist") & _cpu_list(cpus / "online")
     # core_id is not unique within a node that has several sockets or dies.
     cores = {_cpu_list(cpus / f"cpu{cpu}/topology/thread_siblings_list") & online for cpu in online}
@@ -65,18 +70,20 @@ def _node(directory: Path, cpus: Path) -> Node:
         cores=sorted(sorted(core) for core in cores),
         memory_kb=_memory_kb(directory, "MemTotal"),
         pages=_pages(directory, "nr_hugepages"),
-        distances=[int(each) for each in _optional(directory / "distance").split()],
+        distances=[int(distance) for distance in _optional(directory / "distance").split()],
     )
 
 
 def _cpu_list(path: Path) -> frozenset[int]:
+    """Return the CPU numbers in a file with a list such as ``0-3,8``."""
     ranges = re.findall(r"([0-9]+)(?:-([0-9]+))?", path.read_text())
     return frozenset(cpu for low, high in ranges for cpu in range(int(low), int(high or low) + 1))
 
 
 def _device(directory: Path, root: Path) -> Device:
+    """Read a PCI device's IDs, names, NUMA node, IOMMU group and SR-IOV role."""
     vendor, device, kind = (
-        (directory / it).read_text()[2:6] for it in ("vendor", "device", "class")
+        (directory / file).read_text()[2:6] for file in ("vendor", "device", "class")
     )
     node = _optional(directory / "numa_node")
     group = directory / "iommu_group"
@@ -93,7 +100,10 @@ def _device(directory: Path, root: Path) -> Device:
 
 @lru_cache(maxsize=1024)
 def _names(root: Path, outer: str, inner: str) -> tuple[str, str]:
-    """Look up a vendor and its device, or a class and its subclass, in pci.ids."""
+    """Return the names in pci.ids of a vendor and its device, or of a class and its subclass.
+
+    An unknown ID gives "".
+    """
     database = next(filter(None, (_optional(root / path) for path in _DATABASES)), "")
     block = re.search(rf"\n{re.escape(outer)}  (.*)((?:\n[\t#].*)*)", f"\n{database}")
     if block is None:
@@ -103,6 +113,7 @@ def _names(root: Path, outer: str, inner: str) -> tuple[str, str]:
 
 
 def _optional(path: Path) -> str:
+    """Return a file's stripped text, or "" if it cannot be read."""
     try:
         return path.read_text(encoding="utf-8", errors="replace").strip()
     except OSError:

@@ -1,4 +1,7 @@
-"""swtpm. Each process inherits a lock, which shows whether it is still alive."""
+"""Runs swtpm, the TPM emulator. A process is identified by the path of its control socket.
+
+Each inherits a file lock, which shows whether it is still alive.
+"""
 
 from __future__ import annotations
 
@@ -33,6 +36,10 @@ class _Tpms:
         self._fault = ""
 
     async def start(self, socket: str, directory: str, domain: str) -> None:
+        """Start an emulator for a domain, with its state in ``directory``.
+
+        Any earlier emulator on this socket is stopped, and its volatile state deleted.
+        """
         real = apparmor.granted_socket(domain) or socket
         options = ["--tpm2", "--daemon", "--terminate", f"--tpmstate=dir={directory},mode=0600"]
         options.append(f"--ctrl=type=unixio,path={real},mode=0600")
@@ -57,12 +64,18 @@ class _Tpms:
             lock.release()
 
     async def stop(self, socket: str) -> None:
+        """Stop the emulator, if there is one, and delete its socket and lock file."""
         if await files.exists(_lock_path(socket)):
             (await _take_over(socket)).release()
             await files.in_thread(_unlink, socket)
             await files.remove(_lock_path(socket))
 
     async def fault(self, datastores: str) -> str:
+        """Return why the installed emulator does not work; "" if it works or none is installed.
+
+        This starts a trial emulator with its state below ``datastores``, unless one has worked
+        since the installation last changed.
+        """
         if not (programs.is_installed("swtpm") and programs.is_installed("virsh")):
             return ""
         parent = await files.in_thread(files.nearest_existing, datastores)
@@ -78,7 +91,11 @@ class _Tpms:
         return self._fault and f"It gets no VMs with a TPM: {self._fault}"
 
     async def _try_in(self, parent: str) -> str:
-        """Two agents may try at once, and so may hosts that share the directory."""
+        """Try an emulator in a temporary directory in ``parent``; return why it fails, or "".
+
+        The names are random, because other agents, or hosts that share the directory, may try
+        concurrently.
+        """
         name = f"trial-{secrets.token_hex(4)}"
         socket = f"{tpm_setup.SOCKETS}/{name}"
         directory = f"{parent}/.tpm-{name}"
@@ -96,7 +113,11 @@ class _Tpms:
         return f"swtpm {reason}. To look for a denial, run on the host: sudo journalctl -g swtpm"
 
     async def _failure(self, socket: str, directory: str, domain: str) -> str:
-        """The text leaves out the random paths: each new one is a write to the log."""
+        """Start and initialize a trial emulator. Return a phrase for what went wrong, or "".
+
+        The caller stops it. The phrase leaves out the random paths, because each new text is a
+        write to the Raft log.
+        """
         try:
             await self.start(socket, directory, domain)
         except Failed:
@@ -115,6 +136,7 @@ class _Tpms:
 
 @cache
 def facet() -> Tpms:
+    """Return the implementation of this module's interface, for ``System.facet``."""
     return _Tpms()
 
 
@@ -134,7 +156,10 @@ def _unlink(socket: str) -> None:
 
 
 async def _take_over(socket: str) -> Lock:
-    """Shut down the process that has the lock, and return the lock."""
+    """Shut down any emulator on this socket, and take and return its lock.
+
+    Raises ``Unavailable`` if the emulator does not end.
+    """
     for _ in range(_POLLS_MAX):
         if lock := await files.try_lock(_lock_path(socket)):
             return lock
@@ -145,6 +170,7 @@ async def _take_over(socket: str) -> Lock:
 
 
 def _command(socket: str, command: bytes, seconds: float) -> bytes:
+    """Send a command to swtpm's control socket, and return the four bytes of its status."""
     with sockets.socket(sockets.AF_UNIX) as connection:
         connection.settimeout(seconds)
         connection.connect(socket)

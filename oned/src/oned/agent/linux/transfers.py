@@ -1,4 +1,4 @@
-"""``oned.agent.facets.transfers`` on a real host."""
+"""Reads and writes large files: ``oned.agent.facets.transfers`` on a real host."""
 
 from __future__ import annotations
 
@@ -13,24 +13,29 @@ from oned.agent.linux import files, remote
 
 class _Transfers:
     async def size(self, path: str, host: str = "") -> int:
+        """Return the length of a file in bytes."""
         if await remote.is_remote(host):
             return int(await remote.run(host, "stat", "-Lc", "%s", "--", path))
         return await files.in_thread(os.path.getsize, path)
 
     async def read(self, path: str, offset: int, length: int) -> bytes:
+        """Return up to ``length`` bytes from ``offset``; none if the file is missing."""
         return await files.in_thread(_read, path, offset, length)
 
     async def concatenate(self, path: str, parts: Sequence[bytes | str]) -> None:
+        """Write a file from bytes and from the files at the given paths; not atomic."""
         await files.in_thread(_concatenate, path, parts)
 
 
 def _read(path: str, offset: int, length: int) -> bytes:
+    """Return up to ``length`` bytes from ``offset``; none if the file is missing."""
     with suppress(FileNotFoundError), open(path, "rb") as file:
         return os.pread(file.fileno(), length, offset)
     return b""
 
 
 def _concatenate(path: str, parts: Sequence[bytes | str]) -> None:
+    """Write ``parts`` to a file. A part is bytes, or the path of a file to copy."""
     with open(path, "wb", opener=lambda name, flags: os.open(name, flags, 0o600)) as target:
         for part in parts:
             if isinstance(part, bytes):
@@ -41,4 +46,5 @@ def _concatenate(path: str, parts: Sequence[bytes | str]) -> None:
 
 
 def facet() -> Transfers:
+    """Return the implementation of this module's interface, for ``System.facet``."""
     return _Transfers()

@@ -16,6 +16,7 @@ class _Tuning:
         await _change(lock, "setmem", uuid, f"{memory_mb}MiB")
 
     async def set_shares(self, uuid: str, shares: int, lock: Lock) -> None:
+        """Set the domain's CPU shares: its weight against other guests."""
         await _change(lock, "schedinfo", uuid, "--set", f"cpu_shares={shares}")
 
     async def set_bandwidth(self, uuid: str, mac: str, limits: Bandwidth, lock: Lock) -> None:
@@ -27,8 +28,10 @@ class _Tuning:
 
 
 def facet() -> Tuning:
+    """Return the implementation of this module's interface, for ``System.facet``."""
     return _Tuning()
 
 
 async def _change(lock: Lock, *arguments: str) -> None:
+    """Run virsh with ``--live`` and no timeout. It keeps ``lock`` even if the agent is killed."""
     await libvirt.change(*arguments, "--live", lock=lock, outlives_agent=True)

@@ -45,6 +45,7 @@ class Firmware(NamedTuple):
 
 class _Uefi:
     async def variables_template(self, xml: str) -> str:
+        """Return the path of the template for a domain's UEFI variables, or "" if unknown."""
         domain = ET.fromstring(xml)  # noqa: S314
         if loader := domain.findtext("os/loader", "").strip():
             return template_of(loader, has_keys=None)
@@ -56,11 +57,12 @@ class _Uefi:
 
 
 def facet() -> Uefi:
+    """Return the implementation of this module's interface, for ``System.facet``."""
     return _Uefi()
 
 
 def described(root: str = "/") -> Iterator[Firmware]:
-    """List the firmware that libvirt can select by itself, in the order of its preference."""
+    """Yield the UEFI firmware of each valid descriptor, in libvirt's order of preference."""
     paths = {
         os.path.basename(path): path  # a later directory overrides
         for directory in _DESCRIPTORS
@@ -70,20 +72,26 @@ def described(root: str = "/") -> Iterator[Firmware]:
         with suppress(*_MALFORMED), open(path) as file:
             descriptor = json.load(file)
             if "uefi" in descriptor["interface-types"]:
-                files, features = descriptor.get("mapping", {}), descriptor["features"]
-                patterns = [it for each in descriptor["targets"] for it in each.get("machines", ())]
+                files = descriptor.get("mapping", {})
+                features = descriptor["features"]
+                patterns = [
+                    pattern
+                    for target in descriptor["targets"]
+                    for pattern in target.get("machines", ())
+                ]
                 yield Firmware(
-                    [it["architecture"] for it in descriptor["targets"]],
+                    [target["architecture"] for target in descriptor["targets"]],
                     "enrolled-keys" in features,
                     files.get("executable", {}).get("filename", ""),
                     files.get("nvram-template", {}).get("filename", ""),
-                    frozenset(family for it in patterns for family in _families(it)),
+                    frozenset(family for pattern in patterns for family in _families(pattern)),
                     (files.get("device", "flash"), files.get("mode", "split")) == ("flash", "split")
                     and ("enrolled-keys" in features or "secure-boot" not in features),
                 )
 
 
 def _families(pattern: str) -> list[str]:
+    """Return the machine families that a pattern such as ``pc-q35-*`` covers."""
     return [
         family
         for family, start in _FAMILIES.items()
@@ -92,19 +100,26 @@ def _families(pattern: str) -> list[str]:
 
 
 def template_of(loader: str, has_keys: bool | None, root: str = "/") -> str:
-    """Return the variables that belong to a loader. Several descriptors may share one loader."""
-    for it in described(root):
-        if loader and it.loader == loader and has_keys in (None, it.has_keys):
-            return it.template
+    """Return the path of the template for a loader's UEFI variables, or "" if it is unknown.
+
+    Several descriptors may share one loader. ``has_keys`` selects one with or without Secure Boot
+    keys, and None accepts either.
+    """
+    for firmware in described(root):
+        if loader and firmware.loader == loader and has_keys in (None, firmware.has_keys):
+            return firmware.template
     known = _UNDESCRIBED.fullmatch(loader)
     return f"{known[1]}_VARS.fd" if known and has_keys is None else ""
 
 
 async def _chosen_loader(domain: ET.Element) -> str:
-    """Read it from the command that libvirt would run, for the domain without its devices."""
+    """Return the path of the UEFI loader that libvirt would choose for a domain, or "".
+
+    It is read from the command that libvirt would run for the domain without its devices.
+    """
     bare = ET.Element("domain", domain.attrib)
-    bare.extend(it for it in domain if it.tag in _DECISIVE)
+    bare.extend(child for child in domain if child.tag in _DECISIVE)
     xml = ET.tostring(bare, encoding="unicode")
     command = await libvirt.change("domxml-to-native", "qemu-argv", "/proc/self/fd/0", text=xml)
-    found = re.search(r'"filename":"([^"]+)","node-name":"libvirt-pflash0-storage"', command)
-    return found[1] if found else ""
+    match = re.search(r'"filename":"([^"]+)","node-name":"libvirt-pflash0-storage"', command)
+    return match[1] if match else ""
