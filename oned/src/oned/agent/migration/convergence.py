@@ -10,7 +10,10 @@ POLL_SECONDS = 1.0
 SILENCE_SECONDS = 30
 """How long a migration may send nothing, after its first byte. It grows with TIMEOUTS/LIBVIRT."""
 START_SHARE = 1 / 6
-"""Of the order's timeout, for the first byte: the target's QEMU may first touch all its memory."""
+"""The share of the order's timeout that is allowed until the first byte is sent.
+
+The target's QEMU may first touch all its memory.
+"""
 THROTTLE_MAX = 99
 """QEMU slows a guest down by this percentage at most."""
 THROTTLED_PASSES, THROTTLED_SECONDS = 3, 10
@@ -19,6 +22,7 @@ THROTTLED_PASSES, THROTTLED_SECONDS = 3, 10
 
 class Convergence:
     def __init__(self, now: float, timeout_seconds: float, factor: float = 1) -> None:
+        """Start to watch a migration at the time ``now``. ``factor`` scales ``SILENCE_SECONDS``."""
         self._silence_seconds = round(SILENCE_SECONDS * factor)
         self._start_seconds = max(self._silence_seconds, round(timeout_seconds * START_SHARE))
         self._sent = 0
@@ -26,7 +30,7 @@ class Convergence:
         self._limit: tuple[int, float] | None = None
 
     def check(self, progress: Progress | None, now: float) -> None:
-        """Take a sample, and raise ``Failed`` if the migration is hopeless."""
+        """Record the progress, and raise ``Failed`` if the migration stalls or cannot converge."""
         if progress and progress.sent != self._sent:
             self._sent = progress.sent
             self._sent_at = now
@@ -48,6 +52,7 @@ class Convergence:
 
 
 def describe(progress: Progress) -> str:
+    """Format progress for users, as in ``75%, 256 of 1024 MiB left, pass 2``."""
     percent = 100 * max(progress.total - progress.remaining, 0) // max(progress.total, 1)
     line = f"{percent}%, {progress.remaining // MB} of {progress.total // MB} MiB left"
     if progress.passes > 1:

@@ -1,6 +1,8 @@
-"""The source's record of a live migration: empty files in the VM's directory.
+"""The source host's record of a live migration: empty files in the VM's directory.
 
-They outlive a lost journal. The handover itself is a rename, which works on a full disk.
+A *marker* file says that the move has begun. The *handover*, from which the VM belongs to the
+target, renames it to the *receipt*. A rename works on a full disk, and the files outlive a lost
+journal.
 """
 
 from __future__ import annotations
@@ -25,10 +27,14 @@ class Handover:
         self.receipt = f"{self._directory}/{self._own}{device}.moved"
 
     async def has_begun(self) -> bool:
+        """Return True if the marker or the receipt exists."""
         return await self._system.exists(self.marker) or await self._system.exists(self.receipt)
 
     async def begin(self) -> None:
-        """Record the beginning, and delete the records of earlier migrations."""
+        """Create the marker, and delete any receipt and the records of earlier migrations.
+
+        If a newer leader arrives meanwhile, remove the marker again and raise ``Stale``.
+        """
         await self._attempt.check()
         for name in await self._system.names(self._directory):
             if name.startswith(_PREFIX) and not name.startswith(self._own):
@@ -43,7 +49,7 @@ class Handover:
             raise
 
     async def commit(self) -> None:
-        """Record the handover durably. virsh's wrapper may be doing the same."""
+        """Rename the marker to the receipt durably, unless virsh's wrapper script already has."""
         try:
             await self._system.rename(self.marker, self.receipt)
         except Failed:
@@ -52,4 +58,5 @@ class Handover:
         await self._system.sync(self._directory)
 
     async def is_committed(self) -> bool:
+        """Return True if the receipt exists, after making it durable."""
         return await disks.is_published(self._system, self.receipt)

@@ -1,10 +1,12 @@
 """Moves the disks of a running domain to another datastore of its host.
 
-All disks are mirrored first, which can be undone. After the handover they switch one by one, each
-with a record of its own, and the move can only be completed.
+All disks are first *mirrored* by libvirt's block copy, which can be undone. Then the *handover* is
+recorded, after which the move can only be completed. The disks switch to their copies one by one,
+each with a record of its own.
 
-Under AppArmor, only one of the mirrors that must end first can wait for the handover. The others
-are copied once before it, which shows that they fit, and again when it is their turn.
+Under AppArmor, QEMU loses access to some mirrors (``Drive.ends_first``) when another ends, so only
+one of those can stay open until the handover. The others are copied once before it, which shows
+that they fit, and again when it is their turn.
 """
 
 from __future__ import annotations
@@ -27,10 +29,12 @@ class DiskMove:
         self._attempt = attempt
         self._work = work
         self._libvirt = attempt.system.facet(MIGRATIONS)
-        self._uuid, self._directory = work["machine"]["uuid"], work["target"]["path"]
+        self._uuid = work["machine"]["uuid"]
+        self._directory = work["target"]["path"]
         self._handover = Handover(attempt, work)
 
     async def run(self) -> None:
+        """Mirror the disks and record the handover. Call ``settle`` next, to switch to them."""
         together, single = await self._order()
         for device in single:  # before the move begins, so that a new leader continues it
             if not self._attempt.noted(f"{device} fits"):
@@ -43,7 +47,7 @@ class DiskMove:
         await self._handover.commit()
 
     async def settle(self) -> bool:
-        """Complete the move or undo it, and return whether the VM has moved."""
+        """Complete the move and return True if the handover is recorded; otherwise undo it."""
         attempt = self._attempt
         has_moved = await self._handover.is_committed()
         together, single = await self._order()
@@ -59,17 +63,18 @@ class DiskMove:
         return has_moved
 
     async def _order(self) -> tuple[list[str], list[str]]:
-        """Return the disks that are mirrored together, in the order to end that, and the rest."""
+        """Return the devices to mirror together, in switching order, and those to mirror singly."""
         mirrors = self._work["mirrors"]
         drives = await self._libvirt.drives(self._uuid) if await self._is_running() else {}
-        first = [it for it in mirrors if it in drives and drives[it].ends_first]
-        first.sort(key=lambda it: -mirrors[it]["size_mb"])
-        return first[:1] + [it for it in mirrors if it not in first], first[1:]
+        first = [device for device in mirrors if device in drives and drives[device].ends_first]
+        first.sort(key=lambda device: -mirrors[device]["size_mb"])
+        return first[:1] + [device for device in mirrors if device not in first], first[1:]
 
     async def _is_running(self) -> bool:
         return await machines.is_running(self._attempt.system, self._work["machine"])
 
     async def _mirror(self, devices: list[str]) -> None:
+        """Start a mirror for each device that has none, and wait until all are in sync."""
         for device, drive in zip(devices, await self._drives(devices)):
             if not drive.mirror:
                 path = self._path(device)
@@ -79,6 +84,10 @@ class DiskMove:
         await self._attempt.interruptible(self._wait_until_in_sync(devices))
 
     async def _wait_until_in_sync(self, devices: list[str]) -> None:
+        """Report progress until the mirrors are in sync, then fsync their files.
+
+        Raises ``Failed`` if a mirror has ended.
+        """
         while True:
             drives = await self._drives(devices)
             if all(drive.is_in_sync for drive in drives):
@@ -93,6 +102,7 @@ class DiskMove:
             await self._attempt.system.sync(self._path(device))
 
     async def _switch(self, device: str) -> None:
+        """Mirror a disk, record its handover, and switch the guest to the copy, unless done."""
         if await self._has_switched(device):
             return
         record = Handover(self._attempt, self._work, device)
@@ -111,22 +121,26 @@ class DiskMove:
         return drive.path == self._path(device)
 
     async def _drop(self, device: str) -> None:
+        """Abort a disk's mirror, if it has one."""
         drive = (await self._libvirt.drives(self._uuid)).get(device)
         if drive and drive.mirror:
             await self._attempt.check()
             await self._libvirt.end_mirror(self._uuid, device, self._attempt.lock, pivot=False)
 
     async def _copy(self, device: str, temporary: str) -> None:
+        """Copy a disk from the old directory to ``temporary``, for a guest that has stopped."""
         source = f"{self._work['machine']['directory']}/{self._work['mirrors'][device]['name']}"
         system = self._attempt.system
         lock = self._attempt.lock
         await system.copy(disks.local(source), disks.local(temporary), lock)
 
     async def _drives(self, devices: list[str]) -> list[Drive]:
-        found = await self._libvirt.drives(self._uuid)
-        if missing := [device for device in devices if device not in found]:
+        """Return the current state of these disks. Raise ``Failed`` if the domain lacks one."""
+        drives = await self._libvirt.drives(self._uuid)
+        if missing := [device for device in devices if device not in drives]:
             raise Failed(f"The domain has lost its disk {missing[0]}")
-        return [found[device] for device in devices]
+        return [drives[device] for device in devices]
 
     def _path(self, device: str) -> str:
+        """Return a disk's path in the target directory."""
         return f"{self._directory}/{self._work['mirrors'][device]['name']}"

@@ -1,4 +1,7 @@
-"""Sends a running domain to another host. Once begun, that needs no leader."""
+"""Live-migrates a domain to another host. Once begun, that needs no leader.
+
+The *handover* is the durable record on this host that the VM now belongs to the target.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +26,8 @@ class DomainMove:
         self._attempt = attempt
         self._work = work
         self._libvirt = attempt.system.facet(MIGRATIONS)
-        self._uuid, self._host = work["machine"]["uuid"], work["target"]["host"]
+        self._uuid = work["machine"]["uuid"]
+        self._host = work["target"]["host"]
         self._handover = Handover(attempt, work)
         self._stays_paused = False
 
@@ -41,7 +45,11 @@ class DomainMove:
             lock.release()
 
     async def settle(self) -> bool:
-        """End what is left of the migration on this host, and return whether the VM has moved."""
+        """Clean up after the migration, and return True if the VM has moved.
+
+        After a handover, destroy any domain left here and release the volumes. Otherwise abort the
+        migration, and resume the guest if the migration paused it.
+        """
         attempt = self._attempt
         (await self._stop_earlier_transfer()).release()
         if await self._handover.is_committed():
@@ -57,6 +65,10 @@ class DomainMove:
         return False
 
     async def _transfer(self, peer: Peer, lock: Lock) -> None:
+        """Run libvirt's migration, while monitoring it and waiting to hand the guest over.
+
+        If it stalls, times out or is cancelled by a later order, abort it and raise the error.
+        """
         files = self._handover.marker, self._handover.receipt
         devices = list(self._work["mirrors"])
         port = self._work["port"]
@@ -93,7 +105,12 @@ class DomainMove:
             judge.check(progress, clock())
 
     async def _resume_target(self, peer: Peer, sending: asyncio.Future[None]) -> None:
-        """Resume the guest as soon as its process here is gone. Otherwise, ``adopt`` does."""
+        """Wait for the migration, and if the guest has moved, record the handover and resume it.
+
+        This acts as soon as the guest's process here is gone, and ignores ``Failed`` and
+        ``Unavailable``. After such an error, or if its volumes must change hosts first, the
+        target's ``adopt`` resumes the guest.
+        """
         exiting = asyncio.ensure_future(self._libvirt.wait_until_exited(self._uuid))
         try:
             await asyncio.wait([sending, exiting], return_when=asyncio.FIRST_COMPLETED)
@@ -106,7 +123,8 @@ class DomainMove:
                 has_moved = await peer.has_arrived(self._uuid)
             else:
                 sending.result()  # After an error the guest may have run here: the copy is stale.
-                system, machine = self._attempt.system, self._work["machine"]
+                system = self._attempt.system
+                machine = self._work["machine"]
                 has_moved = not await machines.is_running(system, machine)
             if has_moved:
                 await self._handover.commit()
@@ -114,7 +132,10 @@ class DomainMove:
                     await peer.resume(self._uuid)
 
     async def _stop_earlier_transfer(self) -> Lock:
-        """Take the lock that a transfer keeps even when its agent is killed."""
+        """Abort any transfer of the VM that still runs, then take and return the transfer lock.
+
+        A transfer keeps that lock even when its agent is killed.
+        """
         system = self._attempt.system
         path = journal.lock_path(system, f"{self._attempt.order['subject']}.transfer")
         while (lock := await system.try_lock(path)) is None:
@@ -122,6 +143,7 @@ class DomainMove:
         return lock
 
     async def _abort_and_pause(self) -> None:
+        """Request an abort and sleep briefly. Raise ``Unavailable`` after the order's timeout."""
         await self._attempt.check()
         await self._abort()
         if self._attempt.is_overdue:
@@ -129,6 +151,7 @@ class DomainMove:
         await self._attempt.pause(POLL_SECONDS)
 
     async def _abort(self) -> None:
+        """Ask libvirt to abort the migration, and ignore a failure."""
         await self._attempt.say("Aborting the migration")
         with suppress(Failed, Unavailable):
             await self._libvirt.abort(self._uuid)

@@ -1,4 +1,7 @@
-"""Receives a VM, and then adopts or discards it."""
+"""The target host's steps of a migration: receive a VM, then adopt (activate) or discard it.
+
+``work`` holds the arguments of the leader's order, and ``attempt`` is this agent's run of it.
+"""
 
 from __future__ import annotations
 
@@ -16,10 +19,14 @@ from oned.agent.protocol.migration import Adopt, Arrival, Receive
 from oned.agent.storage import directories, disks, vm_files
 
 INCOMING = ".incoming-"
-"""Followed by the ID of the migration that created the directory, until the VM is adopted."""
+"""The prefix of a marker file in a VM's directory, until the VM is adopted.
+
+The ID of the migration that created the directory follows.
+"""
 
 
 async def receive(attempt: Attempt, work: Receive) -> Result:
+    """Prepare this host's network, volumes and files for a VM, and its TPM if it arrives live."""
     machine = work["machine"]
     source = work["source"]
     await network.before(attempt, machine.get("nics", ()))
@@ -36,6 +43,11 @@ async def receive(attempt: Attempt, work: Receive) -> Result:
 
 
 async def _receive_files(attempt: Attempt, work: Receive, source: Location) -> None:
+    """Create the VM's directory, copy files from ``source``, and create the disks to mirror into.
+
+    Unless the order ``is_patient``, an unreachable source raises ``Failed`` instead of being
+    retried.
+    """
     machine = work["machine"]
     try:
         await _claim(attempt, work, source)
@@ -54,6 +66,11 @@ async def _receive_files(attempt: Attempt, work: Receive, source: Location) -> N
 
 
 async def adopt(attempt: Attempt, work: Adopt) -> Result:
+    """Activate an arrived VM's storage, and remove the marker of the incoming migration.
+
+    If it has a domain, configure its NICs, and resume it if the migration left it paused. If it has
+    saved memory instead, update the paths and the console port in that file.
+    """
     system = attempt.system
     machine = work["machine"]
     former = work["former_directory"]
@@ -80,17 +97,23 @@ async def adopt(attempt: Attempt, work: Adopt) -> Result:
 
 
 async def probe(attempt: Attempt, work: Arrival) -> Result:
+    """Report as ``moved`` whether the VM's domain is running, and not paused, on this host."""
     state = await _state(attempt, work["machine"])
     return {"outcome": "done", "details": {"moved": state.startswith("running")}}
 
 
 async def discard(attempt: Attempt, work: Arrival) -> Result:
+    """Delete the VM's directory after a failed migration, unless its files predate that."""
     if await _is_ours(attempt, work):
         await storage.of(attempt, work["machine"]).delete_all()
     return {"outcome": "done"}
 
 
 async def _claim(attempt: Attempt, work: Receive, source: Location) -> None:
+    """Create the VM's directory, and mark it as belonging to this migration.
+
+    Raises ``Failed`` if the source's directory is missing, or this host has other files of the VM.
+    """
     system = attempt.system
     directory = work["machine"]["directory"]
     if not await system.exists(f"{source['path']}/{directories.OWNER}", source["host"]):
@@ -106,7 +129,10 @@ async def _claim(attempt: Attempt, work: Receive, source: Location) -> None:
 
 
 async def _is_ours(attempt: Attempt, work: Receive | Arrival) -> bool:
-    """False if the directory has files of the VM from elsewhere. They may be the only copy."""
+    """Return False if the directory has files of this VM that this migration did not create.
+
+    Those may be the only copy. Otherwise return True.
+    """
     directory = work["machine"]["directory"]
     if not await directories.is_owned(attempt, directory):
         return True
@@ -116,7 +142,10 @@ async def _is_ours(attempt: Attempt, work: Receive | Arrival) -> bool:
 
 
 async def _copy(attempt: Attempt, source: Location, path: str) -> None:
+    """Copy a file atomically to ``path``, unless that exists."""
+
     async def write(temporary: str) -> None:
+        """Copy the source to the temporary file."""
         await attempt.say(f"Copying {disks.display(source)} to {path}")
         await attempt.system.copy(source, disks.local(temporary), attempt.lock)
 
@@ -126,6 +155,10 @@ async def _copy(attempt: Attempt, source: Location, path: str) -> None:
 
 
 async def _create_blank(attempt: Attempt, machine: Machine, source: Location, disk: Disk) -> None:
+    """Create the file that a live migration copies a disk into, unless it exists.
+
+    It is empty, with the source's size. A thin clone or a link is created from its image instead.
+    """
     store = storage.of(attempt, machine)
     create = attempt.system.facet(MIGRATIONS).create_blank
     if disk.get("kind", "copy") != "copy":
@@ -137,7 +170,7 @@ async def _create_blank(attempt: Attempt, machine: Machine, source: Location, di
 
 
 async def _state(attempt: Attempt, machine: Machine) -> str:
-    """Empty if the VM has no domain here."""
+    """Return libvirt's state of the VM's domain, or "" if it has none on this host."""
     try:
         return await attempt.system.facet(MIGRATIONS).state(machine["uuid"])
     except Failed:
@@ -147,4 +180,5 @@ async def _state(attempt: Attempt, machine: Machine) -> str:
 
 
 def _inside(directory: Location, name: str) -> Location:
+    """Return the location of the file ``name`` in a directory."""
     return {"host": directory["host"], "path": f"{directory['path']}/{name}"}

@@ -1,4 +1,18 @@
-"""Network backends and the firewall. Each action that adds or removes a NIC runs these steps."""
+"""Connects the NICs of guests to the host's network, and enforces their security groups.
+
+A *tap* is the host's device for a NIC, which libvirt creates. A *link* holds a virtual network's
+settings for its bridge. An *uplink* connects a bridge to other hosts.
+
+Begin reading here: an action calls ``before`` and ``after`` around adding a NIC, and ``clean``
+after removing it.
+
+backend    these steps for each kind of network
+segment    a bridge that several VMs share, and its stored settings
+bridge     Linux bridges and Open vSwitch
+uplinks    physical, VLAN and VXLAN devices
+firewall   stores and loads the rules of security groups
+diagnosis  gathers facts for a check of the host
+"""
 
 from __future__ import annotations
 
@@ -23,22 +37,25 @@ BACKENDS = {
     **dict.fromkeys(("bridge", "fw", "802.1Q", "vxlan"), Bridged(LinuxBridge)),
     **dict.fromkeys(("ovswitch", "ovswitch_vxlan"), Switched()),
 }
-"""By VN_MAD."""
+"""The network backends, by a network's VN_MAD."""
 
 
 async def before(attempt: Attempt, nics: Sequence[Nic]) -> None:
+    """Load the firewall rules and prepare the bridges of NICs, before their taps are created."""
     await firewall.require(attempt.system, nics)
     for nic in nics:
         await _backend(nic).before(attempt, nic)
 
 
 async def after(attempt: Attempt, nics: Sequence[Nic]) -> None:
+    """Ensure that the NICs' firewall rules are loaded, and set their taps' VLANs and MTU."""
     await firewall.require(attempt.system, nics)
     for nic in nics:
         await _backend(nic).after(attempt, nic)
 
 
 async def clean(attempt: Attempt, nics: Iterable[Nic]) -> None:
+    """Remove the ports and bridges that only these NICs needed, once their taps are gone."""
     for nic in nics:
         await _backend(nic).clean(attempt, nic)
 
@@ -46,7 +63,7 @@ async def clean(attempt: Attempt, nics: Iterable[Nic]) -> None:
 async def update(
     attempt: Attempt, nics: Iterable[Nic], former: Mapping[str, Uplink | None]
 ) -> None:
-    """Give existing taps their network's new settings."""
+    """Apply new network settings to existing taps. ``former`` has the old uplinks, by tap."""
     for nic in nics:
         await _backend(nic).before(attempt, nic, former.get(nic["tap"]))
         await after(attempt, [nic])
@@ -62,7 +79,11 @@ async def limit(attempt: Attempt, machine: Machine, nics: Iterable[Nic]) -> None
 
 
 async def restore_limits(attempt: Attempt, machine: Machine) -> None:
-    """For a guest that was loaded from a file. It must not stay paused for the sake of a limit."""
+    """Apply the current bandwidth limits to a guest that was restored from a file.
+
+    ``Failed`` is only reported as progress, because the guest must not stay paused for the sake of
+    a limit.
+    """
     try:
         await limit(attempt, machine, machine.get("nics", ()))
     except Failed as error:
@@ -70,7 +91,10 @@ async def restore_limits(attempt: Attempt, machine: Machine) -> None:
 
 
 async def diagnose(system: System, needs: Iterable[NetworkNeed]) -> list[str]:
-    """Check the host for networks. Those with the same fault share one finding."""
+    """Return a message for each problem that this host has with these networks.
+
+    Networks with the same problem share one message.
+    """
     survey = Survey(system)
     affected: dict[str, dict[int, None]] = {}
     for need in needs:
@@ -85,6 +109,7 @@ async def diagnose(system: System, needs: Iterable[NetworkNeed]) -> list[str]:
 
 
 def _backend(nic: Nic) -> Backend:
+    """Return a NIC's backend. Raise ``AgentError`` if this release lacks it."""
     if (name := nic["backend"]) not in BACKENDS:
         raise AgentError(f"This release has no network backend {name}. Finish the zone's upgrade")
     return BACKENDS[name]

@@ -1,4 +1,8 @@
-"""The steps of a network backend."""
+"""The network backends: the steps around the creation and removal of a NIC's tap device.
+
+``Backend`` changes nothing, ``Bridged`` manages a bridge, and ``Switched`` adds the steps for Open
+vSwitch. An *uplink* connects a bridge to other hosts. A *filtered* NIC has firewall rules.
+"""
 
 from __future__ import annotations
 
@@ -36,10 +40,10 @@ class Backend:
 
     async def diagnose(self, survey: Survey, need: NetworkNeed) -> list[str]:
         """Return why this host cannot connect a network's NICs. Change nothing."""
-        found = await survey.interfaces(need)
-        is_linux = found.bridge is not None and found.bridge.kind == "bridge"
+        interfaces = await survey.interfaces(need)
+        is_linux = interfaces.bridge is not None and interfaces.bridge.kind == "bridge"
         return [
-            *networks.existing_bridge(need, found),
+            *networks.existing_bridge(need, interfaces),
             *await survey.blocked(need, is_switch=not is_linux),
         ]
 
@@ -51,6 +55,7 @@ class Bridged(Backend):
         self._kind = kind
 
     async def before(self, attempt: Attempt, nic: Nic, former: Uplink | None = None) -> None:
+        """Create the NIC's bridge and attach its uplink, replacing the ``former`` one if needed."""
         if "link" not in nic and not nic["phydev"]:
             await self._kind(attempt, nic["bridge"], attempt.lock).create(())
             return
@@ -58,11 +63,16 @@ class Bridged(Backend):
             await segment.connect(nic.get("link") or uplinks.plain(nic), nic["tap"], former)
 
     async def after(self, attempt: Attempt, nic: Nic) -> None:
+        """Set the VLAN tags and MTU of the NIC's tap, if the order has its network's settings."""
         if "link" in nic:
             async with self._segment(attempt, nic) as segment:
                 await segment.configure(nic)
 
     async def clean(self, attempt: Attempt, nic: Nic) -> None:
+        """Delete the bridge of a VLAN or VXLAN if this NIC was its last user.
+
+        ``Failed`` is only reported as progress.
+        """
         if "link" in nic:
             try:
                 async with self._segment(attempt, nic) as segment:
@@ -71,22 +81,26 @@ class Bridged(Backend):
                 await attempt.say(f"{nic['bridge']} was not cleaned up: {error}")
 
     async def diagnose(self, survey: Survey, need: NetworkNeed) -> list[str]:
+        """Return the problems with a network's bridge, uplink, programs and the host's firewall."""
         is_switch = self._kind.IS_SWITCH
         if is_switch and (findings := await survey.tools(["ovs-vsctl"])):
             return findings
-        found = await survey.interfaces(need, is_switch=is_switch)
-        tools = ["ip"] if networks.changes_links(need, found, is_switch=is_switch) else []
+        interfaces = await survey.interfaces(need, is_switch=is_switch)
+        tools = ["ip"] if networks.changes_links(need, interfaces, is_switch=is_switch) else []
         if need["is_filtered"]:
             tools.append(self._kind.FILTER)
         return [
-            *networks.managed_bridge(need, found, is_switch=is_switch),
+            *networks.managed_bridge(need, interfaces, is_switch=is_switch),
             *await survey.tools(tools),
             *await survey.blocked(need, is_switch=is_switch),
         ]
 
     @asynccontextmanager
     async def _segment(self, attempt: Attempt, nic: Nic) -> AsyncIterator[Segment]:
-        """One lock covers all bridges, because an uplink may move between two."""
+        """Lock the host's bridges, and yield the NIC's bridge with its stored settings.
+
+        One lock covers all bridges, because an uplink may move between two.
+        """
         await attempt.system.make_directory(directory(attempt))
         async with files.locked(attempt.system, f"{directory(attempt)}.lock") as lock:
             await attempt.check()
@@ -94,12 +108,16 @@ class Bridged(Backend):
 
 
 class Switched(Bridged):
-    """Flows name a port by its number, so a filtered NIC gets its port before it has a tap."""
+    """The backend for Open vSwitch.
+
+    Flows name a port by its number, so a filtered NIC gets its port before it has a tap.
+    """
 
     def __init__(self) -> None:
         super().__init__(OpenVSwitch)
 
     async def before(self, attempt: Attempt, nic: Nic, former: Uplink | None = None) -> None:
+        """Prepare the bridge. For a filtered NIC without a tap, also add its port and rules."""
         await super().before(attempt, nic, former)
         if await self._has_only_a_port(attempt, nic):
             host = attempt.system.facet(BRIDGES)
@@ -109,7 +127,10 @@ class Switched(Bridged):
                 await segment.tag(nic)
 
     async def clean(self, attempt: Attempt, nic: Nic) -> None:
-        """The filter removes the patch ports of a tap whose port is gone."""
+        """Remove the port of a filtered NIC whose tap is gone, then clean up the bridge.
+
+        The filter later removes the patch ports of such a tap.
+        """
         if await self._has_only_a_port(attempt, nic):
             await attempt.check()
             with suppress(Failed):  # The filter also removes the port, with its rules.
@@ -117,6 +138,9 @@ class Switched(Bridged):
         await super().clean(attempt, nic)
 
     async def _has_only_a_port(self, attempt: Attempt, nic: Nic) -> bool:
-        """After a restore of the zone, a tap of this name may be another tenant's."""
+        """Return True if the NIC is filtered, and no device has its tap's name.
+
+        After a restore of the zone, an existing tap of this name may be another tenant's.
+        """
         host = attempt.system.facet(BRIDGES)
         return nic.get("is_filtered", False) and not await host.inspect(nic["tap"])

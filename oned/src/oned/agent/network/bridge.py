@@ -1,4 +1,4 @@
-"""The two kinds of bridges. libvirt adds and removes their taps."""
+"""Manages a Linux bridge or an Open vSwitch bridge. libvirt adds and removes the taps of guests."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from oned.agent.system import Lock
 
 
 class LinuxBridge:
-    """Each method inspects first. Programs inherit ``lock``."""
+    """A Linux bridge. Each method can be repeated. Programs inherit ``lock``."""
 
     IS_SWITCH = False
     FILTER = "nft"
@@ -25,14 +25,18 @@ class LinuxBridge:
         self.host = attempt.system.facet(BRIDGES)
 
     async def create(self, _options: Sequence[str], /) -> None:
+        """Create the bridge if it is missing, and bring it up.
+
+        Raises ``Failed`` if another kind of interface has its name.
+        """
         if not await self.host.inspect(self.name):
             try:
                 await self.host.create_bridge(self.name, self.lock)
             except Failed:
                 if not await self.host.inspect(self.name):  # or another boot was faster
                     raise
-        found = await self.host.inspect(self.name)
-        if not found or found.kind != "bridge":
+        interface = await self.host.inspect(self.name)
+        if not interface or interface.kind != "bridge":
             raise Failed(
                 f"{self.name} is not a Linux bridge. Set another BRIDGE with: onevnet update"
             )
@@ -52,12 +56,14 @@ class LinuxBridge:
         await self.host.set_master(port, "", self.lock)
 
     async def bring_up(self, name: str) -> None:
-        if (found := await self.host.inspect(name)) and not found.is_up:
+        """Bring the interface ``name`` up, if it exists and is down."""
+        if (interface := await self.host.inspect(name)) and not interface.is_up:
             await self.host.set_up(name, self.lock)
 
     async def set_mtu(self, name: str, mtu: int, *, may_lower: bool) -> None:
-        found = await self.host.inspect(name)
-        if found and (mtu > found.mtu or (may_lower and mtu < found.mtu)):
+        """Raise an interface's MTU, or with ``may_lower`` also lower it. Skip a missing one."""
+        interface = await self.host.inspect(name)
+        if interface and (mtu > interface.mtu or (may_lower and mtu < interface.mtu)):
             try:
                 await self.host.set_mtu(name, mtu, self.lock)
             except Failed:
@@ -72,7 +78,11 @@ class OpenVSwitch(LinuxBridge):
     FILTER = "ovs-ofctl"
 
     async def create(self, options: Sequence[str], /) -> None:
-        if (found := await self.host.inspect(self.name)) and found.kind == "bridge":
+        """Create the bridge if it is missing, and set its options.
+
+        Raises ``Failed`` if a Linux bridge has its name, or its interface does not appear.
+        """
+        if (interface := await self.host.inspect(self.name)) and interface.kind == "bridge":
             raise Failed(f"{self.name} is a Linux bridge. Set another BRIDGE with: onevnet update")
         await self.host.create_switch(self.name, options, self.lock)
         if not await self.host.inspect(self.name):
@@ -84,12 +94,18 @@ class OpenVSwitch(LinuxBridge):
         await self.host.delete_switch(self.name, self.lock)
 
     async def ports(self) -> list[str]:
-        if not (found := await self.host.inspect(self.name)) or found.kind == "bridge":
+        """Return the bridge's ports, except those of missing taps and of the firewall."""
+        if not (interface := await self.host.inspect(self.name)) or interface.kind == "bridge":
             return []
-        return [it for it in await self.host.switch_ports(self.name) if await self._exists(it)]
+        return [
+            port for port in await self.host.switch_ports(self.name) if await self._exists(port)
+        ]
 
     async def _exists(self, port: str) -> bool:
-        """Bonds and patch ports never have an interface. Those of a filter count with its tap."""
+        """Return False for the port of a missing tap or a firewall's patch port, else True.
+
+        Only taps are looked up, because bonds and patch ports never have an interface.
+        """
         if port in (switch_port(tap := port.rpartition("+")[0]), filter_port(tap)):
             return False
         return not port.startswith("one-") or bool(await self.host.inspect(port))

@@ -39,23 +39,29 @@ class Survey:
         return [finding for it in programs for finding in self._tools[it]]
 
     async def blocked(self, need: NetworkNeed, *, is_switch: bool = False) -> list[str]:
-        """Return what the host's own firewall keeps from working, if the agent may read it."""
+        """Return messages if the host's firewall drops a network's bridged or VXLAN packets.
+
+        There are none if the agent may not read the firewall.
+        """
         if self._firewall is None:
             self._firewall = Firewall({}, frozenset())
             with suppress(Failed, Unavailable):  # ``tools`` says so, where a network needs nft.
                 self._firewall = await self._health.firewall()
-        found = [] if is_switch else firewalls.bridge(self._firewall, need["bridge"])
+        findings = [] if is_switch else firewalls.bridge(self._firewall, need["bridge"])
         if (uplink := need["uplink"]) and uplink["kind"] == "vxlan":
-            found += firewalls.vxlan(self._firewall, uplink)
-        return found
+            findings += firewalls.vxlan(self._firewall, uplink)
+        return findings
 
     async def interfaces(self, need: NetworkNeed, *, is_switch: bool = False) -> Interfaces:
+        """Return the state of a network's bridge, its ports, and its physical and VLAN devices."""
         inspect = self._host.inspect
         uplink = need["uplink"]
         bridge = await inspect(need["bridge"])
         names = await self._ports(need["bridge"], is_switch=is_switch) if bridge else []
         ports = {
-            it: found for it in names if not it.startswith(_TAPS) and (found := await inspect(it))
+            name: port
+            for name in names
+            if not name.startswith(_TAPS) and (port := await inspect(name))
         }
         if uplink is None:
             return Interfaces(bridge, None, None, ports, frozenset())
@@ -65,10 +71,11 @@ class Survey:
             ports.setdefault(uplink["name"], bridge)
         asked = [uplink["phydev"]] if phydev and uplink["is_routed"] else []
         asked += [uplink["name"]] if device and uplink["name"] not in ports else []
-        addressed = frozenset([it for it in asked if await self._has_address(it)])
+        addressed = frozenset([name for name in asked if await self._has_address(name)])
         return Interfaces(bridge, phydev, device, ports, addressed)
 
     async def _ports(self, bridge: str, *, is_switch: bool) -> list[str]:
+        """Return the names of a bridge's ports. Those of Open vSwitch are cached."""
         if not is_switch:
             return await self._host.ports(bridge)
         if bridge not in self._switches:
@@ -78,6 +85,7 @@ class Survey:
         return self._switches[bridge]
 
     async def _has_address(self, name: str) -> bool:
+        """Return True if the host has a global IP address on an interface. This is cached."""
         if name not in self._addressed:
             self._addressed[name] = bool(await self._host.addresses(name))
         return self._addressed[name]

@@ -1,7 +1,8 @@
-"""Keeps the host's latest rule set, and lets no guest run without its rules.
+"""Stores and loads the host's security group rules, and lets no guest run without its rules.
 
-One filter covers all Linux bridges, and each bridge of Open vSwitch has its own. A filter that
-cannot be loaded stops only the guests that need it.
+The *record* is the file firewall.json, with the leader's latest rule set. One *filter* covers all
+Linux bridges, and each bridge of Open vSwitch has its own. A filter that cannot be loaded stops
+only the guests that need it.
 """
 
 from __future__ import annotations
@@ -35,7 +36,7 @@ _LINUX = ""
 
 class _Filters(TypedDict, total=False):
     filters: list[str]
-    """Those that may hold rules. A host needs the programs of no others."""
+    """The filters that may hold rules. The programs of other filters need not be installed."""
 
 
 class _Record(_Filters):
@@ -46,7 +47,11 @@ class _Record(_Filters):
 
 
 async def enforce(system: System, leader: LeaderToken, query: Enforce) -> Result:
-    """Store a rule set and load it. A filter that fails to load keeps its former rules."""
+    """Store a rule set and load it, or return ``cancelled`` if this leader has sent a newer one.
+
+    A filter that fails to load keeps its former rules, and ``Failed`` is raised if a port needs
+    that filter.
+    """
     async with files.locked(system, _path(system, "lock")) as lock:
         await leader.check()
         old = await _read(system)
@@ -72,10 +77,12 @@ async def enforce(system: System, leader: LeaderToken, query: Enforce) -> Result
 
 
 async def require(system: System, nics: Sequence[Nic]) -> None:
-    """Ensure that the kernel has the rules of these NICs, which the leader sends before an order.
+    """Ensure that the rules of these NICs, which the leader sends before an order, are loaded.
+
+    Old rules for the tap of a NIC that is not filtered are removed.
 
     Raises:
-        Failed: they cannot be loaded.
+        Failed: the rules cannot be loaded.
         AgentError: the host has lost them. The leader then sends them and the order again.
     """
     filtered = {nic["tap"] for nic in nics if nic.get("is_filtered")}
@@ -111,10 +118,12 @@ class Restorer:
     """
 
     def __init__(self, system: System) -> None:
-        self._system, self._starts = system, set[str]()
+        self._system = system
+        self._starts = set[str]()
         self._task: asyncio.Task[None] | None = None
 
     def poll(self) -> None:
+        """Start to reload the rules in the background if an Open vSwitch bridge has (re)started."""
         if self._task is None or self._task.done():
             seen = self._starts
             self._starts = self._system.facet(SWITCH_FILTERS).starts()
@@ -122,6 +131,7 @@ class Restorer:
                 self._task = asyncio.create_task(self._restore())
 
     async def _restore(self) -> None:
+        """Load the stored rules into all Open vSwitch bridges, retrying a few times."""
         for seconds in _RESTORE_PAUSES:
             await asyncio.sleep(seconds)
             with suppress(AgentError, OSError):
@@ -135,6 +145,7 @@ class Restorer:
 async def _load_all(
     system: System, record: _Record, names: Collection[str], lock: Lock
 ) -> dict[str, Failed]:
+    """Load the named filters, and return the errors of those that failed, by name."""
     failures = {}
     for name in sorted(names):
         try:
@@ -147,60 +158,79 @@ async def _load_all(
 async def _load(
     system: System, record: _Record, name: str, lock: Lock, max_age_seconds: float = 0
 ) -> None:
-    whole = record["ruleset"]
-    ports = {tap: port for tap, port in whole["ports"].items() if _filter_name(port) == name}
-    groups = {oid: whole["groups"][oid] for port in ports.values() for oid in port["groups"]}
+    """Load the filter ``name`` with its part of the record's rule set.
+
+    Unchanged rules that were verified within ``max_age_seconds`` are not checked again.
+    """
+    ruleset = record["ruleset"]
+    ports = {tap: port for tap, port in ruleset["ports"].items() if _filter_name(port) == name}
+    groups = {oid: ruleset["groups"][oid] for port in ports.values() for oid in port["groups"]}
     named = {rule["network"] for rules in groups.values() for rule in rules} - {""}
-    own = Ruleset(ports=ports, groups=groups, networks={it: whole["networks"][it] for it in named})
-    await _filter(system, name).load(own, record["zones"], lock, max_age_seconds)
+    subset = Ruleset(
+        ports=ports, groups=groups, networks={oid: ruleset["networks"][oid] for oid in named}
+    )
+    await _filter(system, name).load(subset, record["zones"], lock, max_age_seconds)
 
 
 def _filter_name(port: Port) -> str:
+    """Return the name of a port's filter: its Open vSwitch bridge, or else ``_LINUX``."""
     return port["bridge"] if port.get("is_on_switch") else _LINUX
 
 
 def _filter(system: System, name: str) -> PacketFilter:
+    """Return the filter of the Open vSwitch bridge ``name``, or nftables for ``_LINUX``."""
     return system.facet(PACKET_FILTER) if name == _LINUX else system.facet(SWITCH_FILTERS).of(name)
 
 
 def _with_strays(system: System, new: Ruleset, old: Ruleset) -> Ruleset:
-    """Keep the rules of guests that the zone no longer has here, as after fencing or a restore."""
+    """Return ``new``, plus the ``old`` rules of taps that it omits but that still exist.
+
+    They belong to guests that the zone no longer places here, as after fencing or a restore.
+    """
     ports = dict(new["ports"])
     groups = dict(new["groups"])
     networks = dict(new["networks"])
     for tap, port in old["ports"].items():
         if tap not in ports and _filter(system, _filter_name(port)).has_tap(tap):
             ports[tap] = port
-            groups |= {it: old["groups"][it] for it in port["groups"] if it not in groups}
+            groups |= {oid: old["groups"][oid] for oid in port["groups"] if oid not in groups}
     named = {rule["network"] for rules in groups.values() for rule in rules}
-    networks |= {it: old["networks"][it] for it in sorted(named - {"", *networks})}
+    networks |= {oid: old["networks"][oid] for oid in sorted(named - {"", *networks})}
     return Ruleset(ports=ports, groups=groups, networks=networks)
 
 
 def _zones_in_use(system: System, query: Enforce) -> dict[str, int]:
-    """OpenNebula's guests have their connections in zone 0. In another, replies would be lost."""
+    """Return conntrack zone 0 for each bridge with a running guest, if ``is_imported``.
+
+    OpenNebula's guests have their connections in zone 0. In another, replies would be lost.
+    """
     ports = query["ruleset"]["ports"] if query.get("is_imported") else {}
     return {
-        it["bridge"]: 0 for tap, it in ports.items() if system.facet(PACKET_FILTER).has_tap(tap)
+        port["bridge"]: 0 for tap, port in ports.items() if system.facet(PACKET_FILTER).has_tap(tap)
     }
 
 
 def _zones(ruleset: Ruleset, old: dict[str, int]) -> dict[str, int]:
-    """Tenants may use the same addresses. A bridge keeps its zone, and so its connections."""
+    """Return a conntrack zone for each Linux bridge in a rule set: its old one, or a free one.
+
+    Tenants may use the same addresses. A bridge keeps its zone so that its connections survive.
+    """
     unused = count(_FIRST_ZONE)
     taken = set(old.values())
-    bridges = {it["bridge"] for it in ruleset["ports"].values() if _filter_name(it) == _LINUX}
+    bridges = {port["bridge"] for port in ruleset["ports"].values() if _filter_name(port) == _LINUX}
     return {
-        bridge: old[bridge] if bridge in old else next(it for it in unused if it not in taken)
+        bridge: old[bridge] if bridge in old else next(zone for zone in unused if zone not in taken)
         for bridge in sorted(bridges)
     }
 
 
 def _path(system: System, suffix: str) -> str:
+    """Return the path of the record (suffix ``json``) or of its lock (``lock``)."""
     return f"{journal.directory(system)}/firewall.{suffix}"
 
 
 async def _read(system: System) -> _Record | None:
+    """Return the stored record, or None if it is missing or damaged."""
     try:
         record: _Record = json.loads(await system.read(_path(system, "json")) or b"")
     except ValueError:
@@ -209,4 +239,5 @@ async def _read(system: System) -> _Record | None:
 
 
 async def _write(system: System, record: _Record) -> None:
+    """Replace the stored record atomically. The caller holds its lock."""
     await files.replace(system, _path(system, "json"), json.dumps(record).encode())

@@ -1,8 +1,11 @@
-"""A bridge that several VMs share, and the host's record of it.
+"""A *segment*: a bridge that several VMs share, with its *record*, a JSON file on the host.
 
-The record has the latest link of each network on the bridge, so that an order with older settings
-does not undo an update. It also has the taps that libvirt is about to create: a clean-up could not
-see those, and would delete the bridge under a boot or an incoming migration.
+A *link* is a version of a network's settings, including its *uplink*: the physical, VLAN or VXLAN
+device that leads to other hosts. The record has the latest link of each network on the bridge, so
+that an order with older settings does not undo an update.
+
+It also has the *expected* taps, which libvirt is about to create. A clean-up could not see those,
+and would delete the bridge under a boot or an incoming migration.
 """
 
 from __future__ import annotations
@@ -27,19 +30,22 @@ class _Record(TypedDict):
 
 
 def directory(attempt: Attempt) -> str:
+    """Return the directory of the bridges' records."""
     return f"{attempt.system.home}/journal/bridges"
 
 
 class Segment:
-    """The caller holds the lock of all bridges."""
+    """A bridge and its record. The caller holds the lock of all bridges."""
 
     def __init__(self, bridge: LinuxBridge, path: str, stored: bytes | None) -> None:
+        """Parse ``stored``, the content of the record at ``path``, or None if it is missing."""
         self._bridge = bridge
         self._path = path
         self._stored = stored
         self._history = bridge.attempt.entry["history"]
         record: _Record = json.loads(stored or '{"history": "", "links": {}, "expected": []}')
-        self._links, self._expected = record["links"], set(record["expected"])
+        self._links = record["links"]
+        self._expected = set(record["expected"])
         if record["history"] != self._history:  # a restored zone counts its versions again
             for link in self._links.values():
                 link["version"] = -1
@@ -50,7 +56,12 @@ class Segment:
         return cls(bridge, path, await bridge.attempt.system.read(path))
 
     async def connect(self, link: Link, tap: str, former: Uplink | None) -> None:
-        """Create the bridge and its uplink. A failed check leaves the old uplink in place."""
+        """Create the bridge and its uplink for a future tap, and update the record.
+
+        A newer link in the record wins over ``link``. ``former`` is the uplink to replace if the
+        record lacks the network. If the new uplink is unusable, ``Failed`` is raised and the old
+        one stays.
+        """
         bridge = self._bridge
         network = link["network"]
         if former and network not in self._links:  # no order named it, or the record is lost
@@ -75,7 +86,9 @@ class Segment:
         await self._set_mtu(link, bridge.name)
 
     async def configure(self, nic: Nic) -> None:
-        """Set the tags and the MTU of a tap that exists."""
+        """Set the VLAN tags and MTU of an existing tap, and record that it is no longer
+        expected.
+        """
         link = nic["link"]
         await self.tag(nic)
         await self._set_mtu(self._links.setdefault(link["network"], link), nic["tap"])
@@ -83,20 +96,25 @@ class Segment:
         await self._save()
 
     async def tag(self, nic: Nic) -> None:
+        """Set the VLANs of a NIC's Open vSwitch port, if the NIC has ``tags``."""
         if "tags" in nic:
             port = switch_port(nic["tap"]) if nic.get("is_filtered") else nic["tap"]
             await self._bridge.host.tag_port(port, nic["tags"], self._bridge.lock)
 
     async def leave(self, tap: str) -> None:
-        """Delete the bridge of a VLAN or VXLAN with its last guest."""
+        """Stop expecting a tap, and delete the bridge if it is unused and no link keeps it."""
         self._expected.discard(tap)
         if (
-            any(it["keeps_bridge"] for it in self._links.values())
+            any(link["keeps_bridge"] for link in self._links.values())
             or not await self.delete_if_idle()
         ):
             await self._save()
 
     async def delete_if_idle(self) -> bool:
+        """Delete an unused bridge with its VLAN or VXLAN devices and record; return True if so.
+
+        A bridge without recorded links is kept.
+        """
         if not self._links or not await self._is_idle():
             return False
         await self._drop(list(self._links))
@@ -105,6 +123,10 @@ class Segment:
         return True
 
     async def _is_idle(self, but_for: str = "") -> bool:
+        """Return True if the bridge has no port but uplinks, no address, and no expected tap.
+
+        The tap ``but_for`` may be expected.
+        """
         bridge = self._bridge
         own = {uplink["name"] for uplink in self._uplinks()}
         if self._expected - {but_for} or set(await bridge.ports()) - own:
@@ -113,15 +135,22 @@ class Segment:
         return not (exists and await bridge.host.addresses(bridge.name))
 
     async def _reclaim(self, uplink: Uplink) -> None:
-        """Take a reused ID from a bridge that was left behind, as by a guest that shut down."""
+        """Delete the other bridge that has this VLAN or VXLAN device, if that bridge is unused.
+
+        A guest that shuts down by itself can leave a bridge behind, whose VLAN ID is then reused.
+        """
         bridge = self._bridge
-        found = await bridge.host.inspect(uplink["name"])
-        if uplink["kind"] and found and found.master not in ("", bridge.name):
-            other = await Segment.load(LinuxBridge(bridge.attempt, found.master, bridge.lock))
+        interface = await bridge.host.inspect(uplink["name"])
+        if uplink["kind"] and interface and interface.master not in ("", bridge.name):
+            other = await Segment.load(LinuxBridge(bridge.attempt, interface.master, bridge.lock))
             await other.delete_if_idle()
 
     async def _replace(self, link: Link, tap: str) -> None:
-        """Detach the uplinks that the link supersedes. Two VLANs are never joined."""
+        """Drop the links whose uplinks ``link`` supersedes or conflicts with, and detach those.
+
+        Raises ``Failed`` on a conflict while the bridge is in use, so that two VLANs are never
+        joined.
+        """
         outdated = []
         for network, other in self._links.items():
             if network == link["network"] and other["version"] < link["version"]:
@@ -138,7 +167,11 @@ class Segment:
         await self._drop(outdated)
 
     async def _release_phydev(self, old: Link, new: Link) -> None:
-        """Two physical ports would be a loop, but the host must keep its own connection."""
+        """Remove the old physical uplink from the bridge if there is a new one, to avoid a loop.
+
+        If the bridge has an address of the host, the old uplink must stay. Then raise ``Failed`` if
+        there is a new one, and otherwise clear ``old["uplink"]`` so that it is not detached.
+        """
         bridge = self._bridge
         uplink = old["uplink"]
         if not uplink or uplink["name"] not in await bridge.ports():
@@ -154,27 +187,33 @@ class Segment:
             await bridge.remove(uplink["name"])
 
     async def _drop(self, networks: Iterable[str]) -> None:
+        """Forget these networks' links, and detach the uplinks that no other network uses."""
         for network in networks:
             uplink = self._links.pop(network)["uplink"]
             if uplink and all(it["name"] != uplink["name"] for it in self._uplinks()):
                 await uplinks.detach(self._bridge, uplink)
 
     def _uplinks(self) -> list[Uplink]:
+        """Return the uplinks of the networks in the record."""
         return [link["uplink"] for link in self._links.values() if link["uplink"]]
 
     async def _set_mtu(self, link: Link, name: str) -> None:
-        """Without a VLAN device, the bridge may be the host's own, so its MTU is only raised."""
+        """Set the MTU of the bridge or tap ``name``, and of the link's VLAN or VXLAN device.
+
+        Without such a device, the bridge may be the host's own, so the MTU is only raised.
+        """
         bridge = self._bridge
         uplink = link["uplink"]
         if uplink and uplink["kind"]:
             wanted = max(it["mtu"] for it in self._links.values())
             mtu = await uplinks.usable_mtu(bridge, uplink, wanted)
-            for each in (uplink["name"], name):
-                await bridge.set_mtu(each, mtu, may_lower=True)
+            for interface in (uplink["name"], name):
+                await bridge.set_mtu(interface, mtu, may_lower=True)
         elif link["mtu"] > ETHERNET_MTU:
             await bridge.set_mtu(name, link["mtu"], may_lower=False)
 
     async def _save(self) -> None:
+        """Write the record if it has changed and has any link."""
         record = _Record(history=self._history, links=self._links, expected=sorted(self._expected))
         if self._links and (content := json.dumps(record).encode()) != self._stored:
             await files.replace(self._bridge.attempt.system, self._path, content)
@@ -182,4 +221,5 @@ class Segment:
 
 
 def _conflict(one: Uplink | None, other: Uplink | None) -> bool:
+    """Return True if two uplinks are different devices, and either is a VLAN or VXLAN."""
     return bool(one and other and (one["kind"] or other["kind"]) and one["name"] != other["name"])

@@ -1,4 +1,4 @@
-"""Connects a bridge to other hosts: by PHYDEV itself, or by a VLAN or VXLAN device on it."""
+"""Manages a bridge's *uplink* to other hosts: PHYDEV itself, or a VLAN or VXLAN device on it."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from oned.agent.protocol.links import ETHERNET_MTU, VXLAN_HEADERS, Link, Uplink
 
 
 def plain(nic: Nic) -> Link:
-    """The link of a NIC in an order that does not name its network."""
+    """Return default network settings, with PHYDEV as uplink, for a NIC that comes without any."""
     name = nic["phydev"]
     return Link(
         network="",
@@ -22,7 +22,11 @@ def plain(nic: Nic) -> Link:
 
 
 async def usable_mtu(bridge: LinuxBridge, uplink: Uplink | None, wanted: int) -> int:
-    """Clients send Ethernet's MTU without being asked, so only a larger one has to fit."""
+    """Return the ``wanted`` MTU, reduced to what the uplink's physical device can carry.
+
+    Raises ``Failed`` if an MTU above Ethernet's default does not fit. The default itself is reduced
+    silently, because clients send it without the user asking.
+    """
     if uplink is None or not (phydev := await bridge.host.inspect(uplink["phydev"])):
         return wanted
     overhead = VXLAN_HEADERS if uplink["kind"] == "vxlan" else 0
@@ -35,25 +39,26 @@ async def usable_mtu(bridge: LinuxBridge, uplink: Uplink | None, wanted: int) ->
 
 
 async def check(bridge: LinuxBridge, uplink: Uplink) -> None:
-    """Fail unless the uplink can be attached."""
+    """Raise ``Failed`` unless the uplink can be attached to the bridge, or already is."""
     name = uplink["name"]
     advice = "To see the interfaces, run on the host: ip link"
-    found = await bridge.host.inspect(name)
+    interface = await bridge.host.inspect(name)
     is_port = name in await bridge.ports()
     if is_port and not uplink["kind"]:
         return
     if not await bridge.host.inspect(uplink["phydev"]):
         raise Failed(f"PHYDEV {uplink['phydev']} is missing. {advice}")
-    if found and uplink["kind"] not in ("", found.kind):
+    if interface and uplink["kind"] not in ("", interface.kind):
         raise Failed(f"{name} exists, and is not a {uplink['kind']} device. {advice}")
-    if found and not is_port:
-        if found.master:
+    if interface and not is_port:
+        if interface.master:
             raise Failed(f"{name} is in another bridge than {bridge.name}. {advice}")
         if uplink["kind"] and await bridge.host.addresses(name):
             raise Failed(f"{name} has an address of the host, which a bridge would cut off")
 
 
 async def attach(bridge: LinuxBridge, uplink: Uplink) -> None:
+    """Create the uplink's device if needed, bring it up, and add it to the bridge."""
     name = uplink["name"]
     if uplink["kind"]:
         await bridge.bring_up(uplink["phydev"])
@@ -66,10 +71,13 @@ async def attach(bridge: LinuxBridge, uplink: Uplink) -> None:
 
 
 async def detach(bridge: LinuxBridge, uplink: Uplink) -> None:
+    """Remove an uplink from the bridge, and delete it if it is an unused VLAN or VXLAN device."""
     name = uplink["name"]
     if name in await bridge.ports():
         await bridge.remove(name)
-    found = await bridge.host.inspect(name)
-    is_ours = found and uplink["kind"] and found.kind == uplink["kind"] and not found.master
+    interface = await bridge.host.inspect(name)
+    is_ours = (
+        interface and uplink["kind"] and interface.kind == uplink["kind"] and not interface.master
+    )
     if is_ours and not await bridge.host.addresses(name):
         await bridge.host.delete(name, bridge.lock)

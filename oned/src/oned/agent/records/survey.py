@@ -1,4 +1,7 @@
-"""Lists the directories and domains of VMs on a host, a page at a time."""
+"""Lists the directories and domains of VMs on a host, a page at a time.
+
+A directory comes with its *record*, the encrypted description from which its VM can be recovered.
+"""
 
 from __future__ import annotations
 
@@ -41,9 +44,15 @@ async def answer(mounts: Mounts, query: Survey) -> Result:
     halted = await system.halted_domains() if uuids else {}
 
     async def read_vm_directory(path: str) -> Directory | None:
+        """Describe a VM's directory, or return None if it is not one."""
         return await _read_directory(system, path)
 
     async def read(key: str) -> Directory | Domain | None:
+        """Describe the domain with this name, or the VM directory with this path.
+
+        Return None if the directory is not a VM's, or is unreadable. The error then goes into the
+        page.
+        """
         if key in uuids:
             xml = await system.facet(DEVICES).domain_xml(uuids[key])
             return parse_domain(key, uuids[key], halted.get(key, ""), xml)
@@ -76,9 +85,14 @@ async def _list_directories(mounts: Mounts, query: Survey, page: Page) -> list[s
     """Return the paths of all VMs' directories. Add the datastores that were not read to a page."""
 
     async def names(directory: str) -> list[str]:
+        """List a directory, with a timeout."""
         return await mounts.read(mounts.system.names, directory, SPACE_SECONDS)
 
     async def list_datastore(datastore: str) -> Sequence[str]:
+        """Return the paths of a datastore's VM directories.
+
+        A datastore that is unreadable, or shared and not asked for, is noted in the page instead.
+        """
         try:
             entries = await names(datastore)
             if datastore in query["shared"]:
@@ -142,6 +156,10 @@ async def read_record(system: System, directory: str) -> str:
 
 
 def parse_domain(name: str, uuid: str, halted: str, xml: str) -> Domain:
+    """Return a summary of a domain's XML: its disks, NICs and console ports.
+
+    ``halted`` is its state if it is paused, asleep or crashed, and otherwise "".
+    """
     domain = ET.fromstring(xml)  # noqa: S314 - libvirt wrote it
     ports = (graphics.get("port", "") for graphics in domain.iterfind("devices/graphics"))
     return Domain(

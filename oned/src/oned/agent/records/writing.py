@@ -1,8 +1,11 @@
-"""Replaces a VM's record, but never with an older one.
+"""Writes a VM's *record*, its encrypted description for recovery, but never over a newer one.
+
+A ``Deposit`` is a record with its directory. Its *stamp* says how new it is. A *detached* record
+has a directory of its own, because its VM has no files.
 
 Two hosts may write to one shared directory, and a lock there would outlive a dead host. So each
 writer first creates a temporary file that is named after its stamp, and then looks for others. It
-gives way to a newer one, and deletes an older one, whose rename then fails.
+gives up if it finds a newer one, and deletes an older one, whose rename then fails.
 """
 
 from __future__ import annotations
@@ -37,7 +40,11 @@ class Writer:
         self._leader = leader
 
     async def answer(self, query: WriteRecords) -> Result:
-        """Write and delete all at once. One directory's error does not affect the others."""
+        """Write a query's records and delete its obsolete detached ones, concurrently.
+
+        The result has the errors by directory, and the remaining detached records. One directory's
+        error does not affect the others.
+        """
         steps = {deposit["directory"]: self.write(deposit) for deposit in query["deposits"]}
         for path in query["obsolete"]:
             steps[path] = self._attempt(path, "delete", partial(self._delete_detached, path))
@@ -48,9 +55,10 @@ class Writer:
         return {"outcome": "done", "details": dict(written)}
 
     async def accompany(self, order: Order, work: Callable[[], Awaitable[Result]]) -> Result:
-        """Write an order's record before its work, or after it if that creates the directory.
+        """Write the order's record, if it has one, then run ``work`` and return its result.
 
-        A failed write does not change the result. The leader writes again when the order has ended.
+        A failed write is retried after successful work, which may have created the directory. It
+        never changes the result: the leader writes again when the order has ended.
         """
         deposit = order.get("record")
         has_failed = deposit and await self.write(deposit)
@@ -61,6 +69,7 @@ class Writer:
         return result
 
     async def _list_detached(self, datastore: str) -> list[str]:
+        """Return the directories of a datastore's detached records; none if it is unreadable."""
         folder = f"{datastore}/{records.DETACHED}"
         try:
             names = await self._mounts.read(self._system.names, folder)
@@ -69,16 +78,21 @@ class Writer:
         return [f"{folder}/{name}" for name in names]
 
     async def write(self, deposit: Deposit) -> str:
-        """Write one record. Return the error; nothing if this record or a newer one is there."""
+        """Write a record unless there is a newer one. Return an error message, or "" if none."""
         step = partial(self._write, deposit)
         return await self._attempt(deposit["directory"], deposit["serial"], step)
 
     async def _attempt(
         self, directory: str, identity: object, step: Callable[[], Awaitable[None]]
     ) -> str:
-        """Run a step under a deadline, after any earlier one in the directory. Return its error."""
+        """Run a step with a timeout, after any earlier one in the directory.
+
+        Return its error message, or "" on success. ``identity`` tells this step apart from earlier
+        ones.
+        """
 
         async def change_record(_directory: str) -> object:
+            """Run the step, and return ``identity`` to show whose step has run."""
             await step()
             return identity
 
@@ -91,6 +105,11 @@ class Writer:
         return ""
 
     async def _write(self, deposit: Deposit) -> None:
+        """Write a record atomically, unless a newer one exists or is being written.
+
+        The directory of a detached record is created. Raises ``Failed`` if the disk is full, or if
+        any other record's directory is missing or another VM's.
+        """
         system = self._system
         directory = deposit["directory"]
         header = records.header_of(deposit["sealed"])
@@ -123,6 +142,10 @@ class Writer:
             raise
 
     async def _delete_detached(self, directory: str) -> None:
+        """Delete a detached record's directory.
+
+        Raise ``Failed`` if it is, or has, anything else.
+        """
         if basename(dirname(directory)) != records.DETACHED:
             raise Failed(f"{directory} is not the directory of a detached record")
         names = await self._system.names(directory)
@@ -135,6 +158,7 @@ class Writer:
 
 
 def _prefix(stamp: Stamp) -> str:
+    """Return the name prefix of temporary records, which changes with each restore of the zone."""
     return f"{_TEMPORARY}{stamp.history.rpartition('.')[2]}-"
 
 

@@ -1,7 +1,8 @@
-"""The directories of VMs.
+"""Creates, checks and deletes the directories of VMs.
 
-A restored zone gives out VM ids again, so a name does not tell whose directory it is. A file in it
-does. A directory gets and loses its name in one rename, so it is never seen without that file.
+A restored zone reuses VM IDs, so a name does not tell whose directory it is. Its file ``.owner``
+does: it has the order's *subject*, a name of the VM that is never reused. A directory gets and
+loses its name in one rename, so it is never seen without that file.
 """
 
 from __future__ import annotations
@@ -24,10 +25,12 @@ OWNER = ".owner"
 
 
 async def is_owned(attempt: Attempt, directory: str) -> bool:
+    """Return True if the directory exists and belongs to the order's VM."""
     return await attempt.system.read(f"{directory}/{OWNER}") == _owner(attempt)
 
 
 async def require(attempt: Attempt, directory: str) -> None:
+    """Raise ``Failed`` unless the directory exists and belongs to the order's VM."""
     if not await is_owned(attempt, directory):
         raise Failed(
             f"{directory} is missing or belongs to another VM. To find the directory of this one,"
@@ -41,7 +44,10 @@ async def mark(attempt: Attempt, directory: str) -> None:
 
 
 async def claim(attempt: Attempt, directory: str, suffix: str = "") -> None:
-    """Create the VM's directory unless it exists. That of another VM is moved aside."""
+    """Create the VM's directory unless it exists. Another VM's is renamed to ``*.aside-*``.
+
+    ``suffix`` is added to the temporary name, to keep hosts apart.
+    """
     system = attempt.system
     scratch = scratch_path(attempt, directory, suffix)
     async with _locked(system, directory):
@@ -103,17 +109,26 @@ def is_vm(name: str) -> bool:
 
 
 async def find_all(mounts: Mounts, datastores: str) -> tuple[list[str], list[str], list[str]]:
-    """List the local and the shared directories of VMs, and warn of unreadable datastores."""
+    """List the VM directories of all datastores, as ``<datastore ID>/<name>``.
+
+    Returns:
+        Those on local datastores, those on shared ones, and a warning for each unreadable
+        datastore.
+    """
     system = mounts.system
     warnings: list[str] = []
 
     async def list_vms(datastore: str) -> list[str]:
+        """Return the non-empty VM directories of a local datastore, or all entries of a shared
+        one.
+        """
         names = await system.names(datastore)
         if SHARED_MARKER in names:
             return names
         return [it for it in names if is_vm(it) and await system.names(f"{datastore}/{it}")]
 
     async def read(function: Callable[[str], Awaitable[list[str]]], directory: str) -> list[str]:
+        """Return ``function(directory)``. On a failure or timeout, add a warning and return []."""
         try:
             return await mounts.read(function, directory)
         except (Failed, Stalled) as error:
@@ -121,24 +136,31 @@ async def find_all(mounts: Mounts, datastores: str) -> tuple[list[str], list[str
             return []
 
     ids = list(filter(str.isdigit, await read(system.names, datastores)))
-    found = await asyncio.gather(*(read(list_vms, f"{datastores}/{oid}") for oid in ids))
+    listings = await asyncio.gather(*(read(list_vms, f"{datastores}/{oid}") for oid in ids))
     local: list[str] = []
     shared: list[str] = []
-    for oid, names in zip(ids, found):
+    for oid, names in zip(ids, listings):
         paths = shared if SHARED_MARKER in names else local
         paths.extend(f"{oid}/{name}" for name in names if is_vm(name))
     return local, shared, sorted(warnings)
 
 
 def _owner(attempt: Attempt) -> bytes:
+    """Return the content of the ``.owner`` file for the order's VM."""
     return f"{attempt.order['subject']}\n".encode()
 
 
 def scratch_path(attempt: Attempt, directory: str, suffix: str) -> str:
-    """The directory's name while it is created or deleted. The suffix keeps hosts apart."""
+    """Return a directory's temporary path for creation or deletion.
+
+    ``suffix`` keeps hosts apart.
+    """
     return f"{split(directory)[0]}/.{quote(journal.name_of(attempt.order), safe='')}{suffix}"
 
 
 def _locked(system: System, directory: str) -> AbstractAsyncContextManager[object]:
-    """Two VMs with the same id are two subjects, so the subject's lock is not enough."""
+    """Return a context manager that locks the directory's name on this host.
+
+    Two VMs with the same ID are two subjects, so the subject's lock is not enough.
+    """
     return files.locked(system, journal.lock_path(system, f"{basename(directory)}.directory"))

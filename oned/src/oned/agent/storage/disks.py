@@ -1,4 +1,7 @@
-"""Disks are complete or absent: written under a temporary name, synced, then renamed."""
+"""Creates disk files atomically, and deletes them.
+
+To *publish* a file is to write it under a temporary ``.part-`` name, sync it, and rename it.
+"""
 
 from __future__ import annotations
 
@@ -18,23 +21,33 @@ _PARTIAL = ".part-"
 
 
 def local(path: str) -> Location:
+    """Return the ``Location`` of a path on this host."""
     return {"host": "", "path": path}
 
 
 def display(location: Location) -> str:
+    """Format a location as ``host:path``, or as just the path if it has no host."""
     return f"{location['host']}:{location['path']}".removeprefix(":")
 
 
 def mounts(locations: Iterable[Location | None]) -> list[str]:
-    """The directories of those files that this host reads without SSH."""
-    found = (it for it in locations if it and not it["host"] and disk_types.is_file(it))
-    return [split(it["path"])[0] for it in found]
+    """Return the directories of those locations that are files which need no SSH."""
+    local_files = (
+        location
+        for location in locations
+        if location and not location["host"] and disk_types.is_file(location)
+    )
+    return [split(file["path"])[0] for file in local_files]
 
 
 async def publish(
     attempt: Attempt, target: Location, write: Callable[[str], Awaitable[None]]
 ) -> None:
-    """Have ``write`` fill a temporary file, and make that the target."""
+    """Call ``write`` with a temporary path, then sync that file and rename it to ``target``.
+
+    A complete copy from an earlier attempt at the order is reused. After ``Failed`` or
+    ``Superseded``, the order's temporary files are deleted.
+    """
     system = attempt.system
     host = target["host"]
     path = target["path"]
@@ -60,12 +73,13 @@ async def publish(
 async def remove_partial(system: System, target: Location, order_id: str = "") -> None:
     """Delete the unfinished copies of a file: those of one order, or all."""
     directory, name = split(target["path"])
-    for found in await system.names(directory, target["host"]):
-        if found.startswith(f"{name}{_PARTIAL}{order_id}"):
-            await system.remove(f"{directory}/{found}", target["host"])
+    for entry in await system.names(directory, target["host"]):
+        if entry.startswith(f"{name}{_PARTIAL}{order_id}"):
+            await system.remove(f"{directory}/{entry}", target["host"])
 
 
 async def require_unused(system: System, path: str) -> None:
+    """Raise ``Failed`` if QEMU on any host has the file locked."""
     if await system.facet(VOLUMES).is_in_use(path):
         raise Failed(
             f"{path} is in use by a guest, so it is kept. To find that guest,"
@@ -74,7 +88,7 @@ async def require_unused(system: System, path: str) -> None:
 
 
 async def delete(attempt: Attempt, path: str) -> None:
-    """Delete a disk and its unfinished copies, unless a guest has it open."""
+    """Delete a disk and its unfinished copies. Raise ``Failed`` if a guest has it open."""
     system = attempt.system
     await require_unused(system, path)
     await attempt.check()
@@ -84,6 +98,7 @@ async def delete(attempt: Attempt, path: str) -> None:
 
 
 async def is_published(system: System, path: str) -> bool:
+    """Return True if the file exists, after syncing its directory so that its name is durable."""
     if not await system.exists(path):
         return False
     # An earlier attempt may have been killed between the rename and the sync.
@@ -92,13 +107,17 @@ async def is_published(system: System, path: str) -> bool:
 
 
 async def create(attempt: Attempt, directory: str, disk: Disk) -> None:
-    """Create a disk unless it exists: a guest may have written to that one."""
+    """Create a disk in a directory, empty or as a copy of its source, unless it exists.
+
+    An existing one is kept, because a guest may have written to it.
+    """
     system = attempt.system
     lock = attempt.lock
     source = disk["source"]
     path = f"{directory}/{disk['name']}"
 
     async def write(temporary: str) -> None:
+        """Copy the source to the temporary file and grow it, or create an empty disk there."""
         if source:
             await attempt.say(f"Copying {display(source)} to {path}")
             async with progress.of_copy(attempt, source, temporary):

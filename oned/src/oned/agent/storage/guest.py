@@ -28,7 +28,10 @@ class Guest:
 
     @asynccontextmanager
     async def quiesced(self) -> AsyncIterator[None]:
-        """Freeze the file systems if there is a guest agent. Otherwise data is crash-consistent."""
+        """Freeze the guest's file systems during the block, if it has a guest agent.
+
+        Without one, a copy is only crash-consistent.
+        """
         try:
             with suppress(Failed, Unavailable):
                 await self.attempt.system.facet(SNAPSHOTS).freeze(self.uuid, self.attempt.lock)
@@ -37,7 +40,11 @@ class Guest:
             await self._thaw()
 
     async def copy_to(self, path: str, disk_format: str) -> None:
-        """Fill a file of the same size and backing file with the disk as it is when this ends."""
+        """Copy the disk into an existing file that has the same size and backing file.
+
+        The copy has the disk's content at the end, when the guest's file systems are briefly
+        frozen.
+        """
         attempt = self.attempt
         libvirt = self.attempt.system.facet(MIGRATIONS)
         await attempt.check()
@@ -55,7 +62,7 @@ class Guest:
             await libvirt.end_mirror(self.uuid, self.device, attempt.lock, pivot=False)
 
     async def settle(self) -> None:
-        """End the copy and the freeze that an interrupted attempt may have left."""
+        """Abort the disk's block copy and thaw the guest, in case an attempt was interrupted."""
         if (await self._drive()).mirror:
             await self.attempt.check()
             libvirt = self.attempt.system.facet(MIGRATIONS)
@@ -63,10 +70,12 @@ class Guest:
         await self._thaw()
 
     async def _thaw(self) -> None:
+        """Thaw the guest's file systems. ``Failed``, as without a guest agent, is ignored."""
         with suppress(Failed):
             await self.attempt.system.facet(SNAPSHOTS).thaw(self.uuid, self.attempt.lock)
 
     async def _drive(self) -> Drive:
+        """Return the disk's path and block copy state. Raise ``Failed`` if the domain lacks it."""
         drives = await self.attempt.system.facet(MIGRATIONS).drives(self.uuid)
         if self.device not in drives:
             raise Failed(f"The domain has lost its disk {self.device}")

@@ -1,4 +1,8 @@
-"""What a storage backend implements on a host. ``content`` has the operations on a volume's data.
+"""The interfaces that a storage backend implements on a host, besides ``content.Content``.
+
+A *placement* is a VM's stay on one host, and each has a higher *epoch* than the last. To *activate*
+shared storage records the epoch there, which locks out earlier placements. A *checkpoint* tracks a
+disk's changes since a backup, and a *chain* is a full backup and its increments.
 
 Every method inspects first, so it can be killed anywhere and called again.
 """
@@ -21,7 +25,7 @@ from oned.agent.storage.content import Content
 from oned.agent.storage.guest import Guest
 
 ORPHANS_MAX = 100
-"""In the result of a measurement."""
+"""The most orphans (leftovers of unknown VMs) that the measurement of a datastore lists."""
 
 CHECKPOINT_PREFIX = "onezone-backup-"
 CHECKPOINT_NAME = re.compile(rf"{CHECKPOINT_PREFIX}\w+|one-[0-9]+-[0-9]+|one_backup_[0-9]+")
@@ -51,7 +55,7 @@ class Store(Protocol):
         """Raise ``Failed`` unless the directory is this VM's and no later epoch owns it."""
 
     async def activate(self) -> None:
-        """As ``require``, and reject earlier epochs from now on. This cannot be undone."""
+        """Check the directory as ``require`` does, and lock out earlier epochs for good."""
 
     async def create(self, disk: Disk) -> None:
         """Create an empty volume or clone an image. An existing volume stays as it is."""
@@ -60,7 +64,7 @@ class Store(Protocol):
         """Delete a volume and its unfinished copies, but never its image."""
 
     async def delete_all(self) -> None:
-        """Delete the VM's directory, except unexpected files. That of another VM stays."""
+        """Delete the VM's directory, except files unknown to the order. Another VM's stays."""
 
 
 class Tracked(Protocol):
@@ -75,28 +79,38 @@ class Tracked(Protocol):
         """Whether ``export`` reads the checkpoint, so that even a full backup needs one."""
 
     async def checkpoints(self) -> dict[str, bool] | None:
-        """Return whether each checkpoint is valid; None if the disk can have none."""
+        """Return by name whether each checkpoint is valid, or None if the disk supports none."""
 
-    async def add(self, name: str) -> None: ...
+    async def add(self, name: str) -> None:
+        """Create a checkpoint with this name."""
 
-    async def remove(self, name: str) -> None: ...
+    async def remove(self, name: str) -> None:
+        """Delete the checkpoint with this name."""
 
     async def export(self, name: str, since: str, path: str) -> None:
-        """Copy the content at the checkpoint that was just added, or its changes ``since``."""
+        """Copy the disk, as of the new checkpoint ``name``, to a qcow2 file at ``path``.
+
+        If ``since`` names an earlier checkpoint, copy only the changes after it.
+        """
 
 
 class Replacement(Protocol):
     """Replaces a disk's content with a backup. The former content stays until ``commit``."""
 
-    async def begin(self) -> None: ...
+    async def begin(self) -> None:
+        """Prepare for ``write``, so that the disk's present content can still be recovered."""
 
     async def write(self, chain: list[str]) -> str:
-        """Write the backup. Return the file that ``commit`` needs; empty if it needs none."""
+        """Write a chain as the disk's new content, and return the name to pass to ``commit``.
 
-    async def commit(self, written: str) -> None: ...
+        That is a temporary file or volume, or "" if the backend needs none.
+        """
+
+    async def commit(self, written: str) -> None:
+        """Make the new content permanent. ``written`` is what ``write`` returned."""
 
     async def settle(self) -> None:
-        """Discard whatever is not committed."""
+        """Discard any new content that is not committed, and delete temporary data."""
 
 
 class Volume(ABC):
@@ -112,15 +126,21 @@ class Volume(ABC):
 
     @abstractmethod
     async def open(self, guest: Guest | None) -> Content:
-        """Return its data, or raise ``Failed`` if this placement may not change it."""
+        """Return the disk's ``Content``, or raise ``Failed`` if this placement may not change it.
+
+        ``guest`` is the running guest that has the disk open, if any.
+        """
 
     @abstractmethod
     async def verify(self) -> None:
-        """Raise ``Failed`` if a change of this disk would reach other data."""
+        """Raise ``Failed`` if changing this disk would change another disk's or image's data."""
 
     @abstractmethod
     async def set_aside(self) -> None:
-        """Rename what an earlier disk with this ID has left, unless a guest uses it."""
+        """Free the disk's name by renaming the data of an earlier disk with this ID.
+
+        Raises ``Failed`` if a guest uses that data.
+        """
 
     @abstractmethod
     async def delete(self) -> None:
@@ -128,37 +148,44 @@ class Volume(ABC):
 
     @abstractmethod
     async def track(self, device: str) -> Tracked:
-        """Open it for a backup. ``device`` is its name in the domain; empty if none runs."""
+        """Open the disk for a backup. ``device`` is its name in the domain, or "" if none runs."""
 
     @abstractmethod
     async def replace(self) -> Replacement:
-        """Open it for a restore, or raise ``Failed`` if this placement may not change it."""
+        """Open the disk for a restore, or raise ``Failed`` if this placement may not change it."""
 
     async def prepare_arrival(self) -> None:  # noqa: B027
-        """Let this host open it for a migration, while its source still has it."""
+        """Prepare this host for the disk's migration, while the source host still owns it."""
 
     async def expect_guest(self) -> None:  # noqa: B027
-        """After ``prepare_arrival``, if the guest arrives running. The VM's directory exists."""
+        """Let the QEMU of an incoming live migration open the disk.
+
+        This is called after ``prepare_arrival``, when the VM's directory exists.
+        """
 
     async def moves_while_paused(self) -> bool:
-        """Whether a migrating guest must wait for ``deactivate`` here, and ``activate`` there.
+        """Return True if a migrating guest must stay paused until the disk has changed hosts.
 
-        Raises ``Failed`` if the guest cannot move with this volume while it runs.
+        That takes ``deactivate`` on the source, and ``activate`` on the target. Raises ``Failed``
+        if the disk allows no live migration.
         """
         return False
 
     async def save(self, image: Location) -> None:
-        """Replace the file of a persistent image, of which this disk is a copy."""
+        """Copy the disk back over the file of its persistent image."""
         raise NotImplementedError
 
     async def activate(self, *, is_open: bool) -> None:  # noqa: B027
-        """Take it over, and reject earlier epochs. ``is_open`` if the guest already runs here."""
+        """Take the disk over, and lock out earlier epochs. ``is_open``: the guest runs here."""
 
     async def deactivate(self) -> None:  # noqa: B027
-        """Give it up when the VM leaves this host. Another may own it, or it may be deleted."""
+        """Release the disk when the VM leaves this host.
+
+        Another host may already own the disk, or it may have been deleted.
+        """
 
     async def evict(self) -> None:  # noqa: B027
-        """Take it from the guest of a fenced host, before ``activate``."""
+        """Revoke a fenced host's hold on the disk, so that ``activate`` can follow."""
 
     async def adopt(self) -> None:  # noqa: B027
         """Mark a volume of OpenNebula as this VM's."""
@@ -194,13 +221,15 @@ class Backend(ABC):
     exports: ClassVar[Exports | None] = None
 
     @abstractmethod
-    def volume(self, attempt: Attempt, machine: Machine, disk: Disk) -> Volume: ...
+    def volume(self, attempt: Attempt, machine: Machine, disk: Disk) -> Volume:
+        """Return the ``Volume`` for a VM's disk, which need not exist yet."""
 
     async def connect(self, attempt: Attempt, disks: Sequence[Disk]) -> None:  # noqa: B027
         """Give libvirt what it needs to open these disks of a VM, such as keys."""
 
     @abstractmethod
-    async def measure(self, mounts: Mounts, query: Measure) -> Result: ...
+    async def measure(self, mounts: Mounts, query: Measure) -> Result:
+        """Return a datastore's ``space``, and its ``orphans`` if the query lists the known VMs."""
 
     async def diagnose(self, mounts: Mounts, place: Measure) -> list[str]:
         """Return why this host cannot use a datastore's volumes, or raise it. Change nothing.
@@ -211,28 +240,28 @@ class Backend(ABC):
         return []
 
     async def stamp(self, mounts: Mounts, place: Measure) -> Stamp | None:  # noqa: ARG002
-        """Identify a datastore's storage, so that the leader can tell whether hosts share it."""
+        """Return a value by which the leader can tell whether hosts share a datastore, or None."""
         return None
 
     @abstractmethod
     async def import_image(self, attempt: Attempt, work: Work) -> Result:
-        """Carry out an ``Import``."""
+        """Create an image from a user's file or URL, and report its format and size."""
 
     @abstractmethod
     async def create_image(self, attempt: Attempt, work: Work) -> Result:
-        """Carry out a ``Create``."""
+        """Create an empty image or a clone, and report its format and size."""
 
     @abstractmethod
     async def remove_image(self, attempt: Attempt, work: Work) -> Result:
-        """Carry out a ``Remove``."""
+        """Delete an image with its snapshots and unfinished copies, if it exists."""
 
     @abstractmethod
     async def restore_image(self, attempt: Attempt, work: Work, fetch: Fetch) -> None:
-        """Create the image of a ``RestoreImage``, unless it exists."""
+        """Create an image from the chain that ``fetch`` downloads, unless the image exists."""
 
     @abstractmethod
     async def adopt_image(self, attempt: Attempt, work: Work) -> None:
-        """Carry out an ``AdoptImage``."""
+        """Take over an image that OpenNebula created, converting or marking it as needed."""
 
     @abstractmethod
     async def open_image(self, attempt: Attempt, image: Location, disk_format: str) -> Content:
@@ -240,7 +269,7 @@ class Backend(ABC):
 
     @asynccontextmanager
     async def reading(self, attempt: Attempt, image: Location) -> AsyncIterator[None]:  # noqa: ARG002
-        """Let this host read an image with ``export_image``."""
+        """Make an image readable on this host during the block, for ``export_image``."""
         yield
 
     async def release_image(self, attempt: Attempt, image: Location) -> None:  # noqa: B027
@@ -254,4 +283,7 @@ class Backend(ABC):
         await attempt.system.copy(image, Location(host="", path=path), attempt.lock)
 
     async def adopt_checkpoint(self, attempt: Attempt, volume: Location, directory: str) -> None:  # noqa: B027
-        """Move a guest's memory from where the server's ``locate_checkpoint`` says to a file."""
+        """Move a guest's memory, which OpenNebula saved in ``volume``, to a file in ``directory``.
+
+        The server's ``locate_checkpoint`` names that volume. By default, this does nothing.
+        """

@@ -15,7 +15,7 @@ from oned.agent.storage import disks
 async def copy_directory(
     attempt: Attempt, source: Location, target: Location, skipped: Collection[str] = ()
 ) -> None:
-    """Copy what an existing directory lacks, except for dot files and unfinished copies.
+    """Copy the files that the existing ``target`` lacks, except dot files and unfinished copies.
 
     ``skipped`` are further files or folders to leave out, relative to the source.
     """
@@ -25,7 +25,7 @@ async def copy_directory(
     prefixes = tuple(f"{path}/" for path in skipped)
     names = [name for name in names if not f"{name}/".startswith(prefixes)]
     present = set(await trees.files(target["path"], target["host"]))
-    folders = sorted({name[:at] for name in names for at, it in enumerate(name) if it == "/"})
+    folders = sorted({name[:at] for name in names for at, char in enumerate(name) if char == "/"})
     for folder in folders:
         await attempt.check()
         await trees.make_directory(f"{target['path']}/{folder}", target["host"])
@@ -39,14 +39,17 @@ async def copy_directory(
 
 
 async def _copy(attempt: Attempt, source: Location, host: str, path: str) -> None:
+    """Report progress, and copy one file to ``path`` on ``host``."""
     directory = disks.display(Location(host=host, path=dirname(path)))
     await attempt.say(f"Copying {disks.display(source)} to {directory}")
     await attempt.system.copy(source, Location(host=host, path=path), attempt.lock)
 
 
 def _is_content(name: str) -> bool:
+    """Return True unless a relative path is hidden or an unfinished copy."""
     return "/." not in f"/{name}" and ".part-" not in name
 
 
 def _inside(directory: Location, name: str) -> Location:
+    """Return the location of the file ``name`` in a directory."""
     return Location(host=directory["host"], path=f"{directory['path']}/{name}")

@@ -1,6 +1,8 @@
 """Finds the data that an order does not expect, and so must not delete.
 
-``oned.agent.protocol.expectations`` describes what the order says.
+An order that deletes lists the disks, snapshots and files that the zone's database has: see
+``oned.agent.protocol.expectations``. Other data is *unexpected*, as after a restore of an older
+database. If an order has no such list, nothing is.
 """
 
 from __future__ import annotations
@@ -29,7 +31,7 @@ _DISPOSABLE = re.compile(
 
 
 def snapshots(attempt: Attempt, disk: str, names: Iterable[str]) -> list[str]:
-    """Return those names of a disk's snapshots that are not IDs which the zone has given out."""
+    """Return those of a disk's snapshot names that are not IDs which the zone has assigned."""
     if (expected := _expected(attempt)) is None:
         return []
     next_id = expected["disks"].get(disk, 0)
@@ -43,7 +45,7 @@ async def snapshot_files(attempt: Attempt, disk: str, folder: str) -> list[str]:
 
 
 async def files(attempt: Attempt, directory: str) -> list[str]:
-    """Return what must be kept of a VM's directory, as paths relative to it."""
+    """Return the unexpected files in a VM's directory, as paths relative to it."""
     if (expected := _expected(attempt)) is None:
         return []
     kept: list[str] = []
@@ -99,11 +101,13 @@ def summary(names: list[str]) -> str:
 
 
 def _expected(attempt: Attempt) -> Expected | None:
+    """Return the order's list of expected data, or None if it has none."""
     expected: Expected | None = attempt.order["work"].get("expected")
     return expected
 
 
 async def _has_data(attempt: Attempt, directory: str, name: str) -> bool:
+    """Return True unless an entry is a symbolic link, or is named like a disposable file."""
     if _DISPOSABLE.fullmatch(name):
         return False
     return not await attempt.system.facet(VOLUMES).is_link(f"{directory}/{name}")

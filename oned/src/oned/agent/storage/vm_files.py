@@ -26,7 +26,10 @@ async def provide(attempt: Attempt, machine: Machine) -> None:
 
 
 async def provide_uefi_variables(attempt: Attempt, xml: str) -> None:
-    """Create them before a first boot. libvirt would do it as root, which NFS may not allow."""
+    """Create a domain's missing file of UEFI variables from the firmware's template, if known.
+
+    libvirt would do it as root, which NFS may not allow.
+    """
     system = attempt.system
     path = ET.fromstring(xml).findtext("os/nvram") if "<nvram" in xml else ""  # noqa: S314
     if path and not await system.exists(path):
@@ -46,5 +49,6 @@ async def remove_unused(attempt: Attempt, machine: Machine) -> None:
 
 
 async def _copy(attempt: Attempt, source: Location, temporary: str) -> None:
+    """Report progress, and copy a file to the local path ``temporary``."""
     await attempt.say(f"Copying {disks.display(source)}")
     await attempt.system.copy(source, disks.local(temporary), attempt.lock)

@@ -1,4 +1,7 @@
-"""Primitives for Ceph: RBD images, the blocklist and libvirt's secret."""
+"""The host interface for Ceph: RBD images, the blocklist and libvirt's secret.
+
+Images are named ``pool/image``, and snapshots ``pool/image@snapshot``.
+"""
 
 from __future__ import annotations
 
@@ -11,17 +14,18 @@ from oned.agent.system import Facet, Lock
 
 
 class Cluster(Protocol):
-    """Images are named ``pool/image``, snapshots ``pool/image@snapshot``. Changes are durable.
+    """A client for one Ceph cluster. Changes are durable.
 
     Each method raises ``Unavailable`` if the cluster does not answer.
     """
 
     async def space(self, pool: str) -> Space: ...
 
-    async def names(self, pool: str) -> list[str]: ...
+    async def names(self, pool: str) -> list[str]:
+        """Return the names of the images in a pool, without the pool's name."""
 
     async def metadata(self, image: str) -> dict[str, str] | None:
-        """None if the image is missing. Clones and copies inherit the metadata."""
+        """Return an image's metadata, or None if it is missing. Clones and copies inherit it."""
 
     async def set_metadata(self, image: str, key: str, value: str) -> None: ...
 
@@ -29,7 +33,7 @@ class Cluster(Protocol):
         """Remove a key, if it exists."""
 
     async def clients(self, image: str) -> list[str]:
-        """The addresses of those who have it open, except ``rbd-mirror``.
+        """Return the addresses of the clients that have an image open, except ``rbd-mirror``.
 
         A dead client is listed for 30 more seconds.
         """
@@ -55,7 +59,7 @@ class Cluster(Protocol):
         """Remove a snapshot. Its clones keep their data."""
 
     async def children(self, snapshot: str) -> list[str]:
-        """The clones that depend on a snapshot."""
+        """Return the clones that depend on a snapshot."""
 
     def qemu_name(self, image: str) -> str:
         """Return the file name under which QEMU's tools open an image or a snapshot."""
@@ -89,19 +93,20 @@ class Cluster(Protocol):
     # An address is ``IP:0/NONCE`` for one client, and ``IP:0/0`` for all clients on a host.
 
     async def blocklist(self) -> dict[str, int]:
-        """The seconds that each entry has left."""
+        """Return the seconds until each entry of the blocklist expires, by address."""
 
     async def block(self, address: str, seconds: int) -> None:
-        """Add an entry. An existing one keeps its expiry."""
+        """Add an address to the blocklist for ``seconds``. An existing entry keeps its expiry."""
 
     async def unblock(self, address: str) -> None: ...
 
     async def provide_secret(self) -> None:
-        """Give libvirt the user's key, unless an administrator has."""
+        """Store the Ceph user's key as a libvirt secret, unless an administrator has defined it."""
 
 
 class Clusters(Protocol):
-    def __call__(self, ceph: Ceph, lock: Lock | None = None) -> Cluster: ...
+    def __call__(self, ceph: Ceph, lock: Lock | None = None) -> Cluster:
+        """Return a client for the cluster with these settings. Its programs inherit ``lock``."""
 
 
 class Converter(Protocol):

@@ -1,4 +1,9 @@
-"""Primitives for LVM: the logical volumes of one volume group, and their devices on this host."""
+"""The host interface for LVM: the logical volumes of one group, and their devices on this host.
+
+A *thick* volume is an ordinary one, outside any thin pool. A *stand-in* is a device-mapper device
+that QEMU opens in place of a thin volume during a live migration, until the volume can be
+activated.
+"""
 
 from __future__ import annotations
 
@@ -42,13 +47,13 @@ class Group(Protocol):
         """This host's name, as it may appear in a tag."""
 
     async def space(self) -> Space | None:
-        """None if this host has no such group."""
+        """Return the volume group's space, or None if this host has no such group."""
 
     async def health(self) -> Health:
-        """Raises ``Failed`` if this host has no such group."""
+        """Return the group's missing disks and metadata usage; raise ``Failed`` if it is absent."""
 
     async def volumes(self) -> dict[str, Lv]:
-        """By name. Raises ``Failed`` if this host has no such group."""
+        """Return the group's volumes by name. Raise ``Failed`` if this host has no such group."""
 
     # These change the metadata. They need the group's lock, and are never cancelled. A new volume
     # is inactive, and no boot activates it. Changing a thin volume may leave its pool active.
@@ -84,46 +89,50 @@ class Group(Protocol):
         """Keep hosts from activating a volume or pool of OpenNebula when they boot."""
 
     async def remove(self, name: str) -> None:
-        """Remove a volume that is not open here, and all with it as pool or external origin."""
+        """Remove a volume that is not open here, and all whose pool or external origin it is."""
 
     # These change only this host. For thin volumes and pools, the first two need the group's lock.
 
     async def activate(self, name: str) -> None:
-        """A thin volume activates its pool and its external origin too."""
+        """Activate a volume on this host, and a thin one's pool and external origin too."""
 
     async def deactivate(self, names: Collection[str]) -> None:
-        """In this order, so name a pool last. Fails if one is open."""
+        """Deactivate volumes in this order, so name a pool last.
+
+        Raise ``Failed`` if one is open.
+        """
 
     async def discard(self, name: str) -> None:
-        """Drop the outdated devices of a thick volume, or of a pool and its thin volumes.
+        """Remove this host's stale devices for a thick volume, or for a pool and its volumes.
 
-        It may have been removed since. Nothing is written to the shared disk. Fails if one is open.
+        The volume itself may be gone. Nothing is written to the shared disk. Raises ``Failed`` if a
+        device is open.
         """
 
     async def foreign_devices(self, name: str) -> list[str]:
-        """The paths of devices that other software has built on a volume or on its stand-in."""
+        """Return the devices that other software has built on a volume or on its stand-in."""
 
     async def link(self, name: str, path: str) -> None:
         """Make ``path`` a symbolic link to the volume's device, which need not exist yet."""
 
     async def is_linked(self, name: str, datastore: str) -> bool:
-        """Whether the directory of any VM in a system datastore's directory has such a link."""
+        """Return True if any VM directory in the directory ``datastore`` links to the volume."""
 
     async def create_stand_in(self, name: str, size_mb: int, path: str) -> None:
-        """Link ``path`` to a new device that QEMU can open, and on which all I/O fails."""
+        """Create a volume's stand-in, on which all I/O fails at first, and link ``path`` to it."""
 
     async def has_stand_in(self, name: str) -> bool: ...
 
     async def connect_stand_in(self, name: str, size_mb: int) -> None:
-        """Pass its I/O to the active volume, with this size. It keeps the volume open."""
+        """Map a stand-in to its active volume, with this size. It then keeps the volume open."""
 
     async def remove_stand_in(self, name: str) -> None:
-        """Fails if it is open."""
+        """Remove a volume's stand-in. Raise ``Failed`` if it is open."""
 
     # The data of active volumes. These take long and may be cancelled. What they write is durable.
 
     def device(self, name: str) -> str:
-        """The file name under which programs open an active volume."""
+        """Return the path under which programs open an active volume."""
 
     async def sector_bytes(self, name: str) -> int: ...
 
@@ -140,7 +149,11 @@ class Groups(Protocol):
     def __call__(
         self, group: str, lock: Lock | None = None, group_lock: Lock | None = None
     ) -> Group:
-        """Programs inherit both locks, so neither the order nor the group goes on without them."""
+        """Return the interface to a volume group.
+
+        Programs that change it inherit the order's ``lock`` and the ``group_lock``, so both stay
+        held until they end.
+        """
 
 
 LVM = Facet[Groups]("lvm", linux=f"{__package__}.linux")
