@@ -1,5 +1,7 @@
 """The ``one.vm.*`` and ``one.vmpool.*`` methods, except those that an operation declares.
 
+Each module's ``register`` declares its API methods with their handlers. Begin with ``actions``.
+
 actions       create and change a VM, with ``one.vm.action``
 views         read VMs, with ``display``, ``search`` and ``progress``
 *_methods     VM groups, migrations, NICs, scheduled actions and security groups

@@ -1,4 +1,4 @@
-"""The methods that create and change VMs."""
+"""Handlers of the API methods that create and change VMs."""
 
 from __future__ import annotations
 
@@ -43,12 +43,14 @@ _RECOVERIES = {
     4: ("recreate", "delete"),
     5: ("delete-db", "delete"),
 }
-"""With their names in VM_*_OPERATIONS."""
+"""By the code of ``one.vm.recover``: the mode, and its name in oned.conf's VM_*_OPERATIONS."""
 
 
 def names() -> list[str]:
     """Return the actions of ``one.vm.action``."""
-    return sorted({name for each in lifecycle.KINDS.values() for name in each.KIND.actions})
+    return sorted(
+        {name for operation in lifecycle.KINDS.values() for name in operation.KIND.actions}
+    )
 
 
 def register(registry: Registry) -> None:
@@ -88,6 +90,7 @@ def register(registry: Registry) -> None:
 
 
 def _allocate(call: Call, given: TemplateArgument, hold: bool) -> int:
+    """Handle ``one.vm.allocate``: create a VM from a template, and return its ID."""
     new = given.accept()
     verbs.check_restricted(call, RESOURCE, new, called="VM Template")
     sealing.check_own(call, Vm.KIND, new, old=Template())
@@ -96,34 +99,48 @@ def _allocate(call: Call, given: TemplateArgument, hold: bool) -> int:
 
 
 def _action(call: Call, name: str, oid: int) -> int:
+    """Handle ``one.vm.action``: begin the named action, and return the VM's ID.
+
+    Overdue scheduled starts and stops that it makes obsolete are skipped.
+    """
     with Draft(call) as draft:
         power.follow_user(draft, perform(draft, _FORMER_NAMES.get(name, name), oid), name)
     return oid
 
 
 def perform(draft: Draft, name: str, oid: int) -> Vm:
-    """Begin an action of ``one.vm.action``, if the caller may."""
+    """Authorize and begin an action of ``one.vm.action``, and return the VM.
+
+    Terminating a VM that has ended does nothing. Raises ``Failure`` if the action is unknown or
+    refused.
+    """
     call = draft.call
     operation = name.removesuffix("-hard")
     vm = call.load_authorized(Vm, oid, lifecycle.right(call, operation))
-    kinds = [each for each in lifecycle.KINDS.values() if name in each.KIND.actions]
+    kinds = [kind for kind in lifecycle.KINDS.values() if name in kind.KIND.actions]
     if not kinds:
         raise action_error(f'Action "{name}" is not supported', attribute="ACTION")
     if (vm.lifecycle_state, operation) != (State.DONE, "terminate"):
-        _start(draft, draft.update(vm), name, *[it(**it.KIND.actions[name]) for it in kinds])
+        _start(draft, draft.update(vm), name, *[kind(**kind.KIND.actions[name]) for kind in kinds])
     return vm
 
 
 def _start(draft: Draft, vm: Vm, action: str, *candidates: lifecycle.Operation) -> None:
-    """Begin the one of an action's operations that the VM accepts."""
+    """Begin the first candidate operation that the VM's state allows, or raise ``WrongState``."""
     run = store.load(draft, vm)
-    operation = next((each for each in candidates if engine.may_begin(run, each)), None)
+    operation = next(
+        (candidate for candidate in candidates if engine.may_begin(run, candidate)), None
+    )
     if operation is None:
         raise engine.wrong_state(action, vm)
     lifecycle.start(draft, vm, operation, cause=f"{action} by {draft.call.caller.uname}")
 
 
 def _recover(call: Call, oid: int, code: int) -> int:
+    """Handle ``one.vm.recover``, and return the VM's ID.
+
+    By ``code``, declare its operation failed or successful, retry it, or delete or recreate the VM.
+    """
     if code not in _RECOVERIES:
         raise action_error("Wrong recovery operation code", attribute="OPERATION")
     mode, operation = _RECOVERIES[code]
@@ -140,6 +157,10 @@ def _recover(call: Call, oid: int, code: int) -> int:
 
 
 def _retry(draft: Draft, vm: Vm, action: str) -> None:
+    """Repeat the current step of the VM's operation, and any failed clean-up on former hosts.
+
+    Raises ``WrongState`` if there is nothing to repeat, unless the VM is RUNNING or UNKNOWN.
+    """
     cause = f"{action} by {draft.call.caller.uname}"
     with store.editing(draft, vm) as run, engine.transition(run, cause, check=True):
         if not engine.retry(run) and run.state not in UP:
@@ -147,6 +168,11 @@ def _retry(draft: Draft, vm: Vm, action: str) -> None:
 
 
 def _give_verdict(draft: Draft, vm: Vm, action: str, *, success: bool) -> None:
+    """Pass ``recover --success`` or ``--failure`` to the VM's open operation.
+
+    Without one, a RUNNING or UNKNOWN VM is inspected, and one in CLONING_FAILURE returns to
+    CLONING. Any other raises ``WrongState``.
+    """
     cause = f"{action} by {draft.call.caller.uname}"
     if not is_idle(store.load(draft, vm)):
         with store.editing(draft, vm) as run, engine.transition(run, cause):
@@ -160,6 +186,11 @@ def _give_verdict(draft: Draft, vm: Vm, action: str, *, success: bool) -> None:
 
 
 def _deploy(call: Call, oid: int, host_id: int, enforce: bool, ds_id: int, extra: str) -> int:  # noqa: PLR0917
+    """Handle ``one.vm.deploy``: begin to start a VM on a host, and return the VM's ID.
+
+    ``enforce`` checks capacity, a negative ``ds_id`` chooses a system datastore, and ``extra`` may
+    name the networks of automatic NICs.
+    """
     with Draft(call) as draft:
         vm = draft.edit(Vm, oid)
         host = call.load(Host, host_id)

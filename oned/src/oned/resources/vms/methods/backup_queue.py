@@ -47,13 +47,19 @@ def request(draft: Draft, vm: Vm, datastore_id: int, *, reset: bool) -> None:
 
 
 def cancel(draft: Draft, backup: Backup, error: str | None = None) -> None:
-    """End a backup at once; its host cleans up afterwards. ``error`` is as for ``rows.end``."""
+    """End a waiting or running backup immediately. Its host cleans up afterwards.
+
+    With an ``error`` it is recorded as failed, unless its data is already stored.
+    """
     if backup.is_waiting:
         rows.end(draft, backup, error)
         return
     vm = Vm.load(draft.call.reader, backup.vm)
-    found = store.load(draft, vm).open if vm else None
-    if found is None or (found.kind, found.step) != (BackUp.KIND.name, BackUp.capture.name):
+    open_operation = store.load(draft, vm).open if vm else None
+    if open_operation is None or (open_operation.kind, open_operation.step) != (
+        BackUp.KIND.name,
+        BackUp.capture.name,
+    ):
         transfer.cancel(draft, backup, error)
         return
     cause = error or f"backup cancelled by {draft.call.caller.uname}"
@@ -64,7 +70,10 @@ def cancel(draft: Draft, backup: Backup, error: str | None = None) -> None:
 
 
 def visit(call: Call, oid: int) -> None:
-    """Start a waiting backup or record why it cannot start; end one whose host is fenced."""
+    """Start the waiting backup of VM ``oid``, or end it with the reason why it cannot start.
+
+    A VM in a transient state is skipped. A running backup is cancelled if its host is fenced.
+    """
     backup = BACKUPS.get(call.reader, oid)
     vm = Vm.load(call.reader, oid)
     if backup and not backup.is_waiting:
@@ -88,6 +97,7 @@ def visit(call: Call, oid: int) -> None:
 
 
 def _start(draft: Draft, vm: Vm, backup: Backup) -> None:
+    """Apply the settings of a queued backup's job, if any, and begin it or raise ``Failure``."""
     cause = "queued backup"
     if backup.job >= 0:
         cause = f"backup job {backup.job}"
@@ -98,7 +108,11 @@ def _start(draft: Draft, vm: Vm, backup: Backup) -> None:
 
 
 def _apply_job(draft: Draft, vm: Vm, backup: Backup) -> None:
-    """Give a VM the settings of its job, if the job's owner may manage it now."""
+    """Copy a job's settings to the VM, and store the backup's datastore and requester.
+
+    The call is audited in the name of the job's owner. Raises ``Failure`` if that user may not
+    manage the VM or use the datastore, or if the VM is in another job.
+    """
     job = draft.edit(BackupJob, backup.job)
     own = draft.call.again()
     own.caller = callers.caller(own, job.uid, job.egid)
@@ -128,5 +142,6 @@ def _wrong_state(vm: Vm) -> Failure:
 
 
 def _refusal(vm: Vm, cause: str, reason: str = "") -> Failure:
+    """Build the error for a backup that cannot begin. ``reason`` is its optional short form."""
     text = f"Could not create a new backup for VM {vm.oid}, {cause}."
     return internal_error(text, attribute="VM_ID", reason=reason)

@@ -1,6 +1,9 @@
-"""The forms in which clients see a VM. They are stored with it, so that reading parses nothing.
+"""Renders a VM for clients: in full, or in the *short form* that ``one.vmpool.info`` lists.
 
-A VM without these rows, below level 4 or before the data migration, is rendered from its body.
+A VM's *body* is its stored XML, with normalized values. Clients get these back as they wrote them,
+in their own *spellings*. Short forms and spellings are stored in rows beside the VM, so that
+reading parses nothing. A VM without these rows, below level 4 or before the data migration, is
+rendered from its body.
 """
 
 from __future__ import annotations
@@ -88,15 +91,17 @@ def full(call: Call, oid: int, body: str) -> str:
     """Return a VM's body with its owner's spellings."""
     if not spellings.has_spellings(body):
         return body
-    found = SPELLINGS.get(call.reader, oid)
+    spelling = SPELLINGS.get(call.reader, oid)
     # The row does not fit a body that was decrypted, or read before the VM's last change.
-    if found and (shown := _STORED_SPEC.substitute(body, found.stored_xml, found.shown_xml)):
+    if spelling and (
+        shown := _STORED_SPEC.substitute(body, spelling.stored_xml, spelling.shown_xml)
+    ):
         return shown
     return spellings.restore(Vm.parse(body)).body()
 
 
 def joined(call: Call, oid: int, body: str) -> str:
-    """Add a VM's security group rules and scheduled actions to the TEMPLATE in its body."""
+    """Return a VM's body with its security group rules and scheduled actions added to TEMPLATE."""
     rules = vm_rules.shown(call, oid)
     actions = schedules.to_xml(call.reader, oid, body)
     if not (rules or actions):
@@ -106,9 +111,9 @@ def joined(call: Call, oid: int, body: str) -> str:
 
 
 def short(vm: Vm, spec: str = "") -> str:
-    """Render the short form. A change of it needs a data migration for the stored ones.
+    """Return the XML of a VM's short form. ``spec`` is its TEMPLATE element, if already rendered.
 
-    ``spec`` is its TEMPLATE, if that is known.
+    Changing this format needs a data migration for the stored short forms.
     """
     record = vm.record.to_xml(_RECORD) if vm.record else ""
     spec = spec or f"<TEMPLATE>{_part(_listed_spec(vm), _SPEC)}</TEMPLATE>"
@@ -129,9 +134,9 @@ def short_has_any(paths: Iterable[str]) -> bool:
 
 
 def _part(template: Template, wanted: Mapping[str, tuple[str, ...]]) -> str:
-    """Render some attributes; of vectors, only the named items if any are named."""
+    """Return the XML of the ``wanted`` attributes. A vector keeps only the listed items, if any."""
     parts = [
-        element(name, Vector.stored({key: it for key, it in value.items() if key in items}))
+        element(name, Vector.stored({key: text for key, text in value.items() if key in items}))
         if items and isinstance(value, Vector)
         else element(name, value)
         for name, items in wanted.items()
@@ -141,31 +146,37 @@ def _part(template: Template, wanted: Mapping[str, tuple[str, ...]]) -> str:
 
 
 def _listed_spec(vm: Vm) -> Template:
+    """Return the attributes of TEMPLATE for the short form, with aliases and PCI NICs as NIC."""
     spec = _shown_spec(vm)
-    nics = [it for name in _NICS for it in spec.vectors(name) if name != "PCI" or pci.is_nic(it)]
+    nics = [nic for name in _NICS for nic in spec.vectors(name) if name != "PCI" or pci.is_nic(nic)]
     return Template.stored(
         [
             *(Attribute(name, spec.get(name)) for name in _CAPACITY),
             *spec.attributes("DISK"),
-            *(Attribute("NIC", it) for it in nics),
+            *(Attribute("NIC", nic) for nic in nics),
             *spec.attributes("GRAPHICS"),
         ]
     )
 
 
 def _shown_spec(vm: Vm) -> Template:
+    """Return the VM's TEMPLATE in its owner's spellings, without changing the VM."""
     if not spellings.has_spellings(vm.spec.to_xml()):
         return vm.spec
     return spellings.restore(replace(vm, spec=vm.spec.copy())).spec
 
 
 def _short_form(call: Call, vm: Vm) -> ShortForm:
+    """Build the VM's short-form row, reusing the stored TEMPLATE element if that is unchanged."""
     stored = SHORT_FORMS.get(call.reader, vm.oid) if vm.keeps_spec() else None
     spec = next(_LISTED_SPEC.elements(stored.body), "") if stored else ""
     return ShortForm(vm.oid, short(vm, spec))
 
 
 def _spelling(_call: Call, vm: Vm) -> Spelling | None:
+    """Build the row with the text replacement that restores a VM's spellings; None if it has
+    none.
+    """
     stored = vm.spec.to_xml()
     shown = _shown_spec(vm).to_xml()
     if stored == shown:
@@ -185,6 +196,7 @@ def _common_length(one: str, other: str) -> int:
 
 
 def _derive_rows(draft: Draft, oid: int) -> None:
+    """Rewrite a VM so that all of its derived rows are rebuilt, as one step of a data migration."""
     draft.edit(Vm, oid).loaded_as = None
 
 

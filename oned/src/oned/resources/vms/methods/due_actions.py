@@ -1,6 +1,6 @@
-"""Runs due actions through the handlers of the API, as the users who scheduled them.
+"""Runs the scheduled actions of VMs through the API's handlers, as the users who scheduled them.
 
-One log entry starts the operation and marks the action as done. So it runs exactly once, whenever
+One log entry starts the operation and marks the action as done. So it runs exactly once, even if
 the leader fails.
 """
 
@@ -32,7 +32,10 @@ _NOTICE = "SCHED_ACTION: "
 def pending(
     call: Call, oid: int, table: Table[ScheduledAction] = SCHEDULES
 ) -> list[ScheduledAction]:
-    return [each for each in table.find(call.reader, vm=oid) if each.is_pending]
+    """Return the scheduled actions of a VM, or of a backup job in its ``table``, with a run
+    left.
+    """
+    return [action for action in table.find(call.reader, vm=oid) if action.is_pending]
 
 
 def run_due(call: Call, methods: Registry, oid: int) -> None:
@@ -85,14 +88,22 @@ def run_due(call: Call, methods: Registry, oid: int) -> None:
 
 
 def _in_turn(due: list[ScheduledAction]) -> list[ScheduledAction]:
-    """A refused start or stop waits for a later one, which would make it obsolete."""
-    last = max((at for at, each in enumerate(due) if power.overrules(each.action)), default=0)
-    waiting = [each for each in due[:last] if each.message and power.can_lapse(each.action)]
-    return [each for each in due if each not in waiting] + waiting
+    """Return the due actions in the order in which to try them.
+
+    A start or stop that was refused before goes last if a later one is due, which would make it
+    obsolete.
+    """
+    last = max((at for at, action in enumerate(due) if power.overrules(action.action)), default=0)
+    waiting = [action for action in due[:last] if action.message and power.can_lapse(action.action)]
+    return [action for action in due if action not in waiting] + waiting
 
 
 def _show(draft: Draft, vm: Vm, refusal: str) -> None:
-    """Keep ERROR in step. Each change of an action leads to another visit, which gets here."""
+    """Show why a scheduled action was refused in the VM's ERROR, or remove that message for "".
+
+    Nothing is added while the VM is pending or in a transient state. Each change of an action
+    causes another call, so the message stays current.
+    """
     state = vm.lifecycle_state
     if notices.find(vm, _NOTICE) == notices.as_shown(refusal) or vm.read_only or not state.exists:
         return
@@ -103,34 +114,45 @@ def _show(draft: Draft, vm: Vm, refusal: str) -> None:
 
 
 def _start(call: Call, event: AuditEvent, vm: Vm, action: ScheduledAction) -> tuple[Statement, ...]:
-    """Return the change that the user's own call would make now."""
-    own = call.again()
+    """Run an action's API handler as its user, and return the statements for the caller to commit.
+
+    Returns () if the VM's state makes the action unnecessary. Raises ``Failure`` if it is refused.
+    """
+    user_call = call.again()
     method = event.method
     assert method is not None
-    own.method = method.name
-    own.caller = event.caller
-    own.ids = call.ids
-    unlike_users: dict[str, Callable[..., object]] = {
+    user_call.method = method.name
+    user_call.caller = event.caller
+    user_call.ids = call.ids
+    special_handlers: dict[str, Callable[..., object]] = {
         "one.vm.action": _act,
         "one.vm.backup": _queue_backup,
     }
     try:
-        unlike_users.get(own.method, method.handler)(own, *method.bind(event.arguments))
+        special_handlers.get(user_call.method, method.handler)(
+            user_call, *method.bind(event.arguments)
+        )
     except engine.WrongState:
         if power.is_needless(action.action, vm.lifecycle_state):
             return ()
         raise
-    return own.changes
+    return user_call.changes
 
 
 def _act(call: Call, name: str, oid: int) -> None:
-    """Unlike a user's call, it does not overrule the actions that are due after it."""
+    """Perform ``one.vm.action`` for a schedule.
+
+    Unlike a user's call, it skips no overdue actions.
+    """
     with Draft(call) as draft:
         actions.perform(draft, name, oid)
 
 
 def _queue_backup(call: Call, oid: int, datastore_id: int, reset: bool) -> None:
-    """Unlike a user's call, it waits for its turn within MAX_BACKUPS."""
+    """Queue a scheduled backup.
+
+    Unlike a user's backup, it waits for its turn within MAX_BACKUPS.
+    """
     with Draft(call) as draft:
         vm = call.load_authorized(Vm, oid, lifecycle.right(call, "sched-action"))
         backup_queue.request(draft, vm, datastore_id, reset=reset)

@@ -33,6 +33,7 @@ def register(registry: Registry) -> None:
 
 
 def _edit(draft: Draft, oid: int, action: str) -> Vm:
+    """Return a VM for editing. Raise ``Failure`` if it has ended or the caller lacks the right."""
     vm = draft.call.load_authorized(Vm, oid, lifecycle.right(draft.call, "vmgroup"))
     if not vm.lifecycle_state.exists:
         raise engine.wrong_state(action, vm)
@@ -40,6 +41,11 @@ def _edit(draft: Draft, oid: int, action: str) -> Vm:
 
 
 def _add(call: Call, oid: int, group_id: int, role: str) -> int:
+    """Give a VM a role in a VM group, and return the VM's ID.
+
+    Raises ``Failure`` if it already has a group, or is active on a host that the group's rules
+    exclude.
+    """
     with Draft(call) as draft:
         vm = _edit(draft, oid, "vmgroup-add")
         if (member := group_membership.of(vm)) and draft.get(MEMBERS, member.group_id, oid):
@@ -58,6 +64,7 @@ def _add(call: Call, oid: int, group_id: int, role: str) -> int:
 
 
 def _remove(call: Call, oid: int) -> int:
+    """Remove a VM from its VM group, if it has one, and return the VM's ID."""
     with Draft(call) as draft:
         vm = _edit(draft, oid, "vmgroup-del")
         if group_membership.of(vm):

@@ -14,20 +14,23 @@ _SHOWN = 10
 
 @UPDATED.of(Vm)
 def _warn(draft: Draft, vm: Vm) -> None:
-    """Clients may repeat the VM's TEMPLATE, and a plain value such as OS = linux is a label."""
+    """Add a warning to the call, the VM and its log if an update changes hardware attributes.
+
+    Values that repeat the VM's TEMPLATE are ignored, as are plain labels such as OS = linux.
+    """
     old = draft.call.load(Vm, vm.oid)
-    given = vm.template
+    updated = vm.template
     changed = [
         name
-        for name in given.names()
+        for name in updated.names()
         if (
             name in attributes.SINGLES
-            or (name in attributes.VECTORS and isinstance(given.values(name)[0], Vector))
+            or (name in attributes.VECTORS and isinstance(updated.values(name)[0], Vector))
         )
-        and given.values(name) not in (old.template.values(name), old.spec.values(name))
+        and updated.values(name) not in (old.template.values(name), old.spec.values(name))
     ]
     shown = spellings.restore(old).spec if changed else old.spec
-    if idle := [name for name in changed if given.values(name) != shown.values(name)]:
+    if idle := [name for name in changed if updated.values(name) != shown.values(name)]:
         transitions.warn(
             draft,
             vm,

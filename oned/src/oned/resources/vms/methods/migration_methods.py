@@ -34,6 +34,11 @@ def register(registry: Registry) -> None:
 def _migrate(  # noqa: PLR0917
     call: Call, oid: int, host_id: int, live: bool, enforce: bool, datastore_id: int, mode: int
 ) -> int:
+    """Begin to migrate a VM, or to restart it on the new host if its own is fenced. Return its ID.
+
+    ``enforce`` checks capacity, and a ``datastore_id`` of -1 keeps the datastore. ``mode`` says how
+    a guest that does not move live is stopped: checkpoint (0), poweroff (1) or hard poweroff (2).
+    """
     host = call.load(Host, host_id)
     vm = call.load(Vm, oid)
     call.authorize(

@@ -23,6 +23,7 @@ def register(registry: Registry) -> None:
 
 
 def _attach(call: Call, oid: int, given: TemplateArgument) -> int:
+    """Begin to attach the NIC, NIC_ALIAS or PCI NIC in a template, and return the VM's ID."""
     vm = methods.load(call, oid, "NIC")
     routers.refuse_member(vm)
     if pci.is_nic(attributes.items("PCI", given.accept().vector("PCI") or {})):

@@ -1,4 +1,6 @@
-"""Shows a VM's open operation and orders, with the progress that the leader has seen."""
+"""Shows a VM's open operation and *orders*, its requests to hosts, with their last known
+progress.
+"""
 
 from __future__ import annotations
 
@@ -30,30 +32,33 @@ def register(registry: Registry) -> None:
 
 
 def _load(call: Call, oid: int) -> Run:
+    """Load a VM with its operation, placements and orders, if the caller may use it."""
     return store.load(Draft(call), call.load_authorized(Vm, oid, Right.USE, lock=False))
 
 
 def _orders(call: Call, oid: int) -> str:
+    """Handle ``one.vm.orders``: return the VM's open orders as XML."""
     run = _load(call, oid)
     return f"<ORDERS>{''.join(_order(run, row) for row in run.orders.values())}</ORDERS>"
 
 
 def _operations(call: Call, oid: int) -> str:
+    """Handle ``one.vm.operations``: return the open operation and clean-ups on old hosts as XML."""
     run = _load(call, oid)
     shown = []
-    if it := run.open:
+    if current := run.open:
         shown.append(
             _operation(
                 run,
                 run.awaited,
-                id=it.id,
-                kind=it.kind,
-                step=it.step,
-                since=it.since,
-                user=it.uname,
+                id=current.id,
+                kind=current.kind,
+                step=current.step,
+                since=current.since,
+                user=current.uname,
             )
         )
-    for retired in (each for each in run.placements if each.role == Role.RETIRED):
+    for retired in (placement for placement in run.placements if placement.role == Role.RETIRED):
         row = run.orders.get(retired.host_id)
         step = json.loads(retired.remaining)[0]["action"]
         since = row.since if row else run.vm.current_history.stime
@@ -62,11 +67,13 @@ def _operations(call: Call, oid: int) -> str:
 
 
 def _operation(run: Run, row: OpenOrder | None, **fields: object) -> str:
+    """Return an OPERATION element with ``fields`` and its order. Without an order it has failed."""
     fields["failed"] = int(row is None)
     return xml.record("OPERATION", fields, _order(run, row) if row else "")
 
 
 def _order(run: Run, row: OpenOrder) -> str:
+    """Return an ORDER element with the order's progress, and a command for the user to try next."""
     progress = run.call.reader.observed.orders.get(row.order["id"], Progress())
     action = row.order["work"]["action"]
     if progress.is_unreachable and row.host_id >= 0:

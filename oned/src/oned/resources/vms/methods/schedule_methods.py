@@ -46,17 +46,20 @@ def register(registry: Registry) -> None:
 
 
 def _add(call: Call, oid: int, given: TemplateArgument) -> int:
+    """Add a scheduled action to a VM, and return the action's ID."""
     with Draft(call) as draft:
         vm = _load(draft, oid)
         return _write(draft, vm, editing.allocate(draft, vm), given)
 
 
 def _update(call: Call, oid: int, sched_id: int, given: TemplateArgument) -> int:
+    """Change a VM's scheduled action, and return the action's ID."""
     with Draft(call) as draft:
         return _write(draft, _load(draft, oid), _find(draft, oid, sched_id), given)
 
 
 def _delete(call: Call, oid: int, sched_id: int) -> int:
+    """Delete a VM's scheduled action, and return the VM's ID."""
     with Draft(call) as draft:
         vm = _load(draft, oid)
         editing.delete(draft, vm, _find(draft, oid, sched_id).id)
@@ -67,6 +70,7 @@ def _delete(call: Call, oid: int, sched_id: int) -> int:
 
 
 def _load(draft: Draft, oid: int) -> Vm:
+    """Return a VM for editing. Raise ``Failure`` if it has ended or the caller lacks the right."""
     vm = draft.call.load_authorized(Vm, oid, lifecycle.right(draft.call, "sched-action"))
     if not vm.lifecycle_state.exists:
         raise engine.wrong_state("sched-action", vm)
@@ -74,13 +78,18 @@ def _load(draft: Draft, oid: int) -> Vm:
 
 
 def _find(draft: Draft, oid: int, sched_id: int) -> ScheduledAction:
-    found = draft.get(SCHEDULES, oid, sched_id)
-    if found is None:
+    """Return a scheduled action of VM ``oid``, or raise ``Failure`` if it does not exist."""
+    action = draft.get(SCHEDULES, oid, sched_id)
+    if action is None:
         raise action_error(f"{NAME} with id = {sched_id} doesn't exist", attribute="SCHED_ID")
-    return found
+    return action
 
 
 def _write(draft: Draft, vm: Vm, old: ScheduledAction, given: TemplateArgument) -> int:
+    """Apply the SCHED_ACTION in a template to ``old``, store and log it, and return its ID.
+
+    From now on the action runs as the caller.
+    """
     caller = draft.call.caller
     new = given.accept()
     verbs.check_restricted(draft.call, RESOURCE, new, called=NAME)

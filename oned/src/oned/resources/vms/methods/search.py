@@ -24,6 +24,7 @@ class Query:
     """
 
     def __init__(self, text: str) -> None:
+        """Parse the terms of a query, or raise ``Failure`` if it is malformed or too long."""
         terms = text.split("&", TERMS_MAX)
         if len(text) > QUERY_MAX or len(terms) > TERMS_MAX:
             raise wrong_parameter(
@@ -36,12 +37,20 @@ class Query:
         """Whether a VM's XML matches. A path to a vector searches all of its values."""
         vm = etree.fromstring(body, self._parser)
         return all(
-            any(_contains(it.text or "", pieces) for found in path(vm) for it in found.iter())
+            any(
+                _contains(node.text or "", pieces)
+                for element in path(vm)
+                for node in element.iter()
+            )
             for path, pieces in self._terms
         )
 
 
 def _term(text: str) -> tuple[Callable[[etree._Element], Any], list[str]]:
+    """Parse ``PATH=value`` into an XPath and the pieces of the value between ``%`` wildcards.
+
+    A term without a path searches the entire VM. Raises ``Failure`` for a malformed path.
+    """
     key, value = text.split("=", 1) if "=" in text else ("*", text)
     root, *names = key.strip().upper().split(".")
     steps = [step for name in names if (step := _STEP.fullmatch(name))]
@@ -52,6 +61,7 @@ def _term(text: str) -> tuple[Callable[[etree._Element], Any], list[str]]:
 
 
 def _contains(text: str, pieces: list[str]) -> bool:
+    """Return True if ``text`` contains all pieces in order, without overlap."""
     at = 0
     for piece in pieces:
         if (at := text.find(piece, at)) < 0:

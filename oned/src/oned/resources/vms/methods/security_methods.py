@@ -36,7 +36,10 @@ from oned.resources.vms.steps.hotplug import devices
 
 @WRITTEN.of(Vm)
 def _update_rows(draft: Draft, vm: Vm) -> None:
-    """Older VMs join the default group here too, when level 4's data migrations write them."""
+    """Update a VM's security group memberships and firewall rows whenever the VM is written.
+
+    Older VMs join the default group here too, when level 4's data migrations write them.
+    """
     if not draft.call.has(MEMBERS.level):
         return
     body = security.ports(vm) if vm.record else ""
@@ -47,6 +50,7 @@ def _update_rows(draft: Draft, vm: Vm) -> None:
 
 
 def _update_members(draft: Draft, vm: Vm) -> None:
+    """Make the VM's membership rows match the groups of its NICs. An ended VM has none."""
     groups = set() if vm.lifecycle_state is State.DONE else security.group_ids(vm)
     stored = {row.group_id for row in draft.find(MEMBERS, vm=vm.oid)}
     for oid in sorted(stored - groups):
@@ -56,8 +60,13 @@ def _update_members(draft: Draft, vm: Vm) -> None:
 
 
 def _update_ports(draft: Draft, vm: Vm, body: str) -> None:
+    """Store ``body``, the VM's NIC filters, in a row for each of its hosts, and delete other rows.
+
+    An empty ``body`` deletes all. An obsolete message about closed NICs is removed from the VM's
+    ERROR.
+    """
     placements = draft.find(PLACEMENTS, vm=vm.oid) if body else []
-    hosts = {each.host_id for each in placements if not each.is_stored}
+    hosts = {placement.host_id for placement in placements if not placement.is_stored}
     rows = draft.find(PORTS, vm=vm.oid)
     stored = {row.host_id: row.body for row in rows}
     for host_id in sorted(hosts | stored.keys()):
@@ -94,7 +103,10 @@ def register(registry: Registry) -> None:
 
 
 def _change(call: Call, oid: int, nic_id: int, group_id: int, *, attaches: bool) -> int:
-    """This needs no operation: every host that has the VM, or gets it, follows its rows."""
+    """Attach a security group to a NIC, or detach it, and return the VM's ID.
+
+    This needs no VM operation: every host that has the VM, or gets it, applies its firewall rows.
+    """
     vm = call.load(Vm, oid)
     rights = [needs(lifecycle.right(call, "sg-attach"), vm, Vm.KIND)]
     if attaches:
@@ -126,12 +138,14 @@ def _change(call: Call, oid: int, nic_id: int, group_id: int, *, attaches: bool)
 
 
 def _firewall(call: Call, oid: int) -> str:
+    """Handle ``one.vm.firewall``: return each NIC's filters and their status as XML."""
     vm = call.load_authorized(Vm, oid, Right.USE, lock=False)
     status = _status(call, vm)
     return f"<FIREWALL>{''.join(_nic(it, status) for it in vm.spec.vectors('NIC'))}</FIREWALL>"
 
 
 def _status(call: Call, vm: Vm) -> str:
+    """Return a text that says whether the VM's host enforces its filters, such as "in force"."""
     row = PORTS.get(call.reader, vm.oid, vm.record.hid) if vm.record else None
     if row is None:
         return "not deployed"
@@ -144,6 +158,9 @@ def _status(call: Call, vm: Vm) -> str:
 
 
 def _nic(nic: Mapping[str, str], status: str) -> str:
+    """Return the XML of a NIC's filters with ``status``, or with "not filtered" for some
+    drivers.
+    """
     if "VN_MAD" in nic and not filtering.is_filtered(nic):
         status = f"not filtered: driver {filtering.driver_of(nic)}"
     fields = {key: nic.get(key, "") for key in ("NIC_ID", "NETWORK", *filtering.FIELDS)}

@@ -1,4 +1,7 @@
-"""The methods that read VMs: one, lists, its open order and its log."""
+"""Handlers of the API methods that read one VM, lists of VMs, and a VM's log.
+
+A VM's *body* is its stored XML. Its *short form* is the excerpt that ``one.vmpool.info`` lists.
+"""
 
 from __future__ import annotations
 
@@ -66,11 +69,12 @@ def register(registry: Registry) -> None:
 
 
 def _with_sample(call: Call, oid: int, body: str) -> str:
-    """Return the full form, with the current monitoring sample of an active VM."""
+    """Return a VM's full XML for clients, with its latest monitoring sample if it is active."""
     return _sampled(call, oid, display.full(call, oid, body))
 
 
 def _sampled(call: Call, oid: int, body: str) -> str:
+    """Return ``body`` with LAST_POLL and MONITORING from the latest sample, if the VM is active."""
     sample = call.reader.observed.samples.vms.get(oid)
     if sample is None or _STATE.read(body) != [ACTIVE]:
         return body
@@ -78,14 +82,18 @@ def _sampled(call: Call, oid: int, body: str) -> str:
 
 
 def brief(call: Call, oid: int) -> str:
-    """Return ``one.vm.info`` without what is joined to it: rules, schedules and earlier history."""
-    if (found := objects.read_body(call.reader, Vm.KIND, oid)) is None:
+    """Return the XML of ``one.vm.info`` without firewall rules, schedules and earlier history.
+
+    Raises ``Failure`` if the VM does not exist or the caller may not use it.
+    """
+    if (stored := objects.read_body(call.reader, Vm.KIND, oid)) is None:
         raise not_found(Vm.KIND.word, oid)
-    call.authorize(access.needs(Right.USE, found[0], Vm.KIND, lock=False))
-    return _with_sample(call, oid, sealing.shown(call, Vm, found[1]))
+    call.authorize(access.needs(Right.USE, stored[0], Vm.KIND, lock=False))
+    return _with_sample(call, oid, sealing.shown(call, Vm, stored[1]))
 
 
 def _with_history(call: Call, oid: int, body: str) -> str:
+    """Return the XML of ``one.vm.info``: the body with rules, schedules, history and monitoring."""
     body = display.joined(call, oid, display.full(call, oid, body))
     body = _RECORDS.insert(body, first=series.HISTORY.read(call.reader, oid))
     return _sampled(call, oid, body)
@@ -94,6 +102,11 @@ def _with_history(call: Call, oid: int, body: str) -> str:
 def _pool(  # noqa: PLR0917
     call: Call, flag: int, start: int, end: int, state: int, query: str, *, extended: bool
 ) -> Listing | Stream:
+    """List the VMs that match OpenNebula's owner filter, ID range or page, state and search query.
+
+    A ``state`` of -2 means any, and -1 any but DONE. ``extended`` gives full XML instead of short
+    forms.
+    """
     if not _ANY <= state <= _LAST_STATE:
         raise wrong_parameter(f"Incorrect state filter {state}")
     where = Condition() if state in (_ANY, _NOT_DONE) else Condition("+state = ?", (state,))
@@ -114,7 +127,11 @@ def _pool(  # noqa: PLR0917
 def _search(
     call: Call, chosen: lists.Chosen, query: Query, page: range, *, extended: bool
 ) -> Parts:
-    found = list[str]()
+    """Yield chunks of XML with the ``chosen`` VMs that match a query.
+
+    ``page`` selects matches by their position. A chunk may be empty.
+    """
+    chunk = list[str]()
     matches = 0
     size = 0
     with closing(call.reader.scan(*chosen.objects())) as rows:
@@ -124,17 +141,18 @@ def _search(
             body = sealing.shown(call, Vm, str(stored))
             if query.matches(full := _with_sample(call, oid, body)):
                 if matches in page:
-                    found.append(full if extended else _short(call, oid, body))
+                    chunk.append(full if extended else _short(call, oid, body))
                 if (matches := matches + 1) == page.stop:
                     break
             if (size := size + len(body)) >= _SEARCHED_AT_ONCE:
-                yield "".join(found)
-                found = []
+                yield "".join(chunk)
+                chunk = []
                 size = 0
-    yield "".join(found)
+    yield "".join(chunk)
 
 
 def _set(call: Call, ids: str, extended: bool) -> Listing:
+    """Handle ``one.vmpool.infoset``: list the visible VMs among the comma-separated ``ids``."""
     words = [word.strip() for word in ids.split(",", 20_000)]
     wanted = frozenset(int(word[:11]) for word in words if word.isdecimal())
     chosen = lists.choose(call, Vm.KIND, where=Condition(f"oid IN ({access.numbers(wanted)})"))
@@ -142,6 +160,7 @@ def _set(call: Call, ids: str, extended: bool) -> Listing:
 
 
 def _listing(call: Call, chosen: lists.Chosen, *, extended: bool) -> Listing:
+    """Return a listing of the ``chosen`` VMs: in full if ``extended``, or else as short forms."""
     if not extended and _has_short_forms(call):
         return Listing(chosen._replace(source=display.SHORT_FORMS.name))
     resource = replace(RESOURCE, show=_with_sample if extended else _short)
@@ -149,15 +168,18 @@ def _listing(call: Call, chosen: lists.Chosen, *, extended: bool) -> Listing:
 
 
 def _has_short_forms(call: Call) -> bool:
+    """Return True if all VMs have stored short forms, and these include no encrypted attribute."""
     # A value that was stored before oned.conf made it a secret is encrypted when it is shown.
     secrets = sealing.encrypted_paths(call, Vm.KIND)
     return display.DATA_MIGRATION.is_done(call) and not display.short_has_any(secrets)
 
 
 def _short(_call: Call, _oid: int, body: str) -> str:
+    """Render the short form from a VM's body."""
     return display.short(Vm.parse(body))
 
 
 def _log(call: Call, oid: int) -> str:
+    """Handle ``one.vm.log``: return the VM's log as XML, if the caller may use the VM."""
     call.load_authorized(Vm, oid, Right.USE, lock=False)
     return f"<LOG>{series.LOG.read(call.reader, oid)}</LOG>"

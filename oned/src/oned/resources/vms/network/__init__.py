@@ -1,1 +1,12 @@
-"""A VM's NICs: their leases, their links to bridges, and their security groups."""
+"""A VM's NICs: their leases, their links to bridges, and their security groups.
+
+A *lease* is an address that a network has given to a NIC. An *alias* is a further address of a NIC.
+Begin with ``nics``.
+
+nics          completes the NICs of a template, and takes their leases
+nic_links     bridge, VLAN and bandwidth settings
+security      security groups and spoofing filters
+closed_nics   reports NICs whose firewall rules do not fit on their host
+routers       the NICs of virtual routers
+nic_requests  turns a VM's NIC back into a template's
+"""

@@ -1,4 +1,7 @@
-"""A VM's ERROR says so while a host has closed its NICs for lack of room for their rules."""
+"""Shows in a VM's ERROR that a host blocks its NICs, because their firewall rules do not fit.
+
+Such NICs are *closed*. A ``Ports`` row has the filters of one VM on one host, and their status.
+"""
 
 from __future__ import annotations
 
@@ -17,13 +20,16 @@ _NOTICE = "FIREWALL: The NICs are closed, because "
 
 
 def changing(call: Call, loaded: Iterable[Ports]) -> list[Ports]:
-    """Return the rows that a host has just closed or opened. Each needs ``confirm``."""
+    """Return those ``loaded`` rows that are newly closed or newly open. Each needs ``confirm``."""
     stored = ((row, PORTS.get(call.reader, row.vm, row.host_id)) for row in loaded)
     return [row for row, old in stored if old and _is_closed(old) != _is_closed(row)]
 
 
 def confirm(call: Call, row: Ports) -> None:
-    """Store such a row together with its VM's notice."""
+    """Store a newly closed or opened row, and update the message in its VM's ERROR.
+
+    Does nothing if the VM's filters have changed meanwhile.
+    """
     if (stored := PORTS.get(call.reader, row.vm, row.host_id)) and stored.body == row.body:
         with Draft(call) as draft:
             draft.put(PORTS, row)
@@ -35,7 +41,7 @@ def confirm(call: Call, row: Ports) -> None:
 
 
 def follow_rows(draft: Draft, vm: Vm) -> None:
-    """Remove the notice, unless a host still keeps the NICs closed."""
+    """Remove the message from the VM's ERROR, unless a host still keeps the NICs closed."""
     if not any(map(_is_closed, draft.find(PORTS, vm=vm.oid))):
         notices.remove(vm, _NOTICE)
 

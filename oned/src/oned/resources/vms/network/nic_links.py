@@ -1,4 +1,6 @@
-"""The items that connect a NIC to its network, and their form in an order."""
+"""Derives a NIC's bridge, VLAN and bandwidth settings from its network, and passes them to
+hosts.
+"""
 
 from __future__ import annotations
 
@@ -29,28 +31,37 @@ _MULTICAST = range(0xE000_0000, 0xF000_0000)
 
 
 def inherited(call: Call, network: Network, nic: Items, given: Items) -> dict[str, str]:
-    """Complete a NIC that has its lease. ``given`` is the NIC without NIC_DEFAULT.
+    """Return a leased NIC with its network's link settings and its bandwidth limits added.
+
+    ``given`` is the NIC without NIC_DEFAULT. Its own limits override the network's.
 
     Anybody may set limits in NIC_DEFAULT, so those apply only where the network has none.
     """
     own = [key for key in BANDWIDTH_LIMITS if key in given]
     link = _current(call, network, nic)
-    found = {**nic, **link, **_limits(link, nic), **{key: given[key] for key in own}}
+    items = {**nic, **link, **_limits(link, nic), **{key: given[key] for key in own}}
     # A server of level 3 stores limits that are off, and knows no OWN_LIMITS.
-    if bandwidth.limits(found) or bandwidth.limits(link):
-        found |= own_limits(nic, own)
-    bandwidth.check(found)
-    return checks.given(found)
+    if bandwidth.limits(items) or bandwidth.limits(link):
+        items |= own_limits(nic, own)
+    bandwidth.check(items)
+    return checks.given(items)
 
 
 def own_limits(nic: Items, keys: Collection[str]) -> dict[str, str]:
-    """Return the item that adds the directions of these limits to a NIC's own."""
+    """Return the NIC's OWN_LIMITS item, extended by the directions of the limits ``keys``.
+
+    The item lists the directions, INBOUND and OUTBOUND, in which the NIC overrides its network.
+    """
     directions = {*nic.get(OWN_LIMITS, "").split(), *map(_direction, keys)}
     return {OWN_LIMITS: " ".join(sorted(directions))}
 
 
 def _limits(link: Items, defaults: Items) -> dict[str, str]:
-    """Take each direction from one source: a large default burst would lift the network's limit."""
+    """Return the network's bandwidth limits, or ``defaults`` for a direction in which it has none.
+
+    The two are never mixed within a direction: a large default burst would lift the network's
+    limit.
+    """
     limited = {direction.upper() for direction in bandwidth.limits(link)}
     return {
         key: (link if _direction(key) in limited else defaults).get(key, "")
@@ -59,10 +70,14 @@ def _limits(link: Items, defaults: Items) -> dict[str, str]:
 
 
 def _direction(key: str) -> str:
+    """Return INBOUND or OUTBOUND for the name of a bandwidth limit, such as INBOUND_AVG_BW."""
     return key.partition("_")[0]
 
 
 def _current(call: Call, network: Network, nic: Items) -> dict[str, str]:
+    """Return the network's current link settings for the NIC's address range, with their
+    version.
+    """
     number = updates.version(call, network.oid)
     return links.of(network, int(nic["AR_ID"])) | {VERSION: str(number or "")}
 
@@ -74,17 +89,19 @@ def updated(call: Call, network: Network, nic: Items, defaults: Items) -> dict[s
     link = _current(call, network, nic)
     if "PCI_ID" in nic:
         return checks.given({**nic, "VLAN_ID": link.get("VLAN_ID", "")})
-    own = nic.get(OWN_LIMITS, "")
+    own_directions = nic.get(OWN_LIMITS, "")
     limits = _limits(link, defaults)
-    found = dict(nic) | {key: it for key, it in limits.items() if _direction(key) not in own}
-    found[OVS_FILTERING] = link.get(OVS_FILTERING, "")
+    items = dict(nic) | {
+        key: value for key, value in limits.items() if _direction(key) not in own_directions
+    }
+    items[OVS_FILTERING] = link.get(OVS_FILTERING, "")
     if link["BRIDGE"] == nic["BRIDGE"]:
-        found |= {key: link.get(key, "") for key in (*links.LIVE, VERSION)}
-    return checks.given(found)
+        items |= {key: link.get(key, "") for key in (*links.LIVE, VERSION)}
+    return checks.given(items)
 
 
 def link(nic: Items) -> Link | None:
-    """None if the NIC needs only its bridge."""
+    """Return the uplink, MTU and bridge options for a NIC's host, or None if a bridge suffices."""
     driver = DRIVERS[nic["VN_MAD"]]
     conf = OPTIONS.read(nic.get("CONF", ""), dict[str, str]())
     mtu = types.Integer().read(nic.get("MTU") or conf.get(f"{driver.uplink}_mtu", ""), 0)
@@ -103,32 +120,36 @@ def link(nic: Items) -> Link | None:
 
 
 def uplink(nic: Items) -> Uplink | None:
+    """Describe the physical, VLAN or VXLAN device that connects a NIC's bridge; None without
+    one.
+    """
     driver = DRIVERS[nic["VN_MAD"]]
     phydev = nic.get("PHYDEV", "")
-    found = Uplink(name=phydev, kind=driver.uplink, phydev=phydev, options=[], is_routed=False)
+    device = Uplink(name=phydev, kind=driver.uplink, phydev=phydev, options=[], is_routed=False)
     if not driver.uplink:
-        return found if phydev else None
+        return device if phydev else None
     number = nic[driver.uplink_id]
-    found["name"], options = f"{phydev}.{number}", {"id": number}
-    if len(found["name"]) > _NAME_MAX:
-        found["name"] = f"v{crc32(phydev.encode()) >> 12:05x}.{number}"
+    device["name"] = f"{phydev}.{number}"
+    options = {"id": number}
+    if len(device["name"]) > _NAME_MAX:
+        device["name"] = f"v{crc32(phydev.encode()) >> 12:05x}.{number}"
     if driver.uplink == "vxlan":
         conf = OPTIONS.read(nic.get("CONF", ""), dict[str, str]())
         conf |= {key.lower(): value for key, value in nic.items() if key in links.LIVE}
         options |= {"ttl": conf.get("vxlan_ttl", "16"), "dstport": "8472"}
         if conf.get("vxlan_mode") == "evpn":
-            found["is_routed"] = conf.get("vxlan_tep") == "local_ip"
+            device["is_routed"] = conf.get("vxlan_tep") == "local_ip"
         else:
             group = int(IPv4Address(conf.get("vxlan_mc", "239.0.0.0"))) + int(number)
             options["group"] = str(IPv4Address(_MULTICAST[group % len(_MULTICAST)]))
     options |= OPTIONS.read(nic.get("IP_LINK_CONF", ""), dict[str, str]())
     words = [word for pair in options.items() for word in pair if word]
-    found["options"] = [{"true": "on", "false": "off"}.get(word, word) for word in words]
-    return found
+    device["options"] = [{"true": "on", "false": "off"}.get(word, word) for word in words]
+    return device
 
 
 def tags(nic: Items) -> Tags | None:
-    """None unless the NIC is a port of Open vSwitch."""
+    """Return the VLAN settings of a NIC's Open vSwitch port, or None if it is on another bridge."""
     if nic.get("BRIDGE_TYPE") != OPEN_VSWITCH:
         return None
     return Tags(
@@ -140,6 +161,6 @@ def tags(nic: Items) -> Tags | None:
 
 
 def first_tag(port: Tags) -> int:
-    """The only VLAN of a port until the agent has set its tags; 0 if it is a trunk of all."""
+    """Return the only VLAN that a port has until the agent sets its tags; 0 for a trunk of all."""
     trunks = drivers.VLAN_LIST.read(port["trunks"], ())
     return port["vlan"] or next((span.start for span in trunks), 0)

@@ -31,14 +31,21 @@ _GENERATED = (
 
 
 def build(call: Call, vm: Vm, nic: Items, *, has_ip: bool) -> dict[str, str]:
-    """Keep what was set on a NIC, alias or PCI NIC. The rest follows the network again."""
+    """Return the template items that request the same NIC, alias or PCI NIC again.
+
+    Generated and inherited items are left out. ``has_ip`` keeps its address.
+    """
     if "NETWORK_ID" not in nic:  # It is still as it was written.
         return checks.given(nic, without=(*nics.DERIVED, "NIC_ID"))
     network = Network.load(call.reader, int(nic["NETWORK_ID"]))
     defaults = hardware.section(vm, "NIC_DEFAULT")
     if hardware.is_legacy(vm):  # OpenNebula does not record which limits are a NIC's own.
         link = _link(network, nic)
-        own = [it for it in BANDWIDTH_LIMITS if nic.get(it) not in (link.get(it), defaults.get(it))]
+        own = [
+            limit
+            for limit in BANDWIDTH_LIMITS
+            if nic.get(limit) not in (link.get(limit), defaults.get(limit))
+        ]
         nic = {**nic, **nic_links.own_limits(nic, [key for key in own if key in nic])}
     # One address asks for the same lease, and the network derives the others.
     address = [key for key in ("IP", "IP6", "MAC") if nic.get(key)][:1] if has_ip else []
@@ -46,7 +53,7 @@ def build(call: Call, vm: Vm, nic: Items, *, has_ip: bool) -> dict[str, str]:
 
 
 def own_items(network: Network | None, nic: Items, defaults: Items) -> dict[str, str]:
-    """Leave out the lease, and whatever a NIC has from its network.
+    """Return a NIC's items without its addresses, and without generated or inherited ones.
 
     Anybody may write NIC_DEFAULT, so a limit or an exemption from there is never the NIC's own.
     """
@@ -66,25 +73,28 @@ def own_items(network: Network | None, nic: Items, defaults: Items) -> dict[str,
 
 
 def groups(call: Call, number: int, nic: Items) -> tuple[dict[str, str], list[str]]:
-    """Return the items for exactly the groups of a connected NIC, and warnings of those left out.
+    """Return the template items that request exactly a NIC's security groups, and warnings.
 
-    A NIC passes less without a group, but would not start with one that the caller cannot use.
+    Groups that are deleted, or that the caller may not use, are left out with a warning about NIC
+    ``number``. That lets less traffic pass, whereas keeping them would prevent the VM's creation.
     """
     wanted = filtering.group_ids(nic)
-    found = set()
+    usable = set()
     for oid in wanted:
         with suppress(Failure):
             call.authorize(needs(Right.USE, call.view(SecurityGroup, oid), SecurityGroup.KIND))
-            found.add(oid)
-    return {GROUPS: filtering.listed(found), INHERITED: NONE}, [
-        f"NIC {number} lacks security group {it}: it was deleted, or you may not use it."
-        for it in sorted(wanted - found)
+            usable.add(oid)
+    return {GROUPS: filtering.listed(usable), INHERITED: NONE}, [
+        f"NIC {number} lacks security group {group_id}: it was deleted, or you may not use it."
+        for group_id in sorted(wanted - usable)
     ]
 
 
 def _link(network: Network | None, nic: Items) -> Items:
+    """Return the network's link settings for the NIC's address range, or {} without a network."""
     return links.of(network, _range_id(nic)) if network else {}
 
 
 def _range_id(nic: Items) -> int:
+    """Return the ID of the NIC's address range, or -1 if it has none."""
     return Integer().read(nic.get("AR_ID", ""), -1)

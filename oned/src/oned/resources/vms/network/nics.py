@@ -1,4 +1,7 @@
-"""Resolves a VM's network interfaces, each with a lease."""
+"""Resolves a VM's NICs: leases an address for each, and adds the settings of its network.
+
+An *automatic* NIC has NETWORK_MODE = auto, and is *unconnected* until a network is chosen for it.
+"""
 
 from __future__ import annotations
 
@@ -35,7 +38,10 @@ _Nics: TypeAlias = Sequence[Mapping[str, str]]
 
 
 def resolve(draft: Draft, vm: Vm) -> dict[str, list[dict[str, str]]]:
-    """Take the leases of a new VM and return its NIC, PCI and NIC_ALIAS attributes."""
+    """Remove a new VM's NIC, PCI and NIC_ALIAS from its user template, and return them resolved.
+
+    Takes their leases, and moves NIC_DEFAULT to ``vm.spec``.
+    """
     defaults = next(iter(attributes.take(vm, "NIC_DEFAULT")), {})
     for key in _NAMING:
         if key in defaults:
@@ -45,38 +51,38 @@ def resolve(draft: Draft, vm: Vm) -> dict[str, list[dict[str, str]]]:
             )
     if defaults:
         vm.spec.set("NIC_DEFAULT", Vector(defaults))
-    found = []
+    nics = []
     wanted = attributes.take(vm, "NIC")
     for number, nic in enumerate(wanted):
         with checks.inside(nth("NIC", number, len(wanted))):
-            found.append(_first(draft, vm, number, nic))
+            nics.append(_first(draft, vm, number, nic))
     devices: list[dict[str, str]] = []
-    for number, given in enumerate(wanted := attributes.take(vm, "PCI")):
+    for number, items in enumerate(wanted := attributes.take(vm, "PCI")):
         with checks.inside(nth("PCI", number, len(wanted))):
-            devices.append(_pci(draft, vm, given, found, devices))
+            devices.append(_pci(draft, vm, items, nics, devices))
     aliases: list[dict[str, str]] = []
-    for number, given in enumerate(wanted := attributes.take(vm, "NIC_ALIAS")):
+    for number, items in enumerate(wanted := attributes.take(vm, "NIC_ALIAS")):
         with checks.inside(nth("NIC_ALIAS", number, len(wanted))):
-            aliases.append(_alias(draft, vm, given, found, aliases, devices))
-    for nic in found:
+            aliases.append(_alias(draft, vm, items, nics, aliases, devices))
+    for nic in nics:
         nic.update(checks.given(alias_ids(nic["NIC_ID"], aliases)))
-    return {"NIC": found, "PCI": devices, "NIC_ALIAS": aliases}
+    return {"NIC": nics, "PCI": devices, "NIC_ALIAS": aliases}
 
 
 def resolve_another(draft: Draft, vm: Vm, name: str, written: Mapping[str, str]) -> dict[str, str]:
-    """Resolve a validated NIC, PCI or NIC_ALIAS for an existing VM, and take its lease."""
-    given = attributes.items(name, written)
+    """Take the lease for a validated NIC, PCI or NIC_ALIAS, and return it for adding to the VM."""
+    items = attributes.items(name, written)
     if name == "NIC":
         with checks.inside(name):
-            return _nic(draft, vm, _next_id(with_aliases(vm), "NIC_ID"), given)
-    found, aliases, devices = map(vm.spec.vectors, ("NIC", "NIC_ALIAS", "PCI"))
+            return _nic(draft, vm, _next_id(with_aliases(vm), "NIC_ID"), items)
+    nics, aliases, devices = map(vm.spec.vectors, ("NIC", "NIC_ALIAS", "PCI"))
     if name == "PCI":
-        return _pci(draft, vm, given, [*found, *aliases], devices)
-    return _alias(draft, vm, given, found, aliases, devices)
+        return _pci(draft, vm, items, [*nics, *aliases], devices)
+    return _alias(draft, vm, items, nics, aliases, devices)
 
 
 def with_aliases(vm: Vm) -> list[Vector]:
-    """All that have a lease, including PCI devices with TYPE=NIC."""
+    """Return the VM's connected NICs, its aliases, and its PCI devices with TYPE=NIC."""
     connected = [nic for nic in vm.spec.vectors("NIC") if "NETWORK_ID" in nic]
     return connected + vm.spec.vectors("NIC_ALIAS") + pci.nics(vm)
 
@@ -104,19 +110,20 @@ def connect(draft: Draft, vm: Vm, number: int, network_id: int) -> Vector:
         raise action_error(f"NIC {number} does not wait for a network (NETWORK_MODE = auto)")
     kept = {key: old[key] for key in ("NAME", "ORDER", "ALIAS_IDS") if key in old}
     new = Vector(_nic(draft, vm, number, {**old, "NETWORK_ID": str(network_id)}) | kept)
-    found = vm.spec.vectors("NIC")
+    nics = vm.spec.vectors("NIC")
     vm.spec.remove("NIC")
-    for nic in found:
+    for nic in nics:
         vm.spec.add("NIC", new if nic == old else nic)
     return new
 
 
 def alias_ids(nic_id: str, aliases: _Nics) -> dict[str, str]:
-    """The item in which a NIC lists its aliases."""
+    """Return the ALIAS_IDS item of NIC ``nic_id``, which lists the NIC_IDs of its aliases."""
     return {"ALIAS_IDS": ",".join(it["NIC_ID"] for it in aliases if it["PARENT_ID"] == nic_id)}
 
 
 def _next_id(devices: _Nics, key: str) -> int:
+    """Return one more than the highest ``key`` among the devices, or 0 if none has it."""
     return max((int(device[key]) for device in devices if key in device), default=-1) + 1
 
 
@@ -124,19 +131,26 @@ def _next_id(devices: _Nics, key: str) -> int:
 def _pci(
     draft: Draft, vm: Vm, given: dict[str, str], nics: _Nics, devices: _Nics
 ) -> dict[str, str]:
+    """Return a resolved PCI device, with IDs after the existing ones. A PCI NIC takes a lease."""
     device = pci.resolve(_next_id(devices, "PCI_ID"), given)
     if not pci.is_nic(device):
         return device
     nic = _nic(draft, vm, _next_id([*nics, *devices], "NIC_ID"), device, pci_id=device["PCI_ID"])
     # NIC_DEFAULT and the network's bridge and filters apply only to virtual NICs.
     kept = {*device, *INHERITED, "NAME", "NIC_ID", "AR_ID", "CLUSTER_ID", "MAC", "VLAN_ID"}
-    return {key: it for key, it in nic.items() if key in kept or key.startswith(("IP", "NETWORK"))}
+    return {
+        key: value for key, value in nic.items() if key in kept or key.startswith(("IP", "NETWORK"))
+    }
 
 
 @checks.inside("NIC_ALIAS")
 def _alias(  # noqa: PLR0917
     draft: Draft, vm: Vm, given: dict[str, str], nics: _Nics, aliases: _Nics, devices: _Nics
 ) -> dict[str, str]:
+    """Take a lease for an alias and return it resolved. Raise ``Failure`` if PARENT is unknown.
+
+    Warns of security settings that differ from the parent's, since they do not apply.
+    """
     carrier = next((nic for nic in nics if nic["NAME"] == given.get("PARENT")), None)
     if carrier is None:
         raise internal_error(
@@ -156,7 +170,7 @@ def _alias(  # noqa: PLR0917
 
 
 def _first(draft: Draft, vm: Vm, number: int, given: dict[str, str]) -> dict[str, str]:
-    """Resolve a NIC of a new VM, unless the scheduler is to choose its network."""
+    """Return a resolved NIC with its lease, or an automatic NIC validated but unconnected."""
     nic = {**hardware.section(vm, "NIC_DEFAULT"), **given}
     if not is_automatic(vm, given):
         return _nic(draft, vm, number, given)
@@ -169,6 +183,10 @@ def _first(draft: Draft, vm: Vm, number: int, given: dict[str, str]) -> dict[str
 
 
 def _name(nic: Mapping[str, str], number: int) -> str:
+    """Return a NIC's NAME, by default ``NIC<number>``.
+
+    A given name of that form gets a "_" prefix.
+    """
     name = nic.get("NAME", "")
     return f"_{name}" if re.fullmatch(r"NIC[0-9]+", name) else name or f"NIC{number}"
 
@@ -176,6 +194,11 @@ def _name(nic: Mapping[str, str], number: int) -> str:
 def _nic(
     draft: Draft, vm: Vm, number: int, given: dict[str, str], *, pci_id: str = ""
 ) -> dict[str, str]:
+    """Lease an address for the NIC ``number``, and return it with all inherited settings.
+
+    ``pci_id`` is set for a PCI NIC. Raises ``Failure`` if the caller may not use its network or
+    security groups, or no address is available.
+    """
     nic = checks.given({**hardware.section(vm, "NIC_DEFAULT"), **given}, without=DERIVED)
     if pci_id:
         nic["PCI_ID"] = pci_id
@@ -189,18 +212,21 @@ def _nic(
 
 
 def release(draft: Draft, vm: Vm) -> None:
-    """Free the leases."""
+    """Release the address leases of all the VM's NICs, aliases and PCI NICs."""
     for nic in with_aliases(vm):
         leases.release(draft, vm.oid, nic)
 
 
 def networks(call: Call, vm: Vm) -> list[Network]:
-    """Those of a VM, without any that was deleted after its range was removed by force."""
+    """Return the VM's networks, except any that was deleted after its range was removed by
+    force.
+    """
     oids = sorted({int(nic["NETWORK_ID"]) for nic in with_aliases(vm)})
     return [network for oid in oids if (network := call.peek(Network, oid))]
 
 
 def _network(draft: Draft, vm: Vm, nic: dict[str, str]) -> Network:
+    """Return the network that a NIC names, for editing. Raise ``Failure`` if it cannot be used."""
     if "NETWORK" not in nic and "NETWORK_ID" not in nic:
         if nic.get("NETWORK_MODE") == "auto":
             raise action_error(
@@ -214,6 +240,7 @@ def _network(draft: Draft, vm: Vm, nic: dict[str, str]) -> Network:
 
 
 def _address(draft: Draft, network: Network, vm: Vm, nic: dict[str, str]) -> dict[str, str]:
+    """Lease an address from the network, and return AR_ID and the address items, such as IP."""
     is_router = "VROUTER_ID" in vm.spec
     lease = leases.take(draft, network, vm.oid, nic, is_router=is_router)
     if not is_router and (warning := gateways.unasked(network, nic, lease)):
@@ -226,6 +253,10 @@ def _address(draft: Draft, network: Network, vm: Vm, nic: dict[str, str]) -> dic
 
 
 def _leased(draft: Draft, network: Network, vm: Vm, nic: dict[str, str]) -> dict[str, str]:
+    """Lease an address, and return the NIC with it and with its network's name and defaults.
+
+    A router's NIC is also recorded as a port, and takes no lease if it is FLOATING_ONLY.
+    """
     address = routers.connect(draft, vm, nic) or _address(draft, network, vm, nic)
     inherited = network.attributes(int(address["AR_ID"]), INHERITED)
     if network.is_reservation:

@@ -1,4 +1,4 @@
-"""Keeps a virtual router in step with its VMs."""
+"""Updates a virtual router's ports and members when its VMs and their NICs come and go."""
 
 from __future__ import annotations
 
@@ -17,16 +17,22 @@ from oned.template.types import MAC
 
 
 def context_items(vm: Vm) -> dict[str, str]:
+    """Return the router attributes of a VM, such as VROUTER_ID, as variables for its CONTEXT."""
     return checks.given({name: vm.spec.get(name) for name in VM_ATTRIBUTES})
 
 
 def refuse_member(vm: Vm) -> None:
+    """Raise ``Failure`` if the VM belongs to a virtual router."""
     if "VROUTER_ID" in vm.spec:
         raise action_error("Action is not supported for virtual router VMs. Use onevrouter instead")
 
 
 def connect(draft: Draft, vm: Vm, nic: Mapping[str, str]) -> dict[str, str] | None:
-    """Record a new NIC of any VM. Return its AR_ID and MAC if it takes no lease."""
+    """Record a new NIC as a port of the VM's router, if it belongs to one.
+
+    Returns the AR_ID and MAC of a FLOATING_ONLY NIC, which takes no lease, and otherwise None.
+    Raises ``Failure`` for a floating address outside a router.
+    """
     if not _is_of_router(vm, nic):
         for key in ("FLOATING_IP", "FLOATING_ONLY"):
             if checks.is_yes(nic, key):
@@ -43,6 +49,7 @@ def connect(draft: Draft, vm: Vm, nic: Mapping[str, str]) -> dict[str, str] | No
 
 
 def disconnect(draft: Draft, vm: Vm, nic: Mapping[str, str]) -> None:
+    """Release the router port of a removed NIC, if the NIC belongs to a router."""
     if _is_of_router(vm, nic):
         interfaces.release(draft, _router_id(vm), nic, vm.oid)
 
@@ -57,6 +64,7 @@ def release(draft: Draft, vm: Vm) -> None:
 
 
 def _is_of_router(vm: Vm, nic: Mapping[str, str]) -> bool:
+    """Return True if the VM got this NIC from its virtual router."""
     return interfaces.ROUTER_NIC_ID in nic and "VROUTER_ID" in vm.spec and "PCI_ID" not in nic
 
 

@@ -27,37 +27,40 @@ Items = Mapping[str, str]
 
 
 def inherited(call: Call, network: Network, nic: Items, given: Items) -> dict[str, str]:
-    """Complete a NIC that has its lease. ``given`` is the NIC without NIC_DEFAULT.
+    """Return a leased NIC with its network's security groups and spoofing filters added.
 
-    Anybody may write NIC_DEFAULT, so it cannot turn off a filter of the network.
+    ``given`` is the NIC without NIC_DEFAULT. Anybody may write NIC_DEFAULT, so it cannot turn off a
+    filter of the network. Raises ``Failure`` if the caller may not use a group.
     """
     if not call.has(MEMBERS.level):
         return {**nic, GROUPS: str(DEFAULT)}
     leased = network.find_range(range_id := int(nic["AR_ID"]))
-    found = dict(nic)
+    items = dict(nic)
     for key, text in network.attributes(range_id, FILTERS).items():
         if key not in given and types.BOOLEAN.read(text, False):
-            found[key] = "YES"
+            items[key] = "YES"
     named = filtering.group_ids(network.template)
     named |= filtering.group_ids(leased.attributes if leased else {})
     offered = existing(call, named)  # A network keeps the ID of a group that was deleted.
-    instead = found.pop(INHERITED, "")
+    instead = items.pop(INHERITED, "")
     groups = existing(call, filtering.group_ids({GROUPS: instead})) if instead else set(offered)
     groups |= filtering.group_ids(given if INHERITED in given else nic)
     with checks.about(GROUPS):
         for oid in sorted(groups):
             call.authorize(needs(Right.USE, call.view(SecurityGroup, oid), SecurityGroup.KIND))
-    return found | group_items(call, groups, are_own=groups != offered)
+    return items | group_items(call, groups, are_own=groups != offered)
 
 
 def existing(call: Call, ids: Iterable[int]) -> set[int]:
+    """Return those of the security group IDs that still exist."""
     return {oid for oid in ids if call.peek(SecurityGroup, oid)}
 
 
 def group_items(call: Call, groups: set[int], *, are_own: bool) -> dict[str, str]:
-    """Return the items for the groups of a connected NIC; ``are_own`` if not its network's.
+    """Return the items in which a NIC lists its security groups.
 
-    OpenNebula's ``onevm save`` copies a NIC without SECURITY_GROUPS, so they are listed twice.
+    ``are_own`` says that they differ from its network's. They are then repeated in a second item,
+    because OpenNebula's ``onevm save`` copies a NIC without SECURITY_GROUPS.
     """
     items = {GROUPS: filtering.listed(groups)}
     if are_own and call.has(Level.SAFEGUARDS):
@@ -66,7 +69,10 @@ def group_items(call: Call, groups: set[int], *, are_own: bool) -> dict[str, str
 
 
 def alias_warnings(alias: Items, parent: Items, given: Items) -> Iterator[str]:
-    """Name what an alias or its network asks for in vain: only its parent's port is filtered."""
+    """Yield warnings about an alias's groups and filters that differ from its parent NIC's.
+
+    They have no effect, because only the parent's port is filtered.
+    """
     unused = filtering.group_ids(given) | filtering.group_ids(alias) - {DEFAULT}
     if unused := unused - filtering.group_ids(parent):
         yield (
@@ -82,36 +88,49 @@ def alias_warnings(alias: Items, parent: Items, given: Items) -> Iterator[str]:
 
 
 def group_ids(vm: Vm) -> set[int]:
-    """Return the groups of the NICs that have a network. An alias has those of its parent."""
+    """Return the security groups of the VM's connected NICs. Raise ``Failure`` if too many.
+
+    An alias has those of its parent.
+    """
     connected = (nic for nic in vm.spec.vectors("NIC") if "NETWORK_ID" in nic)
-    found = {oid for nic in connected for oid in filtering.group_ids(nic)}
-    if len(found) > GROUPS_MAX:
+    groups = {oid for nic in connected for oid in filtering.group_ids(nic)}
+    if len(groups) > GROUPS_MAX:
         raise action_error(
             f"A VM can have at most {GROUPS_MAX} security groups", attribute="SECGROUP_ID"
         )
-    return found
+    return groups
 
 
 def ports(vm: Vm) -> str:
-    """Return the body of the VM's ``Ports`` rows; empty if it has no filtered NIC."""
+    """Return the filters of the VM's NICs as JSON by tap name, or "" if there are none to enforce.
+
+    This is the body of the VM's ``Ports`` rows.
+    """
     if vm.read_only:  # Its host keeps the rules that OpenNebula gave it.
         return ""
     filtered = filter(filtering.is_filtered, vm.spec.vectors("NIC"))
-    found = {nic["TARGET"]: _port(vm, nic) for nic in filtered}
-    return json.dumps(found, separators=(",", ":")) if found else ""
+    by_tap = {nic["TARGET"]: _port(vm, nic) for nic in filtered}
+    return json.dumps(by_tap, separators=(",", ":")) if by_tap else ""
 
 
 def _port(vm: Vm, nic: Items) -> Port:
+    """Return a NIC's filter for its host: bridge, security groups, and allowed source addresses."""
     # A lease on another bridge or VLAN gives no right to the same address on this one.
     place = ("BRIDGE", "VLAN_ID") if filtering.is_on_switch(nic) else ("BRIDGE",)
     aliases = [
         alias
         for alias in vm.spec.vectors("NIC_ALIAS")
-        if alias["PARENT_ID"] == nic["NIC_ID"] and all(alias.get(it) == nic.get(it) for it in place)
+        if alias["PARENT_ID"] == nic["NIC_ID"]
+        and all(alias.get(key) == nic.get(key) for key in place)
     ]
 
     def own(*keys: str) -> Iterator[str]:
-        yield from (it[key] for it in map(_leased, (nic, *aliases)) for key in keys if key in it)
+        """Yield the addresses under ``keys`` of the NIC and its aliases, and a router's floating
+        ones.
+        """
+        yield from (
+            leased[key] for leased in map(_leased, (nic, *aliases)) for key in keys if key in leased
+        )
         if "VROUTER_ID" in vm.spec:  # In other VMs, these items are the user's own text.
             yield from filter(None, (nic.get(f"VROUTER_{key}") for key in keys))
 
@@ -123,16 +142,20 @@ def _port(vm: Vm, nic: Items) -> Port:
         ips=sorted(ips) if checks.is_yes(nic, IP_FILTER) else [],
     )
     if filtering.is_on_switch(nic):
-        port["is_on_switch"], port["has_vlans"] = True, any(map(nic.get, drivers.VLAN_LISTS))
+        port["is_on_switch"] = True
+        port["has_vlans"] = any(map(nic.get, drivers.VLAN_LISTS))
     return port
 
 
 def _leased(nic: Items) -> Items:
-    """Beside a static IPv6 lease, the SLAAC items are the user's own text."""
+    """Return a NIC without its SLAAC items if it has a static IPv6 lease, and else unchanged.
+
+    In that case those items are the user's own text, not leased addresses.
+    """
     return checks.given(nic, without=SLAAC) if "IP6" in nic else nic
 
 
 def _link_local(mac: str) -> str:
-    """Return the EUI-64 address, which neighbour discovery needs with any type of range."""
+    """Return a MAC's IPv6 link-local address (EUI-64), which neighbour discovery always needs."""
     high, low = divmod(types.MAC.parse(mac), 1 << 24)
     return str(IPv6Address(0xFE80 << 112 | (high ^ 0x02_0000) << 40 | 0xFFFE << 24 | low))

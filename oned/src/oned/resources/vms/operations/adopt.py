@@ -58,6 +58,11 @@ class Adopt(Operation):
     )
 
     def begin(self, run: Run) -> Next:
+        """Add the attributes that the imported VM lacks, and continue with ``take_over``.
+
+        Commits immediately if it has no files on a real host. Sets ERROR and fails if it cannot be
+        adopted.
+        """
         if problem := _obstacle(run):
             return _park(run, problem)
         imported.complete(run.draft, run.vm, is_deployed=run.has(Role.HOME))
@@ -81,18 +86,20 @@ class Adopt(Operation):
         order = AdoptVm(
             action="adopt-vm",
             machine=machine,
-            disks={it["TARGET"]: _disk(run, it) for it in vm.spec.vectors("DISK")},
+            disks={disk["TARGET"]: _disk(run, disk) for disk in vm.spec.vectors("DISK")},
             has_directory=bool(home.directory) or not home.is_stored or storage.is_shared(run),
             former_directory=machine["directory"] if home.directory else "",
             front_ends=list(origin.front_ends) if home.directory else [],
-            system_snapshots=[it["HYPERVISOR_ID"] for it in vm.spec.vectors("SNAPSHOT")],
+            system_snapshots=[
+                snapshot["HYPERVISOR_ID"] for snapshot in vm.spec.vectors("SNAPSHOT")
+            ],
             memory=vm.spec.get("MEMORY"),
         )
         if run.call.has(Level.SAFEGUARDS):
             order["as_defined"] = [
-                it["TARGET"]
-                for it in vm.spec.vectors("DISK")
-                if _is_saved(run) or not it.get("DRIVER")
+                disk["TARGET"]
+                for disk in vm.spec.vectors("DISK")
+                if _is_saved(run) or not disk.get("DRIVER")
             ]
             if checkpoint := _checkpoint_volume(run):
                 order["checkpoint"] = checkpoint
@@ -100,17 +107,20 @@ class Adopt(Operation):
 
     @take_over.result
     def taken_over(self, run: Run, result: Result) -> Next:
+        """Copy the host's findings into the VM and commit, or fail if the order has failed."""
         if result["outcome"] != "done":
             return FAIL
         imported.apply(run.draft, run.vm, cast("Findings", result["details"]))
         return COMMIT
 
     def commit(self, run: Run) -> State:
-        if any(it in run.vm.template.get("ERROR") for it in (_FAILED, _REFUSED)):
+        """Remove the ERROR of an earlier attempt, and return the state that the VM began in."""
+        if any(prefix in run.vm.template.get("ERROR") for prefix in (_FAILED, _REFUSED)):
             run.vm.template.remove("ERROR")
         return run.began_in
 
     def retry(self, run: Run) -> Next:
+        """Begin again if the VM's attributes were never completed, or else repeat ``take_over``."""
         return self.begin(run) if hardware.is_legacy(run.vm) else self.take_over
 
     def recover(self, run: Run, *, success: bool) -> Next:
@@ -119,11 +129,14 @@ class Adopt(Operation):
         return self.retry(run)
 
     def may_change_host(self, _run: Run) -> bool:
+        """Return False: an adoption cannot continue on another host."""
         return False
 
 
 def refuse(draft: Draft, vm: Vm, reason: str) -> None:
-    """Leave a VM with a failed adoption, so that it accepts no other operation."""
+    """Give a VM a failed adoption with ``reason`` in ERROR, so that it accepts no other
+    operation.
+    """
     with store.editing(draft, vm) as run:
         caller = run.call.caller
         run.open = OpenOperation(
@@ -134,6 +147,7 @@ def refuse(draft: Draft, vm: Vm, reason: str) -> None:
 
 
 def _park(run: Run, reason: str) -> Next:
+    """Put the open adoption at its ``take_over`` step, set the VM's ERROR, and return ``FAIL``."""
     number = run.current.id or run.draft.new_id(store.OPERATIONS.name)
     run.open = run.current._replace(id=number, step=Adopt.take_over.name)
     run.error(_REFUSED + reason)
@@ -141,6 +155,7 @@ def _park(run: Run, reason: str) -> Next:
 
 
 def _obstacle(run: Run) -> str:
+    """Return the first reason why the VM cannot be adopted, or "" if it can."""
     if _checkpoint_volume(run) and not run.call.has(Level.SAFEGUARDS):
         title = _system(run).backend.title
         return f"Its memory is in {title}, which needs a higher zone level. See: onezone level"
@@ -148,11 +163,15 @@ def _obstacle(run: Run) -> str:
 
 
 def _is_saved(run: Run) -> bool:
+    """Return True if the VM is suspended or stopped, so that its memory is in a checkpoint."""
     return run.began_in is State.SUSPENDED or stored_files.has_memory(run.vm)
 
 
 def _checkpoint_volume(run: Run) -> Location | None:
-    """With some backends, OpenNebula moves a guest's memory out of the VM's directory."""
+    """Return the volume with the guest's saved memory, or None if there is no separate one.
+
+    With some storage backends, OpenNebula moves the checkpoint out of the VM's directory.
+    """
     if not _is_saved(run):
         return None
     system = _system(run)
@@ -160,19 +179,25 @@ def _checkpoint_volume(run: Run) -> Location | None:
 
 
 def _system(run: Run) -> Datastore:
+    """Return the VM's system datastore."""
     return run.call.view(Datastore, run.vm.current_history.ds_id)
 
 
 def _disk(run: Run, disk: Mapping[str, str]) -> Disk:
-    found = volumes.reference(run.call, disk)
+    """Describe a DISK for the host, with the IDs of its snapshots."""
+    volume = volumes.reference(run.call, disk)
     if imported_disks.is_plain_cdrom(disk):
-        found["is_cdrom"] = True
-    found["snapshots"] = records.tree(run.vm, int(disk["DISK_ID"])).ids
-    return found
+        volume["is_cdrom"] = True
+    volume["snapshots"] = records.tree(run.vm, int(disk["DISK_ID"])).ids
+    return volume
 
 
 def _choose_storage_host(run: Run) -> None:
-    """OpenNebula keeps these files on its front-end. Without a storage host, a host gets them."""
+    """Set the host and directory for a stopped or undeployed VM's files in its placement.
+
+    OpenNebula keeps these files on its front-end. If no storage host is configured, a hypervisor
+    gets them.
+    """
     home = run.placement(Role.HOME)._replace(hostname="", directory="")
     if storage.needs_keeper(run, keeps_memory=stored_files.has_memory(run.vm)):
         try:

@@ -53,6 +53,9 @@ class _Copy(Operation):
     freeze: str = ""
 
     def order(self, run: Run, action: Literal["capture", "discard-capture"]) -> Capture:
+        """Build the work that copies the selected disks to the staging directory, or discards
+        it.
+        """
         call = run.call
         vm = run.vm
         return Capture(
@@ -88,6 +91,7 @@ class BackUp(_Copy):
     """The guest has stopped."""
 
     def begin(self, run: Run) -> Next:
+        """Reserve the backup's image, start a new history record, and continue with ``capture``."""
         self._reserve(run, self._backup(run))
         run.split_record(_HISTORY_ACTION)
         return self.capture
@@ -99,6 +103,11 @@ class BackUp(_Copy):
 
     @capture.result
     def captured(self, run: Run, result: Result) -> Next:
+        """Order the upload of a finished copy, and continue with ``linger``.
+
+        If the host could not make an increment, start again with a full backup. After an error the
+        backup fails, or is queued again if the guest has stopped.
+        """
         backup = self._backup(run)
         if result["outcome"] != "done":
             self.is_lost = run.began_in is State.RUNNING and result.get("running") is False
@@ -128,47 +137,64 @@ class BackUp(_Copy):
 
     @linger.result
     def lingered(self, run: Run, _result: Result) -> Next:
+        """Commit, ignoring any error: the upload continues without the VM."""
         run.problem = ""
         return COMMIT
 
     def cancel(self, run: Run, error: str | None) -> Next:
-        """Give up the copy. ``error`` is as for ``rows.end``."""
+        """Release the backup's image, end its row, and return ``ABORT``.
+
+        With an ``error`` the backup counts as failed, and with None as cancelled.
+        """
         images.release(run.draft, backup := self._backup(run))
         rows.end(run.draft, backup, error)
         return ABORT
 
     def yields_to(self, run: Run, other: Operation) -> bool:
+        """Return True if ``other`` may interrupt the backup.
+
+        It must come from an API call, and must not destroy data that is still being copied.
+        """
         # The zone's own work, such as rescheduling, can wait.
         return run.call.method.startswith("one.") and (
             run.step != self.capture.name or other.KIND.name not in _DESTRUCTIVE
         )
 
     def give_way(self, run: Run, other: Operation) -> Next:
+        """End for the operation ``other``: commit if the copy is complete, or else postpone it."""
         if run.step != self.capture.name:
             return COMMIT
         return self._postpone(run, f"{other.KIND.name} comes first")
 
     def abort(self, run: Run) -> State:
+        """Return the VM's former state, or record the guest's end and return POWEROFF if it
+        stopped.
+        """
         if self.is_lost:
             run.stamp("retime")
         return State.POWEROFF if self.is_lost else run.began_in
 
     def afterwards(self, outcome: Outcome) -> Operation:
+        """Return the follow-up: an inspection after a commit, or else the removal of the copy."""
         if outcome is COMMIT:  # This ends the host's wait, and the guest was not watched meanwhile.
             return create("inspect")
         return DiscardCopy(self.label, self.parent, freeze=self.freeze)
 
     def recover(self, run: Run, *, success: bool) -> Next:
-        """A verdict cannot replace the copy: `--success` repeats it."""
+        """Repeat an unfinished copy for ``--success``, or cancel it. Commit if it is complete."""
         if run.step != self.capture.name:
             return COMMIT
         return self.capture if success else self.cancel(run, "An administrator has aborted it")
 
     def abandon(self, run: Run) -> None:
+        """End the backup as failed, unless its copy is complete."""
         if run.step == self.capture.name:
             self.cancel(run, "The VM has left its host")
 
     def _reserve(self, run: Run, backup: Backup) -> None:
+        """Reserve the backup's image, store its row, and set this operation's fields for the
+        copy.
+        """
         backup = images.reserve(run.draft, run.vm, backup)
         rows.put(run.draft, backup)
         config = run.vm.backups
@@ -179,6 +205,10 @@ class BackUp(_Copy):
         self.freeze = config.config.get("FS_FREEZE", "NONE")
 
     def _postpone(self, run: Run, reason: str) -> Next:
+        """Release the image, put the backup back into the queue, and return ``ABORT``.
+
+        After ``INTERRUPTIONS_MAX`` interruptions, the backup fails instead.
+        """
         backup = self._backup(run)
         if backup.interruptions >= INTERRUPTIONS_MAX:
             run.error(error := f"BACKUP: Interrupted {INTERRUPTIONS_MAX + 1} times; now {reason}")
@@ -190,9 +220,10 @@ class BackUp(_Copy):
         return ABORT
 
     def _backup(self, run: Run) -> Backup:
-        found = run.draft.get(BACKUPS, run.vm.oid)
-        assert found is not None
-        return found
+        """Return the row of the VM's current backup."""
+        backup = run.draft.get(BACKUPS, run.vm.oid)
+        assert backup is not None
+        return backup
 
 
 class DiscardCopy(_Copy):
@@ -201,6 +232,7 @@ class DiscardCopy(_Copy):
     KIND = Kind("backup-discard", begins_in=tuple(_STATE), is_hidden=True, checks_quota=False)
 
     def begin(self, _run: Run) -> Next:
+        """Start with the only step, ``discard``."""
         return self.discard
 
     @step(None)
@@ -210,10 +242,12 @@ class DiscardCopy(_Copy):
 
     @discard.result
     def discarded(self, run: Run, _result: Result) -> Next:
+        """Commit. An error is only logged as a warning."""
         if run.problem:  # The next backup cleans up too.
             run.log("W", run.problem)
             run.problem = ""
         return COMMIT
 
     def commit(self, run: Run) -> State:
+        """Return the VM's current state, which this operation does not change."""
         return run.state

@@ -34,9 +34,14 @@ class Delete(Teardown):
     is_terminate: bool = False
 
     def may_begin(self, run: Run) -> bool:
+        """Return True for any VM that has not ended, but for a terminate only in PROLOG_FAILURE."""
         return run.state is State.PROLOG_FAILURE if self.is_terminate else run.state.exists
 
     def begin(self, run: Run) -> Next:
+        """Record the reason and start to remove the VM from its hosts.
+
+        Commit if it has no files.
+        """
         if not run.has(Role.HOME):
             return COMMIT
         run.set_reason(_HISTORY_ACTION)
@@ -46,6 +51,7 @@ class Delete(Teardown):
     delete = Teardown.delete.shown_as(State.CLEANUP_DELETE, fails_to=State.EPILOG_FAILURE)
 
     def commit(self, run: Run) -> State:
+        """Release the VM's resources and return DONE. Unsaved persistent images become failed."""
         return teardown.end_vm(run, damaged=_has_unsaved_writes(run.vm))
 
 
@@ -61,12 +67,15 @@ class Forget(Operation):
     )
 
     def may_begin(self, run: Run) -> bool:
+        """Return True if the VM has not ended, or still waits for a former host to clean up."""
         return run.state.exists or run.has(Role.RETIRED)
 
     def begin(self, _run: Run) -> Next:
+        """Commit immediately, without contacting a host."""
         return COMMIT
 
     def commit(self, run: Run) -> State:
+        """Release the VM's resources and all of its placements, and return DONE."""
         if run.began_in is not State.DONE:
             _note_guests(run)
             was_deleting = run.began_in is State.CLEANUP_DELETE
@@ -77,6 +86,7 @@ class Forget(Operation):
 
 
 def _note_guests(run: Run) -> None:
+    """Record that the VM's guest, which is not stopped, may still write to its images."""
     written = [
         int(disk["IMAGE_ID"])
         for disk in run.vm.spec.vectors("DISK")
@@ -84,7 +94,9 @@ def _note_guests(run: Run) -> None:
     ]
     is_off = run.began_in.is_failure or run.began_in in (State.POWEROFF, State.SUSPENDED)
     time = None if is_off else run.call.now
-    guests = (forgotten_guests.Guest(run.vm.oid, it.host_id, time) for it in run.placements)
+    guests = (
+        forgotten_guests.Guest(run.vm.oid, placement.host_id, time) for placement in run.placements
+    )
     forgotten_guests.record(run.draft, written, guests)
 
 

@@ -37,6 +37,9 @@ class Deploy(Operation):
     datastore_id: int = -1
 
     def begin(self, run: Run) -> Next:
+        """Apply the host's defaults, reserve its capacity and storage, and continue with
+        ``prepare``.
+        """
         datastore = run.call.view(Datastore, self.datastore_id)
         host = run.draft.edit(Host, self.host_id)
         if defaults.pin(run.call, run.vm, host):
@@ -55,6 +58,7 @@ class Deploy(Operation):
 
     @prepare.result
     def prepared(self, run: Run, result: Result) -> Next:
+        """Record the end of the prolog and continue with ``boot``, or fail after an error."""
         if result["outcome"] != "done":
             return FAIL
         run.stamp("petime", "rstime")
@@ -67,10 +71,12 @@ class Deploy(Operation):
 
     @boot.result
     def booted(self, run: Run, result: Result) -> Next:
+        """Commit if the guest has booted. Otherwise record the end of its run time, and fail."""
         if power.has_booted(run, result):
             return COMMIT
         run.stamp("retime")
         return FAIL
 
     def commit(self, _run: Run) -> State:
+        """Return RUNNING as the VM's next state."""
         return State.RUNNING

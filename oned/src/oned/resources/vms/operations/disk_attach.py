@@ -1,4 +1,4 @@
-"""``one.vm.attach``."""
+"""Attaches a disk to a VM, for ``one.vm.attach``."""
 
 from __future__ import annotations
 
@@ -37,6 +37,7 @@ class AttachDisk(Operation):
     may_be_in_use: bool = False
 
     def begin(self, run: Run) -> Next:
+        """Add the disk to the VM, marked as being attached, and continue with ``create``."""
         origin = Origin()
         self.disk_id = devices.add_disk(run.draft, run.vm, Vector(self.given), origin)
         self.given = {}  # It may have secrets, and the operation is stored.
@@ -54,6 +55,7 @@ class AttachDisk(Operation):
 
     @create.result
     def created(self, run: Run, result: Result) -> Next:
+        """Continue with ``plug``, or commit if the VM is off. After an error, delete the disk."""
         if result["outcome"] != "done":
             return self.delete
         self.may_be_in_use = True
@@ -66,6 +68,7 @@ class AttachDisk(Operation):
 
     @plug.result
     def plugged(self, _run: Run, result: Result) -> Next:
+        """Commit on success. Otherwise ask the host whether the guest has the disk."""
         return COMMIT if result["outcome"] == "done" else self.find
 
     @step(State.HOTPLUG)
@@ -75,6 +78,10 @@ class AttachDisk(Operation):
 
     @find.result
     def found(self, _run: Run, result: Result) -> Next:
+        """Commit if the guest has or may have had the disk, and otherwise delete it.
+
+        Fail if the query has failed, and repeat it if it was interrupted.
+        """
         if result["outcome"] != "done":
             return FAIL if result["outcome"] == "failed" else self.find
         # A guest that has stopped since may have written to the disk.
@@ -88,22 +95,31 @@ class AttachDisk(Operation):
 
     @delete.result
     def deleted(self, _run: Run, _result: Result) -> Next:
+        """Abort, whether or not the disk could be deleted."""
         return ABORT  # Whatever remains is listed as an orphan when the VM ends.
 
     def commit(self, run: Run) -> State:
+        """Clear the disk's ATTACH mark, and return the state that the VM began in."""
         devices.mark(run.vm, "DISK", None)
         return run.began_in
 
     def abort(self, run: Run) -> State:
+        """Remove the disk from the VM, and return the state that the VM began in."""
         devices.remove_disk(run.draft, run.vm, self.disk_id)
         return run.began_in
 
     def recover(self, run: Run, *, success: bool) -> Next:
+        """Return the next step for ``recover --success`` or ``--failure``.
+
+        An unfinished creation is repeated or deleted, respectively. After that, the host is asked
+        first.
+        """
         if run.step == "create":
             return self.create if success else self.delete
         return self.find if self.may_be_in_use else super().recover(run, success=success)
 
     def abandon(self, run: Run) -> None:
+        """Keep the disk if the guest may have used it, and otherwise remove it from the VM."""
         (self.commit if self.may_be_in_use else self.abort)(run)
 
 
@@ -113,5 +129,6 @@ def register(registry: Registry) -> None:
 
 
 def _attach(call: Call, oid: int, given: TemplateArgument) -> int:
+    """Begin to attach the DISK in a template, and return the VM's ID."""
     disk = methods.read_device(call, methods.load(call, oid, "DISK"), "DISK", given)
     return methods.start(call, oid, AttachDisk(given=disk), "Could not attach a new disk to")

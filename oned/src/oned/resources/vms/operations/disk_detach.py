@@ -1,4 +1,4 @@
-"""``one.vm.detach``."""
+"""Detaches a disk from a VM, for ``one.vm.detach``."""
 
 from __future__ import annotations
 
@@ -35,6 +35,10 @@ class DetachDisk(Operation):
     is_disposable: bool = False
 
     def begin(self, run: Run) -> Next:
+        """Mark the disk as being detached, and unplug it. If the VM is off, save or delete it.
+
+        Raises ``Failure`` if the disk does not exist or cannot be detached now.
+        """
         if (disk := devices.find(run.vm, "DISK", self.disk_id)) is None:
             raise action_error("VM disk does not exist", attribute="DISK_ID")
         volumes.check_saving(run.call, [disk])
@@ -53,6 +57,7 @@ class DetachDisk(Operation):
 
     @unplug.result
     def unplugged(self, run: Run, result: Result) -> Next:
+        """Save or delete the disk on success. Otherwise ask the host whether the guest has it."""
         return self._dispose(run) if result["outcome"] == "done" else self.find
 
     @step(State.HOTPLUG)
@@ -62,11 +67,19 @@ class DetachDisk(Operation):
 
     @find.result
     def found(self, run: Run, result: Result) -> Next:
+        """Abort if the guest still has the disk, and otherwise save or delete it.
+
+        Abort too if the query has failed, and repeat it if it was interrupted.
+        """
         if result["outcome"] != "done":
             return ABORT if result["outcome"] == "failed" else self.find
         return ABORT if orders.is_attached(result, default=False) else self._dispose(run)
 
     def _dispose(self, run: Run) -> Next:
+        """Return ``save`` if the disk must be copied back.
+
+        Else mark it disposable, for ``delete``.
+        """
         disk = devices.get(run.vm, "DISK", self.disk_id)
         self.is_disposable = volumes.save_target(run.call, disk) is None
         return self.delete if self.is_disposable else self.save
@@ -79,6 +92,7 @@ class DetachDisk(Operation):
 
     @save.result
     def saved(self, _run: Run, result: Result) -> Next:
+        """Continue with ``delete`` if the disk was saved, and otherwise with ``replug``."""
         self.is_disposable = result["outcome"] == "done"
         return self.delete if self.is_disposable else self.replug
 
@@ -89,6 +103,7 @@ class DetachDisk(Operation):
 
     @replug.result
     def replugged(self, _run: Run, _result: Result) -> Next:
+        """Abort, whether or not the guest got the disk back."""
         return ABORT  # The guest gets the disk with its next boot at the latest.
 
     @step(_STATE)
@@ -99,18 +114,21 @@ class DetachDisk(Operation):
 
     @delete.result
     def deleted(self, _run: Run, _result: Result) -> Next:
+        """Commit, whether or not the disk could be deleted."""
         return COMMIT  # Whatever remains is listed as an orphan when the VM ends.
 
     def commit(self, run: Run) -> State:
+        """Remove the disk from the VM, and return the state that the VM began in."""
         devices.remove_disk(run.draft, run.vm, self.disk_id)
         return run.began_in
 
     def abort(self, run: Run) -> State:
+        """Clear the disk's ATTACH mark, and return the state that the VM began in."""
         devices.mark(run.vm, "DISK", None)
         return run.began_in
 
     def recover(self, run: Run, *, success: bool) -> Next:
-        """Recover without skipping the unplug or the save, even if told of success."""
+        """Return the next step for ``recover``. Even ``--success`` skips no unplug and no save."""
         if run.step in {"replug", "delete"}:
             return super().recover(run, success=success)
         if not success:
@@ -118,6 +136,7 @@ class DetachDisk(Operation):
         return self.save if run.step == "save" else self.find
 
     def abandon(self, run: Run) -> None:
+        """Remove the disk from the VM if only its deletion was left, and otherwise keep it."""
         (self.commit if self.is_disposable else self.abort)(run)
 
 
@@ -127,5 +146,6 @@ def register(registry: Registry) -> None:
 
 
 def _detach(call: Call, oid: int, disk_id: int) -> int:
+    """Begin to detach a disk, and return the VM's ID."""
     vm = methods.load(call, oid, "DISK")
     return methods.start(call, vm.oid, DetachDisk(disk_id=disk_id), "Could not detach disk from")

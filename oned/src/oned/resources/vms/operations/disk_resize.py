@@ -1,4 +1,4 @@
-"""``one.vm.diskresize``."""
+"""Grows a VM's disk, for ``one.vm.diskresize``."""
 
 from __future__ import annotations
 
@@ -33,6 +33,7 @@ class ResizeDisk(DiskChange):
     former_mb: int = 0
 
     def begin(self, run: Run) -> Next:
+        """Validate and record the new size, reserve the space, and continue with ``grow``."""
         disk = self.disk(run)
         self.former_mb = int(disk["SIZE"])
         if self.size_mb <= self.former_mb:
@@ -56,12 +57,15 @@ class ResizeDisk(DiskChange):
 
     @grow.result
     def grown(self, _run: Run, result: Result) -> Next:
+        """Commit on success. Otherwise have the host clean up and report the disk's size."""
         return self.after(result)
 
     def conclude(self, _run: Run, found: Result) -> Next:
+        """After an error, commit if the host has found the disk at its new size, or else abort."""
         return COMMIT if found["size_mb"] >= self.size_mb else ABORT
 
     def abort(self, run: Run) -> State:
+        """Restore the disk's recorded size, and return the state that the VM began in."""
         records.set_size(run.draft, run.vm, self.disk_id, self.former_mb)
         return run.began_in
 
@@ -72,6 +76,7 @@ def register(registry: Registry) -> None:
 
 
 def _resize(call: Call, oid: int, disk_id: int, size: str) -> int:
+    """Begin to grow a disk to ``size`` MB, and return the VM's ID."""
     call.load_authorized(Vm, oid, right(call, "disk-resize"))
     if (size_mb := SIZE.read(size, None)) is None:
         raise action_error(

@@ -49,6 +49,10 @@ class SaveDiskAs(DiskChange):
     queued: tuple[tuple[int, int], ...] = ()
 
     def begin(self, run: Run) -> Next:
+        """Validate the disk and reserve the new image, unless it has one.
+
+        Continue with ``export``.
+        """
         if self.image_id >= 0:
             return self.export
         disk = devices.find(run.vm, "DISK", self.disk_id)
@@ -67,6 +71,7 @@ class SaveDiskAs(DiskChange):
         return self.export
 
     def order(self, run: Run, action: Verb, snapshot: int = -1) -> ChangeDisk:
+        """Build the work for an action on the disk, with the location of the new image added."""
         image = images.location(run.call, run.draft.edit(Image, self.image_id))
         return {**super().order(run, action, snapshot), "image": image}
 
@@ -77,24 +82,32 @@ class SaveDiskAs(DiskChange):
 
     @export.result
     def exported(self, run: Run, result: Result) -> Next:
+        """On success, make the image ready and export the next queued disk, or commit.
+
+        After an error, remember its message and have the host clean up.
+        """
         if result["outcome"] == "done" and self.queued:
             self._make_ready(run)
-            (self.disk_id, self.image_id), self.queued = self.queued[0], self.queued[1:]
+            self.disk_id, self.image_id = self.queued[0]
+            self.queued = self.queued[1:]
             return self.export
         self.error = result["message"]
         return self.after(result)
 
     def commit(self, run: Run) -> State:
+        """Mark the new image as ready, and return the state that the VM began in."""
         self._make_ready(run)
         return run.began_in
 
     def _make_ready(self, run: Run) -> None:
+        """Mark the image that was just written as ready, and set its modification time."""
         image = run.draft.edit(Image, self.image_id)
         image.fs = ""
         image.modtime = run.call.now
         image.make_ready()
 
     def abort(self, run: Run) -> State:
+        """Mark the unfinished images as failed, and return the state that the VM began in."""
         problem = f"Error saving disk {self.disk_id} of VM {run.vm.oid}: {self.error}"
         for oid in (self.image_id, *(oid for _, oid in self.queued)):
             image = run.draft.edit(Image, oid)
@@ -104,6 +117,9 @@ class SaveDiskAs(DiskChange):
 
 
 def _described(image: Image, vm: Vm, disk: Mapping[str, str]) -> Image:
+    """Set a new image's format, SAVED_VM_ID and SAVED_DISK_ID from its source disk, and return
+    it.
+    """
     if not image.backend.only_format:
         image.format = disk.get("FORMAT") or image.format  # An imported disk may have its own.
     image.template.set("SAVED_VM_ID", str(vm.oid))
@@ -112,7 +128,10 @@ def _described(image: Image, vm: Vm, disk: Mapping[str, str]) -> Image:
 
 
 def copied_disks(vm: Vm) -> list[Vector]:
-    """The disks whose data a copy of the VM gets. It shares CD-ROMs; volatile disks are empty."""
+    """Return the disks whose data a copy of the VM gets: all but CD-ROMs and volatile disks.
+
+    The copy shares the CD-ROMs, and gets empty volatile disks.
+    """
     return [it for it in vm.spec.vectors("DISK") if "IMAGE_ID" in it and not disks.is_cdrom(it)]
 
 
@@ -120,10 +139,10 @@ def save_all(draft: Draft, vm: Vm, name: str, *, persistent: bool) -> dict[int, 
     """Begin to copy a VM's disks to new images of the caller, and return their IDs by DISK_ID."""
     copies = {}
     for disk in copied_disks(vm):
-        number, original, size_mb = (int(disk[it]) for it in ("DISK_ID", "IMAGE_ID", "SIZE"))
-        called = new_images.free_name(draft.call, name, disk["DISK_ID"])
+        number, original, size_mb = (int(disk[key]) for key in ("DISK_ID", "IMAGE_ID", "SIZE"))
+        image_name = new_images.free_name(draft.call, name, disk["DISK_ID"])
         image = creation.reserve_for_disk(
-            draft, original, called, "", size_mb, persistent=persistent
+            draft, original, image_name, "", size_mb, persistent=persistent
         )
         copies[number] = _described(image, vm, disk).oid
     if copies:
@@ -141,6 +160,9 @@ def register(registry: Registry) -> None:
 def _save(  # noqa: PLR0917
     call: Call, oid: int, disk_id: int, name: str, image_type: str, snapshot_id: int
 ) -> int:
+    """Begin to copy a disk or its snapshot (-1 for none) to a new image, and return the image's
+    ID.
+    """
     call.load_authorized(Vm, oid, lifecycle.right(call, "disk-saveas"))
     operation = SaveDiskAs(disk_id, name, image_type, snapshot_id)
     with Draft(call) as draft:

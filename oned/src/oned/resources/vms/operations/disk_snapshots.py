@@ -42,6 +42,9 @@ class CreateDiskSnapshot(DiskChange):
     snapshot_id: int = -1
 
     def begin(self, run: Run) -> Next:
+        """Validate the request, reserve space, record the snapshot, and continue with
+        ``create``.
+        """
         disk = self.disk(run)
         tree = self.tree(run)
         if "IMAGE_ID" not in disk:
@@ -74,9 +77,11 @@ class CreateDiskSnapshot(DiskChange):
 
     @create.result
     def created(self, _run: Run, result: Result) -> Next:
+        """Commit on success. Otherwise have the host clean up and inspect the disk."""
         return self.after(result)
 
     def conclude(self, _run: Run, _found: Result) -> Next:
+        """After an error, continue with ``discard``, whatever the host has found."""
         return self.discard
 
     @step(None, seconds=COPY_SECONDS)
@@ -86,13 +91,16 @@ class CreateDiskSnapshot(DiskChange):
 
     @discard.result
     def discarded(self, _run: Run, _result: Result) -> Next:
+        """Abort, whether or not the snapshot could be deleted."""
         return ABORT
 
     def commit(self, run: Run) -> State:
+        """Make the new snapshot the active one, and return the state that the VM began in."""
         records.set_tree(run.draft, run.vm, self.disk_id, self.tree(run).activate(self.snapshot_id))
         return run.began_in
 
     def abort(self, run: Run) -> State:
+        """Remove the new snapshot's record, and return the state that the VM began in."""
         records.set_tree(run.draft, run.vm, self.disk_id, self.tree(run).remove(self.snapshot_id))
         return run.began_in
 
@@ -107,6 +115,9 @@ class RevertDiskSnapshot(DiskChange):
     """The disk's size as last known. The larger of this and the snapshot's is reserved."""
 
     def begin(self, run: Run) -> Next:
+        """Validate the request, reserve space if the disk will grow, and continue with
+        ``revert``.
+        """
         disk = self.disk(run)
         _require_snapshot(run.vm, self.disk_id, self.snapshot_id)
         if disks.is_read_only(disk):
@@ -114,7 +125,8 @@ class RevertDiskSnapshot(DiskChange):
         checks.no_system_snapshots(run.vm, "revert a disk")
         run.split_record(_HISTORY_REVERT)
         backups.rewrite_disk(run.vm, self.disk_id)
-        self.size_mb, wanted_mb = int(disk["SIZE"]), self.tree(run).get(self.snapshot_id).size
+        self.size_mb = int(disk["SIZE"])
+        wanted_mb = self.tree(run).get(self.snapshot_id).size
         if wanted_mb > self.size_mb:
             checks.reserve_space(run, disk, wanted_mb - self.size_mb)
             records.set_size(run.draft, run.vm, self.disk_id, wanted_mb, check=True)
@@ -127,19 +139,23 @@ class RevertDiskSnapshot(DiskChange):
 
     @revert.result
     def reverted(self, _run: Run, result: Result) -> Next:
+        """Commit on success. Otherwise have the host clean up and report the disk's size."""
         return self.after(result)
 
     def conclude(self, _run: Run, found: Result) -> Next:
+        """After an error, remember the disk's size as the host has found it, and abort."""
         self.size_mb = found["size_mb"]
         return ABORT
 
     def commit(self, run: Run) -> State:
+        """Make the snapshot active, give the disk its size, and return the VM's former state."""
         tree = self.tree(run).activate(self.snapshot_id)
         records.set_tree(run.draft, run.vm, self.disk_id, tree)
         records.set_size(run.draft, run.vm, self.disk_id, tree.get(self.snapshot_id).size)
         return run.began_in
 
     def abort(self, run: Run) -> State:
+        """Record the disk's last known size, and return the state that the VM began in."""
         records.set_size(run.draft, run.vm, self.disk_id, self.size_mb)
         return run.began_in
 
@@ -152,6 +168,7 @@ class DeleteDiskSnapshot(DiskChange):
     snapshot_id: int
 
     def begin(self, run: Run) -> Next:
+        """Check that the snapshot exists and may be deleted, and continue with ``delete``."""
         _require_snapshot(run.vm, self.disk_id, self.snapshot_id)
         if disks.is_read_only(self.disk(run)):
             raise action_error("The snapshots of a read-only disk cannot be deleted")
@@ -165,18 +182,24 @@ class DeleteDiskSnapshot(DiskChange):
 
     @delete.result
     def deleted(self, _run: Run, result: Result) -> Next:
+        """Commit on success. Otherwise have the host clean up and list the disk's snapshots."""
         return self.after(result)
 
     def conclude(self, _run: Run, found: Result) -> Next:
+        """After an error, commit if the host has found the snapshot gone, or else abort."""
         return ABORT if self.snapshot_id in found["details"]["snapshots"] else COMMIT
 
     def commit(self, run: Run) -> State:
+        """Start a new history record, remove the snapshot's entry, and return the former state."""
         run.split_record(_HISTORY_DELETE)
         self.abandon(run)
         return run.began_in
 
     def abandon(self, run: Run) -> None:
-        """The data may be gone, so a persistent image must not keep listing the snapshot."""
+        """Remove the snapshot's entry from the VM and from a persistent image.
+
+        The data may be gone, so the image must not keep listing it.
+        """
         records.set_tree(run.draft, run.vm, self.disk_id, self.tree(run).remove(self.snapshot_id))
 
 
@@ -195,22 +218,26 @@ def register(registry: Registry) -> None:
 
 
 def _create(call: Call, oid: int, disk_id: int, name: str) -> int:
+    """Begin to take a snapshot of a disk, and return the snapshot's ID."""
     operation = CreateDiskSnapshot(disk_id=disk_id, name=name)
     methods.start(call, oid, _RIGHT, operation, "Could not create a new snapshot for")
     return operation.snapshot_id
 
 
 def _revert(call: Call, oid: int, disk_id: int, snapshot_id: int) -> int:
+    """Begin to revert a disk to a snapshot, and return the VM's ID."""
     operation = RevertDiskSnapshot(disk_id=disk_id, snapshot_id=snapshot_id)
     return methods.start(call, oid, _RIGHT, operation, "Could not revert to disk snapshot for")
 
 
 def _delete(call: Call, oid: int, disk_id: int, snapshot_id: int) -> int:
+    """Begin to delete a disk snapshot, and return the VM's ID."""
     operation = DeleteDiskSnapshot(disk_id=disk_id, snapshot_id=snapshot_id)
     return methods.start(call, oid, _RIGHT, operation, "Could not delete disk snapshot from")
 
 
 def _rename(call: Call, oid: int, disk_id: int, snapshot_id: int, name: str) -> int:
+    """Rename a disk snapshot, also in a persistent image, and return the VM's ID."""
     vm = call.load_authorized(Vm, oid, lifecycle.right(call, _RIGHT))
     if not vm.lifecycle_state.exists:  # Its persistent image may belong to another VM by now.
         raise action_error(f"Could not rename disk snapshot of VM {oid}, wrong state DONE.")
@@ -223,6 +250,7 @@ def _rename(call: Call, oid: int, disk_id: int, snapshot_id: int, name: str) -> 
 
 
 def _require_snapshot(vm: Vm, disk_id: int, snapshot_id: int) -> None:
+    """Raise ``Failure`` unless the VM has this disk, and the disk has this snapshot."""
     if devices.find(vm, "DISK", disk_id) is None:
         raise action_error("VM disk does not exist", attribute="DISK_ID")
     if snapshot_id not in records.tree(vm, disk_id).ids:

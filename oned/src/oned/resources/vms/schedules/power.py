@@ -1,4 +1,4 @@
-"""Actions that start or stop a guest. A late run must not undo a later change."""
+"""Skips overdue scheduled actions that start or stop a guest, so that they undo no later change."""
 
 from __future__ import annotations
 
@@ -20,28 +20,33 @@ _GOALS: dict[str, tuple[State, ...]] = {
 
 
 def is_needless(name: str, state: State) -> bool:
+    """Return True if the action ``name`` has nothing to do in a state, like "resume" in RUNNING."""
     return state in _GOALS.get(name.removesuffix("-hard"), ())
 
 
 def can_lapse(name: str) -> bool:
+    """Return True if an action starts, stops or reboots a guest, so that it can become obsolete."""
     return name.removesuffix("-hard") in _GOALS
 
 
 def overrules(name: str) -> bool:
-    """Whether an action says if the guest is to run."""
+    """Return True if an action starts or stops a guest, and so makes earlier ones obsolete."""
     return can_lapse(name) and not name.startswith("reboot")
 
 
 def lapse(draft: Draft, vm: Vm, name: str, refused: Iterable[ScheduledAction]) -> None:
-    """Drop the refused runs that the action ``name`` has made obsolete."""
-    for each in refused if overrules(name) else ():
-        if can_lapse(each.action):
-            draft.put(SCHEDULES, recurrence.skipped(each, draft.call.now))
-            transitions.log(draft, vm, "I", f"{each.title} is skipped after a later {name}")
+    """Skip the overdue power actions among ``refused``, if the action ``name`` starts or stops.
+
+    Updates their rows, and adds a line to the VM's log for each.
+    """
+    for action in refused if overrules(name) else ():
+        if can_lapse(action.action):
+            draft.put(SCHEDULES, recurrence.skipped(action, draft.call.now))
+            transitions.log(draft, vm, "I", f"{action.title} is skipped after a later {name}")
 
 
 def follow_user(draft: Draft, vm: Vm, name: str) -> None:
-    """A user has called ``one.vm.action``."""
+    """Skip the VM's refused, overdue power actions that a user's action ``name`` makes obsolete."""
     if vm.sched_actions:
         now = draft.call.now
         actions = draft.find(SCHEDULES, vm=vm.oid)

@@ -24,26 +24,31 @@ _DAYS: dict[int, tuple[str, int, int]] = {
 def read(
     old: ScheduledAction, vector: Mapping[str, str], created: int, now: int = 0
 ) -> ScheduledAction:
-    """Apply a vector's items to an action, or raise ``Failure``. ``created`` is the VM's STIME."""
+    """Return the action ``old`` with a vector's items applied, or raise ``Failure`` if invalid.
+
+    Relative times count from ``created``, the VM's STIME. ``now``, if given, is used to reschedule
+    an action that has already run.
+    """
     checks.validate(SCHEMA, vector)
-    given = checks.given(SCHEMA.canonical(vector))
+    items = checks.given(SCHEMA.canonical(vector))
 
     def time(name: str, default: int) -> int:
-        start = created if given.get(name, "").startswith("+") else 0
-        return start + int(given.get(name, default))
+        """Return the item ``name`` as a number, or ``default``. "+N" counts from ``created``."""
+        start = created if items.get(name, "").startswith("+") else 0
+        return start + int(items.get(name, default))
 
-    action = given.get("ACTION", old.action)
-    period = int(given.get("REPEAT", old.period))
-    end_type = int(given.get("END_TYPE", old.end_type))
+    action = items.get("ACTION", old.action)
+    period = int(items.get("REPEAT", old.period))
+    end_type = int(items.get("END_TYPE", old.end_type))
     new = old._replace(
         action=action,
         args=vector.get("ARGS", old.args if action == old.action else ""),
         time=time("TIME", old.time),
         warning=time("WARNING", old.warning),
         period=period,
-        days="" if period == Repeat.NONE else given.get("DAYS", old.days),
+        days="" if period == Repeat.NONE else items.get("DAYS", old.days),
         end_type=end_type,
-        end_value=int(given.get("END_VALUE", old.end_value if end_type == old.end_type else -1)),
+        end_value=int(items.get("END_VALUE", old.end_value if end_type == old.end_type else -1)),
         message="",
     )
     if not new.action:
@@ -57,7 +62,7 @@ def read(
         if old.done >= 0 and new.time == old.time > now > 0 and new.period != Repeat.HOURLY:
             return new._replace(time=recurrence.following(new, max(now, old.done)))
         return new
-    if "DAYS" in given and "REPEAT" not in given:
+    if "DAYS" in items and "REPEAT" not in items:
         raise internal_error("DAYS set, but REPEAT is empty", attribute="REPEAT")
     if new.time != old.time and now and is_future(old.done, now):
         new = new._replace(done=now)
@@ -69,6 +74,10 @@ def read(
 
 
 def _repeated(action: ScheduledAction) -> ScheduledAction:
+    """Validate a repeated action's DAYS and end, and return it with a TIME after its last run.
+
+    Raises ``Failure`` if they are invalid.
+    """
     if not action.days:
         raise internal_error("Repeat set, but DAYS are empty", attribute="DAYS")
     unit, least, most = _DAYS[action.period]
@@ -92,7 +101,7 @@ def _repeated(action: ScheduledAction) -> ScheduledAction:
 
 
 def operation(action: ScheduledAction) -> str:
-    """Return its name in VM_*_OPERATIONS."""
+    """Return the name under which VM_*_OPERATIONS in oned.conf sets the right for an action."""
     name = action.action
     if name == BACKUP:  # As in OpenNebula, owners may schedule what only administrators may start.
         return "sched-action"
@@ -100,7 +109,7 @@ def operation(action: ScheduledAction) -> str:
 
 
 def api_call(action: ScheduledAction) -> tuple[str, list[int | str]]:
-    """Return its method and arguments, or raise ``Failure`` if ARGS do not fit."""
+    """Return the API method and arguments that run an action. Raise ``Failure`` for bad ARGS."""
     if action.action == BACKUP:
         return "one.vm.backup", [action.vm, *_backup_arguments(action.args)]
     names = SNAPSHOT_ACTIONS.get(action.action)
@@ -120,6 +129,7 @@ def api_call(action: ScheduledAction) -> tuple[str, list[int | str]]:
 
 
 def _backup_arguments(text: str) -> list[int]:
+    """Parse a backup's ARGS into [datastore ID or -1, reset flag], or raise ``Failure``."""
     datastore, _, reset = text.partition(",")
     try:
         return [types.Integer(-1).parse(datastore or "-1"), types.BOOLEAN.parse(reset or "0")]

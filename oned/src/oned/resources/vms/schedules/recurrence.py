@@ -30,13 +30,19 @@ def latest(action: ScheduledAction, now: int) -> int:
 
 
 def _grid(action: ScheduledAction, now: int) -> tuple[int, int]:
-    """Return the last candidate up to ``now``, and the seconds between candidates."""
+    """Return the last possible run time up to ``now``, and the seconds between such times.
+
+    They are a day apart, or the interval of an hourly action. The list of days is not applied yet.
+    """
     step = int(action.days) * _HOUR if action.period == Repeat.HOURLY else _DAY
     return now - (now - action.time) % step, step
 
 
 def _matching(action: ScheduledAction, times: Iterable[int]) -> Iterator[int]:
-    """A day that a month or year lacks stands for its last day."""
+    """Yield those ``times`` that fall on one of the action's DAYS, or all for an hourly action.
+
+    A day that a month or year lacks stands for its last day.
+    """
     if action.period == Repeat.HOURLY:
         yield from times
         return
@@ -50,6 +56,7 @@ def _matching(action: ScheduledAction, times: Iterable[int]) -> Iterator[int]:
 
 
 def _day(action: ScheduledAction, time: int) -> int:
+    """Return a time's day of the week (Sunday is 0), month (from 1) or year (from 0), by REPEAT."""
     date = datetime.fromtimestamp(time, UTC)
     if action.period == Repeat.WEEKLY:
         return date.isoweekday() % 7
@@ -57,17 +64,20 @@ def _day(action: ScheduledAction, time: int) -> int:
 
 
 def after_run(action: ScheduledAction, now: int) -> ScheduledAction:
-    """Mark an action as done, and move a repeated one to its next time."""
+    """Return a copy of an action that has run at ``now``, with the next time of a repeated one."""
     done = action._replace(done=now, message="")
     if action.period == Repeat.NONE:
         return done
-    left = action.end_value - (action.end_type == End.COUNT)
+    left = action.end_value - 1 if action.end_type == End.COUNT else action.end_value
     repeated = done._replace(time=following(action, now), end_value=left)
     return repeated if repeated.is_pending else done._replace(end_value=left)
 
 
 def skipped(action: ScheduledAction, now: int) -> ScheduledAction:
-    """Drop the runs up to ``now``. Those of a series do not count."""
+    """Return a copy of an action with its runs up to ``now`` skipped.
+
+    Skipped runs do not count towards a limit on the number of repetitions.
+    """
     if action.period == Repeat.NONE:
         return action._replace(done=now, message="")
     return action._replace(time=following(action, now), message="")

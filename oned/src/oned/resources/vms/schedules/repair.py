@@ -1,4 +1,4 @@
-"""Brings back the actions that a wrong clock has moved into the future."""
+"""Reschedules the actions that ran or expired early because a clock was wrongly in the future."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ SUSPECTS = (
     f"SELECT DISTINCT vm FROM {{}} WHERE done > ?1 + {JUMP_SECONDS}"  # noqa: S608
     f" OR end_type = {End.DATE:d} AND ?1 < end_value AND end_value < time"
 )
-"""The owners of the actions in a table that may need it at a given time."""
+"""SQL that selects the VMs or jobs whose actions may need a repair at a given time."""
 
 
 def repair(call: Call, table: Table[ScheduledAction], oid: int) -> None:
-    """Repair the actions of one VM or backup job."""
+    """Store the corrected times for the affected actions of one VM or backup job."""
     with Draft(call) as draft:
         for action in draft.find(table, vm=oid):
             if (new := repaired(action, timing.latest_now(call))) != action:
@@ -25,18 +25,18 @@ def repair(call: Call, table: Table[ScheduledAction], oid: int) -> None:
 
 
 def repaired(action: ScheduledAction, now: int) -> ScheduledAction:
-    """Return a series with its next time from now, if it ran or ended in the future.
+    """Return an action rescheduled from ``now`` if it ran or ended in the future, else unchanged.
 
-    A harmless action gets its early run back. Any other single action stays done: a second run
-    could destroy data.
+    A backup or snapshot that ran early will run again. Any other one-time action stays done: a
+    second run could destroy data.
     """
-    is_owed = action.action in timing.HARMLESS and is_future(action.done, now)
-    if is_owed and action.period == Repeat.NONE and action.time > now:
+    runs_again = action.action in timing.HARMLESS and is_future(action.done, now)
+    if runs_again and action.period == Repeat.NONE and action.time > now:
         return action._replace(done=-1)
     was_ended = action.end_type == End.DATE and now < action.end_value < action.time
     if action.period == Repeat.NONE or not (was_ended or is_future(action.done, now)):
         return action
     new = action._replace(time=recurrence.following(action, now), done=min(action.done, now))
-    if is_owed and action.end_type == End.COUNT:
+    if runs_again and action.end_type == End.COUNT:
         new = new._replace(end_value=new.end_value + 1)
     return new if new.is_pending else action

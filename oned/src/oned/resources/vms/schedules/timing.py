@@ -1,4 +1,4 @@
-"""Which time an action goes by while the clocks have leapt, and nobody knows the right date."""
+"""Chooses the time for scheduled actions after the clocks have jumped and the date is uncertain."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def latest_now(call: Call) -> int:
 
 
 def now_for(call: Call, action: str) -> int:
-    """Return the time that decides whether an action is due, or ``HELD``."""
+    """Return the time that decides whether an action is due, or ``HELD`` (-1) if it must wait."""
     if action in HARMLESS:
         return latest_now(call)
     if call.is_time_sure() or (not _deletes(action) and call.clock_offsets().is_held):
@@ -32,7 +32,8 @@ def now_for(call: Call, action: str) -> int:
 def origin(call: Call, action: str, created: int) -> int:
     """Return the time from which a relative TIME counts, for a VM with this STIME.
 
-    An action that deletes counts from the later date, so that accepting it does not end a new VM.
+    A destructive action counts from the later of the possible dates. Otherwise, accepting a jump
+    of the clocks could terminate a new VM.
     """
     if is_future(created, call.now):
         return call.now
@@ -43,4 +44,5 @@ def origin(call: Call, action: str, created: int) -> int:
 
 
 def _deletes(action: str) -> bool:
+    """Return True if an action destroys data: a terminate, or a snapshot's revert or deletion."""
     return action not in HARMLESS and not power.can_lapse(action)

@@ -1,1 +1,11 @@
-"""Code that several operations share: power, teardown, hotplug, snapshots and moves."""
+"""Code that several VM operations share. ``vms.operations`` explains how an operation runs.
+
+A *placement* is a VM's reservation on a host. Begin with ``power``.
+
+power      interprets the results of boots and shutdowns
+teardown   removes a VM from its hosts
+storage    keeps the files of a stopped or undeployed VM
+hotplug    attaches and detaches devices
+snapshots  changes the sizes and snapshots of disks
+migration  moves a VM to another host or datastore
+"""

@@ -1,4 +1,7 @@
-"""Booting and stopping a guest. Whether the domain runs counts more than the order's outcome."""
+"""Interprets a host's result of booting or stopping a guest.
+
+Whether the domain runs counts more than whether the host reports success.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,11 @@ _PORT_IN_USE = re.compile(
 
 
 def has_booted(run: Run, result: Result) -> bool:
-    """Read the result of a boot. A console port that is in use is replaced for the next one."""
+    """Return True if the guest has booted; then clear the error and record its machine type.
+
+    If the boot failed because the console's port is in use, try to reserve another for the next
+    attempt.
+    """
     if result.get("running") or result["outcome"] == "done":
         run.problem = ""
         booted.record(run.call, run.vm)
@@ -32,7 +39,7 @@ def has_booted(run: Run, result: Result) -> bool:
 
 
 def has_stopped(run: Run, result: Result) -> bool:
-    """Read the result of a shutdown or destroy."""
+    """Return True if the guest has stopped; then clear the error and record the time."""
     if result.get("running", result["outcome"] != "done"):
         return False
     run.problem = ""

@@ -1,4 +1,8 @@
-"""The stored placement of a stopped or undeployed VM."""
+"""Manages the *stored placement*, the row that locates a stopped or undeployed VM's files.
+
+Like a placement on a host, it has a role: *home* if it is the current one, and *target* or *source*
+while the files move. The *keeper* is the datastore that gets the files of a VM on local storage.
+"""
 
 from __future__ import annotations
 
@@ -17,11 +21,15 @@ from oned.resources.vms.storage import stored_files, volumes
 
 
 def is_shared(run: Run) -> bool:
+    """Return True if all hosts share the directories of the VM's system datastore."""
     return run.call.view(Datastore, run.placement(Role.HOME).ds_id).backend.shares_directories
 
 
 def plan(run: Run, *, keeps_memory: bool) -> None:
-    """Add the stored placement as the VM's target. Refuses if its files have nowhere to go."""
+    """Add a stored placement as the VM's target. Raise ``Failure`` if the files have no keeper.
+
+    ``keeps_memory`` says that they include a checkpoint.
+    """
     new = _renewed(run, run.placement(Role.HOME))._replace(hostname="")
     if needs_keeper(run, keeps_memory=keeps_memory):
         new = kept_by(run, new, stored_files.keeper(run.call, run.vm))
@@ -35,11 +43,12 @@ def needs_keeper(run: Run, *, keeps_memory: bool) -> bool:
 
 
 def has_files(vm: Vm, *, keeps_memory: bool) -> bool:
-    """Whether its directory has anything that a stored VM needs."""
+    """Return True if the VM's directory has a checkpoint, disks or firmware state to keep."""
     return bool(keeps_memory or volumes.files(vm.spec.vectors("DISK")) or firmware.state_files(vm))
 
 
 def kept_by(run: Run, stored: Placement, keeper: Datastore) -> Placement:
+    """Return a stored placement with the storage host and a unique directory in ``keeper``."""
     # No late order, and no restored zone that repeats epochs, can name this directory.
     directory = f"{keeper.base_path}/stored/{stored.vm}-{stored.epoch}-{run.call.now}"
     hostname = "" if keeper.backend.shares_directories else keeper.bridge
@@ -52,7 +61,9 @@ def required_mb(run: Run) -> int:
     if not is_checked(run.call, run.call.view(Datastore, vm.current_history.ds_id)):
         return 0
     memory_mb = int(vm.spec.get("MEMORY")) if vm.current_history.action == stored_files.STOP else 0
-    snapshots_mb = sum(int(each["SYSTEM_DISK_SIZE"]) for each in vm.spec.vectors("SNAPSHOT"))
+    snapshots_mb = sum(
+        int(snapshot["SYSTEM_DISK_SIZE"]) for snapshot in vm.spec.vectors("SNAPSHOT")
+    )
     return demand.capacity(vm).disk_mb + memory_mb + snapshots_mb
 
 
@@ -66,7 +77,10 @@ def move_in(run: Run) -> None:
 
 
 def move_back(run: Run) -> None:
-    """As ``move_in``, for a VM whose stored placement is still its source."""
+    """Make the stored source the VM's home again, with a new epoch, and its host the source.
+
+    This reverses a resume. The history record gets the stored placement's datastore back.
+    """
     stored = run.placement(Role.SOURCE)
     record = run.vm.current_history
     run.end(stored)
@@ -83,6 +97,7 @@ def drop(run: Run, role: Role) -> None:
 
 
 def transfer(run: Run, action: Literal["store", "fetch"], migration: str = "") -> Transfer:
+    """Build the work that copies the VM's files to ("store") or from ("fetch") their keeper."""
     stored = run.placement(Role.TARGET if action == "store" else Role.SOURCE)
     return Transfer(
         action=action,
@@ -94,6 +109,9 @@ def transfer(run: Run, action: Literal["store", "fetch"], migration: str = "") -
 
 
 def _renewed(run: Run, like: Placement) -> Placement:
+    """Return a copy of ``like`` as a stored target, with a newly allocated epoch and no
+    capacity.
+    """
     epoch = run.draft.new_id(PLACEMENTS.name)
     unbooked = like._replace(cpu=0, memory_kb=0, disk_mb=0, port=0)
     return unbooked._replace(epoch=epoch, role=Role.TARGET.value, host_id=-2 - epoch)

@@ -1,4 +1,8 @@
-"""Takes a VM off its hosts. No volume is deleted before every host has released the VM."""
+"""Takes a VM off its hosts. No volume is deleted before every host has stopped the VM's domain.
+
+A *placement* is a VM's reservation on a host. Its *home* is the current one, and a *retired* one is
+cleaned up in the background.
+"""
 
 from __future__ import annotations
 
@@ -32,6 +36,7 @@ class Teardown(Operation):
     evicts: bool = False
 
     def tear_down(self, run: Run) -> Next:
+        """Start the teardown at the VM's oldest placement, and return its first step."""
         self.role = _roles(run)[0]
         self.is_home_fenced = False
         return self.release if run.call.has(Level.OPERATIONS) else self.delete
@@ -43,6 +48,10 @@ class Teardown(Operation):
 
     @release.result
     def released(self, run: Run, result: Result) -> Next:
+        """Release the next host, or continue with ``delete`` after the last. Fail after an error.
+
+        If the home is fenced, retire the released placement and start again.
+        """
         if not is_confirmed(result):
             return FAIL
         if self.is_home_fenced:
@@ -65,6 +74,10 @@ class Teardown(Operation):
 
     @delete.result
     def deleted(self, run: Run, result: Result) -> Next:
+        """Continue with the next older placement that has files of its own, or else commit.
+
+        Fail if the deletion is not confirmed.
+        """
         if not is_confirmed(result):
             return FAIL
         roles = _roles(run)
@@ -77,10 +90,15 @@ class Teardown(Operation):
         return COMMIT
 
     def retry(self, run: Run) -> Next:
+        """Start the teardown again at the VM's oldest placement."""
         return self.tear_down(run)
 
     def redirect(self, run: Run, fenced: set[Role], is_portable: bool) -> Next | None:
-        """Continue with the home alone. If that is fenced, the VM's policy applies from there."""
+        """Return the step that continues when the awaited host is fenced, or None to keep waiting.
+
+        The placement that is not the home gets retired. If the home is fenced, HA_POLICY then
+        applies.
+        """
         if run.awaited is None or self.role not in fenced:
             return None
         (other,) = set(_roles(run)) - {Role.HOME}
@@ -94,6 +112,7 @@ class Teardown(Operation):
         return self.release
 
     def _retire(self, run: Run, role: Role, *works: Work) -> Next:
+        """Retire a placement, with ``works`` and the deletion of its own files, and start again."""
         if not orders.is_same_directory(run, role):
             works = (*works, run.control("delete", role))
         run.retire(role, *works)
@@ -106,7 +125,10 @@ def is_confirmed(result: Result) -> bool:
 
 
 def leave_hosts(run: Run) -> None:
-    """End the placements that are not retired, their snapshots, and the interrupted operation."""
+    """End the VM's placements that are not retired, and abandon any interrupted operation.
+
+    Snapshots that were deleted with the volumes are forgotten, and the next backup is a full one.
+    """
     engine.abandon_interrupted(run)
     records.discard_unsaved(run.draft, run.vm)
     run.vm.backups = run.vm.backups.without_chain()
@@ -115,7 +137,10 @@ def leave_hosts(run: Run) -> None:
 
 
 def end_vm(run: Run, *, damaged: bool = False) -> State:
-    """Give back all that a VM holds. ``damaged`` marks its persistent images as failed."""
+    """Release all of a VM's resources, set its end time, and return DONE.
+
+    ``damaged`` marks its persistent images as failed.
+    """
     leave_hosts(run)
     run.vm.etime = run.call.now
     backups.release(run.draft, run.vm)
@@ -124,7 +149,7 @@ def end_vm(run: Run, *, damaged: bool = False) -> State:
 
 
 def set_saving(vm: Vm, value: str) -> None:
-    """Record whether the disks of persistent images have yet to be saved."""
+    """Set SAVE on the VM's persistent disks: "YES" while they have yet to be saved, or "NO"."""
     disks = vm.spec.vectors("DISK")
     if any("PERSISTENT" in disk for disk in disks):
         vm.spec.remove("DISK")
@@ -133,4 +158,5 @@ def set_saving(vm: Vm, value: str) -> None:
 
 
 def _roles(run: Run) -> list[Role]:
-    return [Role(each.role) for each in run.placements if each.role != Role.RETIRED]
+    """Return the roles of the VM's placements that are not retired, the oldest first."""
+    return [Role(placement.role) for placement in run.placements if placement.role != Role.RETIRED]

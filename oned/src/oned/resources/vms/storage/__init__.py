@@ -1,1 +1,13 @@
-"""A VM's disks, their volumes in a system datastore, and its other files."""
+"""A VM's disks, their volumes in a system datastore, and its other files.
+
+A *disk* is a DISK attribute, and its *volume* is the file or block device with its data. A
+*volatile* disk has no image. Begin with ``disks``, and then read ``volumes``.
+
+disks             completes DISK attributes, and acquires their images
+volumes           how each disk is created in a system datastore, and the space that it takes
+new_images        the images that are created together with a VM
+file_images       kernels, initrds and context files
+stored_files      the files of stopped and undeployed VMs
+blocklist         whether storage can cut a failed host off from a VM's disks
+forgotten_guests  protects images from guests whose VM was deleted only in the database
+"""

@@ -10,21 +10,26 @@ from oned.resources.vms.model import Vm
 from oned.resources.vms.storage import disks
 
 TITLE = " or ".join(it.blocklist for it in backends.ALL if it.blocklist)
-"""For messages."""
+"""The names of the backends' blocklists, for messages."""
 
 
 def covers(call: Call, vm: Vm) -> bool:
-    """Whether a guest on a blocklisted host could write to none of its disks."""
-    others = (it for it in vm.spec.vectors("DISK") if not backends.of_disk(it).blocklist)
+    """Return True if the VM has disks that a blocklist protects, and all others are CD-ROMs."""
+    others = (disk for disk in vm.spec.vectors("DISK") if not backends.of_disk(disk).blocklist)
     return bool(clusters(call, vm)) and all(map(disks.is_cdrom, others))
 
 
 def clusters(call: Call, vm: Vm) -> list[dict[str, Any]]:
-    """The scope of each datastore that can fence, and has a writable disk of a deployed VM."""
-    found = {
+    """Return the settings of each storage cluster that can blocklist a host and has a VM's disk.
+
+    CD-ROMs do not count.
+    """
+    by_datastore = {
         disk["DATASTORE_ID"]: backend
         for disk in vm.spec.vectors("DISK")
         if (backend := backends.of_disk(disk)).blocklist and not disks.is_cdrom(disk)
     }
-    scopes = (it.fence_scope(call.view(Datastore, int(oid))) for oid, it in found.items())
+    scopes = (
+        store.fence_scope(call.view(Datastore, int(oid))) for oid, store in by_datastore.items()
+    )
     return list(filter(None, scopes))

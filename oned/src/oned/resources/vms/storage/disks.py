@@ -39,13 +39,16 @@ _IDE_LETTERS = "abcd"
 def resolve(
     draft: Draft, vm: Vm, context: dict[str, str] | None, origin: Origin
 ) -> list[dict[str, str]]:
-    """Take the images of a new VM and return its disks. The context gets DISK_ID and TARGET."""
+    """Remove a new VM's DISKs from its user template, acquire their images, and return them.
+
+    They get IDs and targets, and so does ``context``, in place. Warnings go into ``origin``.
+    """
     disks = []
     written = [disk for disk in vm.template.vectors("DISK") if attributes.items("DISK", disk)]
-    for number, given in enumerate(attributes.take(vm, "DISK")):
+    for number, items in enumerate(attributes.take(vm, "DISK")):
         vector = nth("DISK", number, len(written))
         with checks.inside(vector), checks.within(f"DISK {number}", is_in_reason=False):
-            disks.append(_disk(draft, vm, number, checks.given(given, without=DERIVED), origin))
+            disks.append(_disk(draft, vm, number, checks.given(items, without=DERIVED), origin))
     system = [disk for disk in disks if _is_system(draft, disk)][:1]
     cdroms = [disk for disk in disks if is_cdrom(disk)]
     others = [disk for disk in disks if disk not in system and disk not in cdroms]
@@ -64,16 +67,18 @@ def resolve(
 def resolve_another(
     draft: Draft, vm: Vm, written: Mapping[str, str], origin: Origin
 ) -> dict[str, str]:
-    """Resolve a validated DISK for an existing VM, and take its image."""
+    """Acquire the image of a validated DISK, and return it completed for adding to an existing
+    VM.
+    """
     present = [dict(disk) for disk in with_context(vm)]
     number = max((int(disk["DISK_ID"]) for disk in present), default=-1) + 1
-    given = checks.given(attributes.items("DISK", written), without=DERIVED)
-    if NEW_IMAGE_DS in given:
+    items = checks.given(attributes.items("DISK", written), without=DERIVED)
+    if NEW_IMAGE_DS in items:
         raise internal_error(
             f"{NEW_IMAGE_DS} is only for a new VM. Run oneimage create, and attach that image",
             attribute=NEW_IMAGE_DS,
         )
-    disk = _disk(draft, vm, number, given, origin)
+    disk = _disk(draft, vm, number, items, origin)
     if "CLONING" in disk:
         raise internal_error(
             f"Cannot acquire image {disk['IMAGE_ID']}, it is locked", attribute="IMAGE_ID"
@@ -99,6 +104,7 @@ def with_context(vm: Vm) -> list[Mapping[str, str]]:
 
 
 def _check_cdrom(disk: Mapping[str, str]) -> None:
+    """Raise ``Failure`` if a CD-ROM has a virtio target."""
     if disk["TARGET"].startswith("vd"):
         raise internal_error(
             f"A CD-ROM cannot be {disk['TARGET']}: use a TARGET with hd or sd",
@@ -109,8 +115,15 @@ def _check_cdrom(disk: Mapping[str, str]) -> None:
 def _check_read_only(
     draft: Draft, vm: Vm, disk: dict[str, str], written: Mapping[str, str], origin: Origin
 ) -> None:
+    """Raise ``Failure`` for a read-only disk on IDE or SATA, which do not support that.
+
+    If ``stays_writable`` excuses the value of READONLY, make ``disk`` writable with a warning
+    instead. Warnings about its image also go into ``origin``.
+    """
     image = draft.edit(Image, int(disk["IMAGE_ID"])).template if "IMAGE_ID" in disk else Template()
-    origin.warnings.extend(f"Image of {disk['TARGET']}: {it}" for it in OF_DISKS.warnings(image))
+    origin.warnings.extend(
+        f"Image of {disk['TARGET']}: {warning}" for warning in OF_DISKS.warnings(image)
+    )
     source = written if written.get("READONLY") else image
     if is_read_only(disk) and bus(vm, disk) in {"ide", "sata"}:
         fault = f"The read-only disk {disk['TARGET']} needs virtio: set DEV_PREFIX=vd"
@@ -129,7 +142,10 @@ def is_cdrom(disk: Mapping[str, str]) -> bool:
 
 
 def is_read_only(disk: Mapping[str, str]) -> bool:
-    """A disk stored at level 3 may have another spelling of YES, and is writable then."""
+    """Return True if the disk's READONLY is YES, in any case.
+
+    A disk stored at level 3 may have another word for YES, and is writable then.
+    """
     return disk.get("READONLY", "").upper() == "YES"
 
 
@@ -139,11 +155,14 @@ def total_mb(disk: Mapping[str, str]) -> int:
 
 
 def file_name(disk: Mapping[str, str]) -> str:
-    """Of a disk or the context, in the VM's directory."""
+    """Return the file name of a disk or the context CD in the VM's directory, such as
+    ``disk.0``.
+    """
     return f"disk.{disk['DISK_ID']}"
 
 
 def bus(vm: Vm, disk: Mapping[str, str]) -> str:
+    """Return "virtio", "scsi", "sata" or "ide" for a disk, from its TARGET and the machine type."""
     prefix = disk["TARGET"][:2]
     if prefix == "vd":
         return "virtio"
@@ -155,17 +174,23 @@ def bus(vm: Vm, disk: Mapping[str, str]) -> str:
 
 
 def check_targets(vm: Vm) -> None:
-    """Refuse the targets that the machine's buses lack."""
+    """Raise ``Failure`` if two disks share a TARGET, or one is beyond the four that IDE has."""
     _assign_targets(vm, [dict(disk) for disk in with_context(vm)])
 
 
 def _is_system(draft: Draft, disk: Mapping[str, str]) -> bool:
+    """Return True if the disk has an image of type OS."""
     return "IMAGE_ID" in disk and draft.edit(Image, int(disk["IMAGE_ID"])).type == images.Type.OS
 
 
 def _disk(
     draft: Draft, vm: Vm, number: int, disk: dict[str, str], origin: Origin
 ) -> dict[str, str]:
+    """Return a DISK completed with the ID ``number``, defaults and its image's attributes.
+
+    Acquires or creates the image, and copies a persistent one's snapshots into the VM. ``disk`` is
+    modified. Raises ``Failure`` if it is invalid.
+    """
     disk["DISK_ID"] = str(number)
     if NEW_IMAGE_DS in disk:
         disk = new_images.create_empty(draft, vm, disk)
@@ -190,6 +215,7 @@ def _disk(
 
 
 def _volatile(disk: dict[str, str], origin: Origin) -> None:
+    """Validate a disk without an image, and fill in its FORMAT, DRIVER and other items in place."""
     kind = disk["TYPE"] = bare(disk.get("TYPE", ""))
     if kind.lower() not in {"fs", "swap"}:
         raise internal_error(
@@ -211,7 +237,10 @@ def _volatile(disk: dict[str, str], origin: Origin) -> None:
 
 
 def _assign_targets(vm: Vm, disks: list[dict[str, str]]) -> None:
-    """Given targets count first; the others get the lowest free letter, in this order."""
+    """Give each disk without a TARGET the lowest free one, such as vdb, in the list's order.
+
+    Raises ``Failure`` for a duplicate, or an IDE target beyond hdd.
+    """
     taken: set[str] = set()
     for disk in sorted(disks, key=lambda disk: not disk.get("TARGET")):
         prefix = disk.get("DEV_PREFIX") or ("sd" if hardware.is_express(vm) else "hd")

@@ -29,7 +29,7 @@ from oned.template.types import is_off
 VECTOR = "FILE_IMAGE"
 FILES_MAX = 32
 TOTAL_MB_MAX = 1024
-"""Of a VM's files together. No quota counts their copies on its host."""
+"""The largest total size of a VM's files. No quota counts their copies on its host."""
 
 _CONTEXT = "CONTEXT"
 _BOOT_TYPES = {"KERNEL": Type.KERNEL, "INITRD": Type.RAMDISK}
@@ -45,7 +45,10 @@ _SYNTAX = 'Write $FILE[IMAGE_ID=7] or $FILE[IMAGE="name", IMAGE_UNAME="owner"] f
 
 
 def resolve_boot(draft: Draft, vm: Vm, origin: Origin) -> None:
-    """Take the images that a new VM's KERNEL_DS and INITRD_DS name."""
+    """Acquire the images in a new VM's KERNEL_DS and INITRD_DS, and record them in ``vm.spec``.
+
+    Raises ``Failure`` if KERNEL or INITRD has a host path that no administrator has set.
+    """
     system = dict(section(vm, "OS"))
     for use, kind in _BOOT_TYPES.items():
         with checks.inside(f"OS/{use}_DS"), checks.within(f"OS/{use}_DS"):
@@ -76,7 +79,10 @@ def resolve_boot(draft: Draft, vm: Vm, origin: Origin) -> None:
 
 
 def check_host_paths(call: Call, new: Template, old: Template) -> None:
-    """Restrict OS/KERNEL and OS/INITRD whatever oned.conf says: they show a guest any file."""
+    """Raise ``Failure`` if a non-administrator sets OS/KERNEL or OS/INITRD to a new host path.
+
+    This applies whatever oned.conf restricts, because they can show a guest any file of the host.
+    """
     if not call.author.is_admin:
         for path, _ in sorted(host_paths(new) - host_paths(old)):
             raise unauthorized(
@@ -86,14 +92,17 @@ def check_host_paths(call: Call, new: Template, old: Template) -> None:
 
 
 def resolve_context(draft: Draft, vm: Vm, text: str) -> str:
-    """Make the images in a FILES_DS the VM's context files. Return it as OpenNebula shows it."""
-    held = {it["IMAGE_ID"]: it for it in _records(vm, _CONTEXT)}
+    """Acquire the images in the FILES_DS ``text`` as the VM's context files, and release old ones.
+
+    Returns FILES_DS as OpenNebula shows it.
+    """
+    held = {file["IMAGE_ID"]: file for file in _records(vm, _CONTEXT)}
     wanted: dict[str, Vector] = {}
     with checks.inside("CONTEXT/FILES_DS"), checks.within("CONTEXT/FILES_DS"):
         for reference in _references(vm, text):
             record = held.get(reference.get("IMAGE_ID", "")) or _take(draft, vm, reference)
             wanted[record["IMAGE_ID"]] = record
-        _check_names([it["IMAGE"] for it in wanted.values()])
+        _check_names([file["IMAGE"] for file in wanted.values()])
     for oid in sorted(held.keys() - wanted.keys()):
         images.release(draft, int(oid), vm.oid)
     kept = boot_records(vm)
@@ -101,10 +110,14 @@ def resolve_context(draft: Draft, vm: Vm, text: str) -> str:
     for record in (*kept, *wanted.values()):
         vm.spec.add(VECTOR, record)
     _check_size(vm)
-    return "".join(f"{it['SOURCE']}:'{it['IMAGE']}' " for it in wanted.values()) or text
+    return "".join(f"{file['SOURCE']}:'{file['IMAGE']}' " for file in wanted.values()) or text
 
 
 def _take(draft: Draft, vm: Vm, reference: Mapping[str, str]) -> Vector:
+    """Acquire the context image that ``reference`` names, and return its FILE_IMAGE vector.
+
+    Raises ``Failure`` if it is not ready, unless the VM is being created.
+    """
     image = images.acquire_file(draft, vm, reference, Type.CONTEXT)
     if image.is_locked and vm.lifecycle_state is not State.INIT:  # Only a new VM can wait for it.
         raise internal_error(f"Image {image.oid} is not READY yet")
@@ -112,7 +125,10 @@ def _take(draft: Draft, vm: Vm, reference: Mapping[str, str]) -> Vector:
 
 
 def script_warnings(vm: Vm, others: Iterable[str] = ()) -> Iterator[str]:
-    """``others`` are the names of the CD's further files and directories."""
+    """Yield a warning for each of the INIT_SCRIPTS that is not on the context CD.
+
+    ``others`` are the names of the CD's files and directories that do not come from images.
+    """
     names = {*(it["IMAGE"] for it in _records(vm, _CONTEXT)), *others}
     for name in section(vm, "CONTEXT").get("INIT_SCRIPTS", "").split()[:FILES_MAX]:
         if name.partition("/")[0] not in names:
@@ -124,7 +140,10 @@ def image_ids(vm: Vm) -> list[int]:
 
 
 def boot_records(vm: Vm) -> list[Vector]:
-    """Kernel and initrd. As in OpenNebula, only their datastores limit the VM's clusters."""
+    """Return the FILE_IMAGE vectors of the VM's kernel and initrd.
+
+    As in OpenNebula, their datastores limit the VM's clusters, unlike those of context files.
+    """
     return [it for it in vm.spec.vectors(VECTOR) if it["USE"] != _CONTEXT]
 
 
@@ -134,23 +153,30 @@ def has(vm: Vm, use: str) -> bool:
 
 
 def for_host(call: Call, vm: Vm) -> list[VmFile]:
-    """Describe the files for an order. Those of a VM that has ended may be gone."""
+    """Return the name and location of each of the VM's files, for the host to fetch.
+
+    Deleted images, which a VM that has ended may have, are skipped.
+    """
     return [
         VmFile(
-            name=f"{CONTEXT_FILE}{image.oid}" if it["USE"] == _CONTEXT else it["USE"].lower(),
-            name_on_cd=it["IMAGE"] if it["USE"] == _CONTEXT else "",
+            name=f"{CONTEXT_FILE}{image.oid}"
+            if record["USE"] == _CONTEXT
+            else record["USE"].lower(),
+            name_on_cd=record["IMAGE"] if record["USE"] == _CONTEXT else "",
             source=images.location(call, image),
         )
-        for it in vm.spec.vectors(VECTOR)
-        if (image := Image.load(call.reader, int(it["IMAGE_ID"])))
+        for record in vm.spec.vectors(VECTOR)
+        if (image := Image.load(call.reader, int(record["IMAGE_ID"])))
     ]
 
 
 def _records(vm: Vm, use: str) -> list[Vector]:
+    """Return the VM's FILE_IMAGE vectors for one ``use``: KERNEL, INITRD or CONTEXT."""
     return [it for it in vm.spec.vectors(VECTOR) if it["USE"] == use]
 
 
 def _record(call: Call, image: Image, use: str) -> Vector:
+    """Build the FILE_IMAGE vector for an image that serves as KERNEL, INITRD or CONTEXT."""
     return build_record(image, use, call.view(Datastore, image.datastore_id).clusters)
 
 
@@ -176,38 +202,44 @@ def named_in(template: Template) -> Iterator[dict[str, str]]:
 
 
 def _references(vm: Vm, text: str) -> Iterator[dict[str, str]]:
-    """Parse ``$FILE[...]`` variables, and the entries of the VM's present FILES_DS."""
+    """Yield the items that name an image for each ``$FILE[...]`` or current FILES_DS entry."""
     if not is_off(text):
         yield from _parse(text, {it["IMAGE"]: it["IMAGE_ID"] for it in _records(vm, _CONTEXT)})
 
 
 def _parse(text: str, held: Mapping[str, str]) -> Iterator[dict[str, str]]:
+    """Yield the items that name an image, such as IMAGE_ID, for each file reference in ``text``.
+
+    ``held`` maps the names of the VM's current files to their IDs. Raises ``Failure`` for bad
+    syntax or too many files.
+    """
     if is_off(text):
         return
-    for count, found in enumerate(_matches(_REFERENCE, text.strip())):
+    for count, match in enumerate(_matches(_REFERENCE, text.strip())):
         if count >= FILES_MAX:
             raise internal_error(f"A VM has {FILES_MAX} context files at most")
-        if found["held"] in held:
-            yield {"IMAGE_ID": held[found["held"]]}
+        if match["held"] in held:
+            yield {"IMAGE_ID": held[match["held"]]}
             continue
-        pairs = _matches(_ITEM, found["items"] or "")
-        items = {it[1].upper(): it[2] or it[3] or it[4] or "" for it in pairs}
+        pairs = _matches(_ITEM, match["items"] or "")
+        items = {pair[1].upper(): pair[2] or pair[3] or pair[4] or "" for pair in pairs}
         if not (items.keys() <= _KEYS and (items.get("IMAGE") or items.get("IMAGE_ID"))):
             raise internal_error(_SYNTAX)
         yield items
 
 
 def _matches(pattern: re.Pattern[str], text: str) -> Iterator[re.Match[str]]:
-    """Split all of a text into consecutive matches."""
+    """Yield consecutive matches that cover all of ``text``. Raise ``Failure`` where none fits."""
     position = 0
     while position < len(text):
-        if not (found := pattern.match(text, position)):
+        if not (match := pattern.match(text, position)):
             raise internal_error(_SYNTAX)
-        yield found
-        position = found.end()
+        yield match
+        position = match.end()
 
 
 def _check_names(names: list[str]) -> None:
+    """Raise ``Failure`` if a file name on the context CD is reserved, repeated or too long."""
     taken = {CONTEXT_SCRIPT, ".", ".."}
     for name in names:
         if name.lower() in taken:  # Windows ignores case.
@@ -218,6 +250,7 @@ def _check_names(names: list[str]) -> None:
 
 
 def _check_size(vm: Vm) -> None:
+    """Raise ``Failure`` if the VM's kernel, initrd and context files exceed ``TOTAL_MB_MAX``."""
     if sum(int(it["SIZE"]) for it in vm.spec.vectors(VECTOR)) > TOTAL_MB_MAX:
         raise internal_error(
             f"A VM's kernel, initrd and context files have {TOTAL_MB_MAX} MB at most. Use a DISK"

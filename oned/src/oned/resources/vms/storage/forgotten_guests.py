@@ -1,7 +1,8 @@
-"""Keeps an image from a second writer while a guest that ``recover --delete-db`` left has it open.
+"""Prevents a second writer on an image that the guest of a deleted VM may still have open.
 
-Not all storage has a lock that would. The image is free once the guest's host reports that the
-guest has ended, or is out of service: that option is meant for a host that is gone.
+``recover --delete-db`` deletes a VM without stopping its guest, and not all storage has locks. The
+image is free once the guest's host reports that the guest has ended, or is out of service: that
+option is meant for a host that is gone.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ from oned.resources.hosts.model import OFFLINE, Host
 from oned.resources.images import Image
 
 GUESTS_MAX = 8
-"""Of one image. It has several only if hosts were lost in turn; the last ones are kept."""
+"""The most guests recorded for one image. It has several only if hosts were lost in turn."""
 
 
 class Guest(msgspec.Struct, frozen=True):
@@ -36,24 +37,29 @@ class Guest(msgspec.Struct, frozen=True):
 
 
 def record(draft: Draft, image_ids: Iterable[int], guests: Iterable[Guest]) -> None:
-    """Note that these guests may still write to these images."""
-    found = [it for it in guests if _real_host(draft.call, it)]
-    for oid in image_ids if found else ():
-        if any(it.running_at is not None for it in found):
+    """Store that these guests may still write to these images, and warn if any was running.
+
+    Guests on dummy or deleted hosts are ignored.
+    """
+    real_guests = [guest for guest in guests if _real_host(draft.call, guest)]
+    for oid in image_ids if real_guests else ():
+        if any(guest.running_at is not None for guest in real_guests):
             draft.call.warn(f"The guest was not stopped, and may still write to image {oid}")
         if draft.call.has(Level.FITNESS):
-            _store(draft, oid, [*_load(draft, oid), *found][-GUESTS_MAX:])
+            _store(draft, oid, [*_load(draft, oid), *real_guests][-GUESTS_MAX:])
 
 
 def check(draft: Draft, image_id: int) -> None:
-    """Refuse an image that such a guest has open, and warn if its host cannot tell.
+    """Refuse an image that a deleted VM's guest has open, and warn if its host is out of service.
+
+    Guests that have ended are removed from the image's record.
 
     Raises:
         Failure: the guest's host reports it, or is about to report.
     """
     call = draft.call
     stored = _load(draft, image_id)
-    doubtful = []
+    unconfirmed = []
     for guest in stored:
         if (host := _real_host(call, guest)) is None:
             continue
@@ -63,7 +69,7 @@ def check(draft: Draft, image_id: int) -> None:
         may_write = f"the guest of the deleted VM {guest.vm} may still write to it"
         if host.state == OFFLINE or (domains is None and host.template.get("ERROR")):
             call.warn(f"Image {image_id}: {may_write}, if host {host.oid} is running")
-            doubtful.append(guest)
+            unconfirmed.append(guest)
         # A time in the future came from a wrong clock, and must not hold the image until then.
         elif name in (domains or ()) or (
             guest.running_at is not None
@@ -75,28 +81,32 @@ def check(draft: Draft, image_id: int) -> None:
                 attribute="IMAGE_ID",
             )
         elif domains is None:
-            doubtful.append(guest)
-    if doubtful != stored:
-        _store(draft, image_id, doubtful)
+            unconfirmed.append(guest)
+    if unconfirmed != stored:
+        _store(draft, image_id, unconfirmed)
 
 
 @DELETED.of(Image)
 def _forget(draft: Draft, image: Image) -> None:
+    """Delete the recorded guests of an image that is being deleted."""
     if _load(draft, image.oid):
         _store(draft, image.oid, [])
 
 
 def _real_host(call: Call, guest: Guest) -> Host | None:
+    """Return the guest's host, or None if it is deleted, a dummy, or has an unsupported driver."""
     host = Host.load(call.reader, guest.host)
     return host if host and host.target and host.target.driver != DUMMY else None
 
 
 def _load(draft: Draft, image_id: int) -> list[Guest]:
+    """Return the guests that are recorded as possibly using an image."""
     row = draft.get(attributes.ROWS, _name(image_id))
     return msgspec.json.decode(row.body, type=list[Guest]) if row else []
 
 
 def _store(draft: Draft, image_id: int, guests: list[Guest]) -> None:
+    """Replace the guests that are recorded for an image. An empty list deletes the row."""
     if guests:
         body = msgspec.json.encode(guests).decode()
         draft.put(attributes.ROWS, attributes.Attribute(_name(image_id), body))
@@ -105,4 +115,5 @@ def _store(draft: Draft, image_id: int, guests: list[Guest]) -> None:
 
 
 def _name(image_id: int) -> str:
+    """Return the name of the ``system_attributes`` row that lists an image's guests."""
     return f"FORGOTTEN_GUESTS_{image_id}"

@@ -22,7 +22,10 @@ _SUFFIX = 6
 
 
 def free_name(call: Call, owner: str, disk_id: str) -> str:
-    """Name a disk's image after its VM or template. An earlier one may have left its images."""
+    """Return the image name ``<owner>-disk-<disk_id>``, with a random suffix if the caller has it.
+
+    ``owner`` is the name of a VM or template. An earlier one of that name may have left its images.
+    """
     name = f"{owner}-disk-{disk_id}"[-NAME_LENGTH_MAX + _SUFFIX + 1 :]
     is_free = objects.named(call.reader, Image.KIND, name, call.caller.uid) is None
     return name if is_free else f"{name}-{call.fresh[:_SUFFIX]}"
@@ -37,10 +40,10 @@ def create_empty(draft: Draft, vm: Vm, disk: Mapping[str, str]) -> dict[str, str
         datastore = draft.edit(Datastore, int(disk[NEW_IMAGE_DS]))
     # One call may create several VMs with the same name.
     name = free_name(draft.call, f"{vm.name.removesuffix(f'-{vm.oid}')}-{vm.oid}", disk["DISK_ID"])
-    usual = datastore.backend.only_format or datastore.template.get("DRIVER") or "qcow2"
-    given = {key: disk[key] for key in (*_OF_IMAGE, "DEV_PREFIX") if key in disk}
+    default_format = datastore.backend.only_format or datastore.template.get("DRIVER") or "qcow2"
+    items = {key: disk[key] for key in (*_OF_IMAGE, "DEV_PREFIX") if key in disk}
     template = Template()
-    for key, value in {"NAME": name, "TYPE": "OS", "FORMAT": usual, **given}.items():
+    for key, value in {"NAME": name, "TYPE": "OS", "FORMAT": default_format, **items}.items():
         template.add(key, value)
     template.add("PERSISTENT", "YES")
     image = creation.allocate(draft, template, datastore.oid, check_space=True)

@@ -24,7 +24,7 @@ _MAY_HAVE_CHECKPOINT = {
 
 
 def is_stored(vm: Vm) -> bool:
-    """Whether the VM has disks, but no host."""
+    """Return True if the VM was stopped or undeployed, so that it has disks but no host."""
     return bool(vm.record and vm.record.action in _REASONS) and not vm.lifecycle_state.is_on_host
 
 
@@ -39,19 +39,24 @@ def has_memory(vm: Vm) -> bool:
 
 
 def keeper(call: Call, vm: Vm) -> Datastore:
-    """Choose the datastore whose storage host or mount gets the files of a VM on local storage."""
-    at = vm.current_history
-    if (system := call.view(Datastore, at.ds_id)).bridge:
+    """Return the datastore that keeps the files of a VM on local storage while it has no host.
+
+    That needs a storage host or shared directories. Raises ``Failure`` if no datastore has either.
+    """
+    record = vm.current_history
+    if (system := call.view(Datastore, record.ds_id)).bridge:
         return system
-    own = [int(disk["DATASTORE_ID"]) for disk in vm.spec.vectors("DISK") if "IMAGE_ID" in disk]
+    of_images = [
+        int(disk["DATASTORE_ID"]) for disk in vm.spec.vectors("DISK") if "IMAGE_ID" in disk
+    ]
     # Prefer a host that also reaches the disks outside the directory.
-    own.sort(key=lambda oid: call.view(Datastore, oid).backend.disk_type.is_in_directory)
-    for oid in (*own, *sorted(call.view(Cluster, at.cid).datastores)):
-        found = call.view(Datastore, oid)
-        if not (found.is_system or found.is_dummy) and (
-            found.bridge or found.backend.shares_directories
+    of_images.sort(key=lambda oid: call.view(Datastore, oid).backend.disk_type.is_in_directory)
+    for oid in (*of_images, *sorted(call.view(Cluster, record.cid).datastores)):
+        datastore = call.view(Datastore, oid)
+        if not (datastore.is_system or datastore.is_dummy) and (
+            datastore.bridge or datastore.backend.shares_directories
         ):
-            return found
+            return datastore
     raise action_error(
         f"The files of VM {vm.oid} need a storage host, because front-ends keep none. Name one"
         f' with "echo BRIDGE_LIST=HOST | onedatastore update {system.oid} --append"'
@@ -59,21 +64,24 @@ def keeper(call: Call, vm: Vm) -> Datastore:
 
 
 def working_host(call: Call, vm: Vm) -> str:
-    """Choose a host to work on files that all hosts reach: the VM's last one, while that is up."""
-    at = vm.current_history
-    if (last := Host.load(call.reader, at.hid)) and last.state == MONITORED:
+    """Return the name of a host that can work on the VM's files in shared storage.
+
+    That is the VM's last host, unless it is down and another one with the datastore is up.
+    """
+    record = vm.current_history
+    if (last := Host.load(call.reader, record.hid)) and last.state == MONITORED:
         return last.name
-    clusters = Cluster.load_all(call.reader, call.view(Datastore, at.ds_id).clusters)
-    for cluster in sorted(clusters, key=lambda it: it.oid != at.cid):
+    clusters = Cluster.load_all(call.reader, call.view(Datastore, record.ds_id).clusters)
+    for cluster in sorted(clusters, key=lambda it: it.oid != record.cid):
         for oid in sorted(cluster.hosts):
             host = call.view(Host, oid)
-            if host.state == MONITORED and (host.vm_mad == DUMMY) == (at.vm_mad == DUMMY):
+            if host.state == MONITORED and (host.vm_mad == DUMMY) == (record.vm_mad == DUMMY):
                 return host.name
-    return last.name if last else at.hostname
+    return last.name if last else record.hostname
 
 
 def host_refusal(vm: Vm, host: Host) -> str:
-    """Why a VM cannot resume on a host; empty if it can, or if it is new."""
+    """Return why a stopped or undeployed VM cannot resume on a host, or "". Other VMs give ""."""
     if not is_stored(vm) or (old := vm.current_history.vm_mad) == host.vm_mad:
         return ""
     if has_memory(vm) or DUMMY in (old, host.vm_mad):
@@ -82,13 +90,17 @@ def host_refusal(vm: Vm, host: Host) -> str:
 
 
 def datastore_refusal(vm: Vm, datastore: Datastore) -> str:
-    """Why a stored VM cannot resume in a system datastore; empty if it can."""
-    at = vm.current_history
-    backend = BY_TM_MAD[at.tm_mad]
-    if datastore.oid == at.ds_id:
+    """Return why a stopped or undeployed VM cannot resume in a system datastore, or "" if it
+    can.
+    """
+    record = vm.current_history
+    backend = BY_TM_MAD[record.tm_mad]
+    if datastore.oid == record.ds_id:
         return ""
     if backend.shares_directories or not backend.can_migrate:
-        return f"The VM's disks are in system datastore {at.ds_id}, not in {datastore.oid}"
+        return f"The VM's disks are in system datastore {record.ds_id}, not in {datastore.oid}"
     if datastore.backend != backend:
-        return f"The VM's disks need TM_MAD {at.tm_mad}, unlike system datastore {datastore.oid}"
+        return (
+            f"The VM's disks need TM_MAD {record.tm_mad}, unlike system datastore {datastore.oid}"
+        )
     return ""

@@ -1,4 +1,8 @@
-"""Decides what a VM's disks are in a system datastore, where they count, and their XML."""
+"""Decides how a VM's disks are stored, how much space they take, and how hosts find them.
+
+A *volume* is the file or block device with a disk's data. To *bind* a DISK is to record in it how
+its volume is created in a system datastore, such as by a copy or a link.
+"""
 
 from __future__ import annotations
 
@@ -43,7 +47,10 @@ def check_local_copies(vm: Vm) -> None:
 
 
 def bind(draft: Draft, vm: Vm, datastore: Datastore) -> None:
-    """Decide how each disk is created, when a VM is deployed. This may change its quota usage."""
+    """Bind all disks of a VM that is being deployed, and reserve their space in the datastore.
+
+    This may change the VM's quota usage. Raises ``Failure`` if the datastore is incompatible.
+    """
     if reason := _wrong_mode(vm, datastore):
         raise action_error(reason)
     if _MODE not in vm.spec:  # OpenNebula's schema requires it
@@ -56,7 +63,10 @@ def bind(draft: Draft, vm: Vm, datastore: Datastore) -> None:
 
 
 def bind_disk(draft: Draft, vm: Vm, disk: MutableMapping[str, str], datastore: Datastore) -> None:
-    """Record on a new DISK how it is created, so that later settings cannot reinterpret it."""
+    """Bind a new DISK in place, and deduct its size from the free space of shared storage.
+
+    Later settings then cannot reinterpret it. Raises ``Failure`` if the datastore is incompatible.
+    """
     if reason := incompatibility([disk], datastore):
         raise action_error(reason)
     describe(draft.call, vm, disk, datastore)
@@ -69,7 +79,7 @@ def bind_disk(draft: Draft, vm: Vm, disk: MutableMapping[str, str], datastore: D
 
 
 def describe(call: Call, vm: Vm, disk: MutableMapping[str, str], datastore: Datastore) -> None:
-    """Set the items that say what a DISK is in a system datastore."""
+    """Set the items of ``disk`` that describe its volume in a system datastore, such as FORMAT."""
     backend = backends.of_disk(disk)
     image = image_of(call, disk)
     disk.pop("VOLUME_TYPE", None)
@@ -90,7 +100,10 @@ def _name_datastore(draft: Draft, vm: Vm) -> None:
     if vm.record is None or not draft.call.has(Level.SAFEGUARDS):
         return
     disks = vm.spec.vectors("DISK")
-    named = [it if "IMAGE_ID" in it else _located(draft.call, it, vm.record.ds_id) for it in disks]
+    named = [
+        vector if "IMAGE_ID" in vector else _located(draft.call, vector, vm.record.ds_id)
+        for vector in disks
+    ]
     if named != disks:
         vm.spec.remove("DISK")
         for disk in named:
@@ -98,17 +111,20 @@ def _name_datastore(draft: Draft, vm: Vm) -> None:
 
 
 def _located(call: Call, disk: Vector, system_id: int) -> Vector:
-    """A disk outside the VM's directory stays in the datastore that it was created in."""
+    """Return a volatile DISK with the name, ID, driver and clusters of its current datastore.
+
+    A disk outside the VM's directory stays in the datastore that it was created in.
+    """
     oid = str(system_id) if is_in_directory(disk) else disk.get("DATASTORE_ID", str(system_id))
     is_current = "TM_MAD" in disk and disk.get("DATASTORE_ID") == oid
-    if is_current or not (found := Datastore.load(call.reader, int(oid))):
+    if is_current or not (datastore := Datastore.load(call.reader, int(oid))):
         return disk
-    items = {"DATASTORE": found.name, "DATASTORE_ID": oid, "TM_MAD": found.tm_mad}
-    return Vector({**disk, **items, "CLUSTER_ID": ",".join(map(str, sorted(found.clusters)))})
+    items = {"DATASTORE": datastore.name, "DATASTORE_ID": oid, "TM_MAD": datastore.tm_mad}
+    return Vector({**disk, **items, "CLUSTER_ID": ",".join(map(str, sorted(datastore.clusters)))})
 
 
 def refusal(vm: Vm, datastore: Datastore) -> str:
-    """Why a system datastore cannot take a VM now; empty if it can."""
+    """Return why a system datastore cannot take a VM now, or "" if it can."""
     if stored_files.is_stored(vm):
         return stored_files.datastore_refusal(vm, datastore)
     disks = vm.spec.vectors("DISK")
@@ -116,7 +132,10 @@ def refusal(vm: Vm, datastore: Datastore) -> str:
 
 
 def lack_of_space(disks: Iterable[Mapping[str, str]], datastore: Datastore) -> str:
-    """Empty if the disks fit at their full size. Local storage is part of a host's capacity."""
+    """Return why the disks do not fit into a system datastore at full size, or "" if they do.
+
+    Local storage is not checked here: it is part of a host's capacity.
+    """
     if not datastore.has_own_space:
         return ""
     disks = [disk for disk in disks if not _is_on_host(disk, datastore)]
@@ -140,12 +159,12 @@ def is_native(vm: Vm, datastore: Datastore) -> bool:
 
 
 def rank(vm: Vm, datastore: Datastore) -> tuple[bool, bool, int]:
-    """Sort the best system datastore first, for a deployment that names none."""
+    """Return a sort key that puts the best system datastore for the VM first."""
     return bool(_wrong_mode(vm, datastore)), not is_native(vm, datastore), datastore.oid
 
 
 def incompatibility(disks: Iterable[Mapping[str, str]], datastore: Datastore) -> str:
-    """Empty unless the datastore of a disk's image excludes this system datastore."""
+    """Return why the image of one of the disks excludes this system datastore, or ""."""
     for disk in disks:
         is_choosy = "IMAGE_ID" in disk and backends.of_disk(disk).needs_own_system_datastore
         if is_choosy and not _suits(disk["TM_MAD"], datastore):
@@ -162,12 +181,14 @@ def incompatibility(disks: Iterable[Mapping[str, str]], datastore: Datastore) ->
 
 
 def _wrong_mode(vm: Vm, datastore: Datastore) -> str:
+    """Return why the VM's TM_MAD_SYSTEM or its images exclude a system datastore, or ""."""
     if _suits(mode := vm.spec.get(_MODE), datastore):
         return incompatibility(vm.spec.vectors("DISK"), datastore)
     return f"{_MODE} is {mode}, but system datastore {datastore.oid} has TM_MAD {datastore.tm_mad}"
 
 
 def _suits(driver: str, datastore: Datastore) -> bool:
+    """Return True if a TM_MAD belongs to the datastore's backend, or is empty or unknown."""
     return BY_TM_MAD.get(driver.lower(), datastore.backend) == datastore.backend
 
 
@@ -199,7 +220,7 @@ def files(disks: Iterable[Mapping[str, str]]) -> list[Mapping[str, str]]:
 
 
 def is_active_on_one_host(vm: Vm) -> bool:
-    """Whether its host must give up a disk before another one can have it."""
+    """Return True if a disk of the VM must be released by one host before another can use it."""
     return any(backends.of_disk(it).is_active_on_one_host for it in vm.spec.vectors("DISK"))
 
 
@@ -220,7 +241,7 @@ def system_mb(disks: Iterable[Mapping[str, str]]) -> int:
 
 
 def host_mb(disks: Iterable[Mapping[str, str]], datastore: Datastore) -> int:
-    """The space that they need on a host's own disk."""
+    """Return the MB that the disks need on the host's local storage, with this system datastore."""
     return sum(total_mb(disk) for disk in disks if _is_on_host(disk, datastore))
 
 
@@ -232,12 +253,15 @@ def _is_on_host(disk: Mapping[str, str], datastore: Datastore) -> bool:
 
 
 def image_of(call: Call, disk: Mapping[str, str]) -> Image | None:
-    """As it is now: one that was being imported when the VM was created had no format yet."""
+    """Return a disk's image as it is now, or None for a volatile disk.
+
+    An image that was being imported when the VM was created had no format yet.
+    """
     return call.view(Image, int(disk["IMAGE_ID"])) if "IMAGE_ID" in disk else None
 
 
 def reference(call: Call, disk: Mapping[str, str]) -> Disk:
-    """Describe a bound DISK for its host."""
+    """Return the description of a bound DISK's volume that the host's agent needs."""
     backend = backends.of_disk(disk)
     image = image_of(call, disk)
     filesystem = "swap" if disk["TYPE"].lower() == "swap" else disk.get("FS", "")
@@ -265,14 +289,17 @@ def reference(call: Call, disk: Mapping[str, str]) -> Disk:
 
 
 def save_target(call: Call, disk: Mapping[str, str]) -> Location | None:
-    """The image to which a disk must be copied back before it is deleted, if any."""
+    """Return the location of the image that a disk must be copied back to, or None if none."""
     if checks.is_yes(disk, "SAVE") and not is_in_place(disk) and (image := image_of(call, disk)):
         return images.location(call, image)
     return None
 
 
 def check_saving(call: Call, disks: Iterable[Mapping[str, str]]) -> None:
-    """Refuse to copy a disk back while its image's layers are being separated."""
+    """Raise a transient ``Failure`` if a disk must be saved to an image that is being adopted.
+
+    The qcow2 layers of such an imported image are still being separated.
+    """
     for disk in disks:
         if save_target(call, disk) and (image := image_of(call, disk)):
             if image.is_locked and image.snapshots.next_id:

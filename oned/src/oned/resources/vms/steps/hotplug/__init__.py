@@ -2,7 +2,7 @@
 
 A device is in the VM's TEMPLATE from the start of its attach to the end of its detach. So quotas,
 leases, images and capacity cover it whenever the guest could have it, and ``chown`` and the VM's
-deletion need not know about hotplug.
+deletion need no special case for hotplug. Begin with ``devices``.
 
 methods  rights, input and errors of the API's methods
 devices  changes TEMPLATE, and takes and releases images and leases

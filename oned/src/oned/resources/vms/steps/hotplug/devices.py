@@ -33,17 +33,19 @@ Name: TypeAlias = Literal["DISK", "NIC", "NIC_ALIAS", "PCI"]
 
 
 def find(vm: Vm, name: Name, number: int) -> Vector | None:
+    """Return the VM's device of kind ``name`` with the ID ``number``, or None."""
     return next((it for it in vm.spec.vectors(name) if it[_id_key(name)] == str(number)), None)
 
 
 def get(vm: Vm, name: Name, number: int) -> Vector:
+    """Return the VM's device of kind ``name`` with the ID ``number``, which must exist."""
     device = find(vm, name, number)
     assert device is not None, f"VM {vm.oid} has no {name} {number}"
     return device
 
 
 def add_disk(draft: Draft, vm: Vm, given: Vector, origin: Origin) -> int:
-    """Add a validated DISK, take its image, and return its ID."""
+    """Add a validated DISK to the VM, acquire its image and space, and return its DISK_ID."""
     call = draft.call
     _check_count(vm, "DISK", attributes.DISKS_MAX)
     disk = disks.resolve_another(draft, vm, given, origin)
@@ -53,7 +55,7 @@ def add_disk(draft: Draft, vm: Vm, given: Vector, origin: Origin) -> int:
     datastore = call.load(Datastore, vm.current_history.ds_id)
     volumes.bind_disk(draft, vm, disk, datastore)
     check_space(call, vm, disk, datastore)
-    drives = [work.drive(call, each) for each in vm.spec.vectors("DISK")]
+    drives = [work.drive(call, present) for present in vm.spec.vectors("DISK")]
     hardware.set_item(vm, "OS", hardware.BOOT_DISKS, " ".join(domain.boot_disks(vm, drives)))
     reused_ids.forget_disk(draft, vm, int(disk["DISK_ID"]), is_new=True)
     if call.has(Level.SAFEGUARDS):
@@ -85,6 +87,7 @@ def add_pci(draft: Draft, vm: Vm, given: Vector) -> None:
 
 
 def remove_pci(draft: Draft, vm: Vm, number: int) -> None:
+    """Remove a PCI device and its context variables from the VM, and release a PCI NIC's lease."""
     device = _remove(draft.call, vm, "PCI", number)
     context.remove_pci(vm, number)
     if pci.is_nic(device):
@@ -93,10 +96,10 @@ def remove_pci(draft: Draft, vm: Vm, number: int) -> None:
 
 def update_nic(vm: Vm, number: int, items: Mapping[str, str]) -> None:
     """Set items of a NIC. Empty ones are removed."""
-    found = vm.spec.vectors("NIC")
+    vectors = vm.spec.vectors("NIC")
     device = get(vm, "NIC", number)
     vm.spec.remove("NIC")
-    for nic in found:
+    for nic in vectors:
         vm.spec.add("NIC", Vector(checks.given({**nic, **items})) if nic == device else nic)
 
 
@@ -126,10 +129,13 @@ def remove_nic(draft: Draft, vm: Vm, number: int) -> None:
 
 
 def mark(vm: Vm, name: Name, number: int | None) -> None:
-    """Set ATTACH=YES on this device alone. Clients show it as being attached or detached."""
-    found = vm.spec.vectors(name)
+    """Set ATTACH=YES on one device, and clear it on the others of its kind, or on all for None.
+
+    Clients show the marked device as being attached or detached.
+    """
+    vectors = vm.spec.vectors(name)
     vm.spec.remove(name)
-    for device in found:
+    for device in vectors:
         items = {key: value for key, value in device.items() if key != "ATTACH"}
         is_marked = device[_id_key(name)] == str(number)
         vm.spec.add(name, Vector(items | {"ATTACH": "YES"} if is_marked else items))
@@ -147,14 +153,21 @@ def check_hotpluggable(vm: Vm, disk: Mapping[str, str]) -> None:
 
 
 def _id_key(name: Name) -> str:
+    """Return the item with a device's ID, such as DISK_ID. An alias has a NIC_ID."""
     return f"{name.removesuffix('_ALIAS')}_ID"
 
 
 def _list_aliases(vm: Vm, parent_id: str) -> None:
+    """Update the ALIAS_IDS of the NIC ``parent_id``."""
     update_nic(vm, int(parent_id), nics.alias_ids(parent_id, vm.spec.vectors("NIC_ALIAS")))
 
 
 def _add(draft: Draft, vm: Vm, name: Name, device: dict[str, str], given: Vector) -> None:
+    """Append a resolved device to ``vm.spec``, and update the attributes that depend on it.
+
+    These are the context, bus addresses, automatic requirements, and the spellings of ``given``,
+    the device as written. Secrets are encrypted. Raises ``Failure`` if the VM has no room.
+    """
     call = draft.call
     layout = bus_addresses.current(vm)
     old = Template.stored(vm.spec)
@@ -170,16 +183,20 @@ def _add(draft: Draft, vm: Vm, name: Name, device: dict[str, str], given: Vector
 
 
 def _remove(call: Call, vm: Vm, name: Name, number: int) -> Vector:
+    """Remove a device from ``vm.spec``, with its bus address, spellings and warnings. Return it.
+
+    The VM's automatic requirements are updated. The caller releases its image or lease.
+    """
     device = get(vm, name, number)
-    found = vm.spec.vectors(name)
+    vectors = vm.spec.vectors(name)
     layout = bus_addresses.current(vm)
     vm.spec.remove(name)
-    for other in found:
+    for other in vectors:
         if other != device:
             vm.spec.add(name, other)
     layout.pop(bus_addresses.name(name.removesuffix("_ALIAS"), device), None)
     bus_addresses.store(vm, layout)
-    spellings.forget(vm, name, found.index(device))
+    spellings.forget(vm, name, vectors.index(device))
     if "NIC_ID" in device:
         checks.drop_warnings(vm.template, rf"(^NIC| of alias) {device['NIC_ID']} ")
     _update_requirements(call, vm)
@@ -187,15 +204,18 @@ def _remove(call: Call, vm: Vm, name: Name, number: int) -> Vector:
 
 
 def _update_requirements(call: Call, vm: Vm) -> None:
+    """Recompute the VM's AUTOMATIC_*REQUIREMENTS from its current datastores and networks."""
     spec.set_automatic_requirements(vm, sorted(spec.clusters(call, vm) or ()))
 
 
 def _check_count(vm: Vm, name: Name, limit: int) -> None:
+    """Raise ``Failure`` if the VM already has ``limit`` devices of this kind."""
     if len(vm.spec.vectors(name)) >= limit:
         raise action_error(f"A VM can have at most {limit} {name} attributes")
 
 
 def _check_cluster(vm: Vm, device: Mapping[str, str], subject: str) -> None:
+    """Raise ``Failure`` unless a device's image or network (``subject``) is in the VM's cluster."""
     cluster = vm.current_history.cid
     if str(cluster) not in device.get("CLUSTER_ID", "").split(","):
         raise action_error(
@@ -205,6 +225,7 @@ def _check_cluster(vm: Vm, device: Mapping[str, str], subject: str) -> None:
 
 
 def check_space(call: Call, vm: Vm, disk: Mapping[str, str], datastore: Datastore) -> None:
+    """Raise ``Failure`` if the system datastore or the VM's host has no room for a disk."""
     if reason := volumes.lack_of_space([disk], datastore):
         raise action_error(reason, attribute="DISK/SIZE")
     host = call.load(Host, vm.current_history.hid)

@@ -26,13 +26,17 @@ from oned.template import Template
 def declare(
     registry: Registry, name: str, handler: Callable[..., int], device: Parameter, summary: str
 ) -> None:
+    """Register a writing API method that takes a VM's ID and ``device``, and needs MANAGE."""
     rights = verbs.needed(Right.MANAGE, Vm.KIND)
     with registry.since(Level.OPERATIONS):
         registry.write(name, handler, integer("id"), device, rights=rights, summary=summary)
 
 
 def load(call: Call, oid: int, name: Name) -> Vm:
-    """In VM_*_OPERATIONS, ``disk-attach`` and ``nic-attach`` also stand for detaching."""
+    """Load a VM, or raise ``Failure`` if the caller may not attach devices of the kind ``name``.
+
+    In VM_*_OPERATIONS, ``disk-attach`` and ``nic-attach`` also stand for detaching.
+    """
     return call.load_authorized(Vm, oid, lifecycle.right(call, f"{name.lower()}-attach"))
 
 
@@ -48,7 +52,10 @@ def read_device(call: Call, vm: Vm, name: Name, given: TemplateArgument) -> dict
 
 
 def start(call: Call, oid: int, operation: Operation, refusal: str) -> int:
-    """Begin the operation. ``refusal`` begins the error for a VM in the wrong state."""
+    """Begin an operation on VM ``oid`` and return that ID, or raise ``Failure``.
+
+    ``refusal`` is the start of the error message for a VM in the wrong state.
+    """
     with Draft(call) as draft:
         vm = draft.edit(Vm, oid)
         if not lifecycle.accepts(draft, vm, operation):

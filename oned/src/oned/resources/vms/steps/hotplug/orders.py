@@ -1,4 +1,4 @@
-"""Builds the work of hotplug orders, and reads their results."""
+"""Builds the *work*, the request to a host's agent, for hotplug steps, and reads the results."""
 
 from __future__ import annotations
 
@@ -26,11 +26,13 @@ _Action: TypeAlias = Literal["plug", "unplug", "find"]
 def volume(
     run: Run, action: Literal["create-disk", "save-disk", "delete-disk"], disk_id: int
 ) -> DiskWork:
+    """Build the work that creates a disk's volume, saves it to its image, or deletes it."""
     reference = volumes.reference(run.call, devices.get(run.vm, "DISK", disk_id))
     return DiskWork(action=action, machine=work.machine(run.call, run.vm), disk=reference)
 
 
 def disk(run: Run, action: _Action, disk_id: int) -> Hotplug:
+    """Build the work that plugs a disk into the guest, unplugs it, or asks if it is attached."""
     vm = run.vm
     machine = work.machine(run.call, run.vm)
     layout = bus_addresses.layout(run.vm)
@@ -47,6 +49,7 @@ def disk(run: Run, action: _Action, disk_id: int) -> Hotplug:
 
 
 def nic(run: Run, action: _Action, nic_id: int) -> Hotplug:
+    """Build the work that plugs a NIC into the guest, unplugs it, or asks if it is attached."""
     vm = run.vm
     device = devices.get(run.vm, "NIC", nic_id)
     return Hotplug(
@@ -59,7 +62,10 @@ def nic(run: Run, action: _Action, nic_id: int) -> Hotplug:
 
 
 def context(run: Run) -> ChangeContext:
-    """Secrets stay encrypted, because the order is stored."""
+    """Build the work that replaces a running guest's context CD.
+
+    Secrets stay encrypted, because the work is stored.
+    """
     vm = run.vm
     machine = work.machine(run.call, run.vm)
     variables = hardware.section(vm, "CONTEXT")
@@ -74,5 +80,5 @@ def context(run: Run) -> ChangeContext:
 
 
 def is_attached(found: Result, *, default: bool) -> bool:
-    """Read the result of ``find``, which has no answer if there is no domain."""
+    """Return whether a "find" result shows the device attached, or ``default`` without a domain."""
     return bool(found.get("details", {}).get("attached", default))

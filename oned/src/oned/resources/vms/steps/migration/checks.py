@@ -23,18 +23,22 @@ from oned.resources.vms.storage import stored_files, volumes
 def check_target(
     call: Call, vm: Vm, host: Host, datastore: Datastore, *, keeps_memory: bool = False
 ) -> None:
-    now = vm.current_history
+    """Raise ``Failure`` unless the host and system datastore are a valid new place for the VM.
+
+    Capacity is not checked. ``keeps_memory`` says that the guest moves without a reboot.
+    """
+    record = vm.current_history
     if host.state == OFFLINE:
         raise action_error("Host is offline, cannot use it to deploy VM", attribute="HOST_ID")
     if host.target is None:
         raise not_supported(f"VM_MAD {host.vm_mad}", attribute="HOST_ID")
-    if (host.oid, datastore.oid) == (now.hid, now.ds_id):
+    if (host.oid, datastore.oid) == (record.hid, record.ds_id):
         raise action_error(
-            f"VM is already running on host [{now.hid}] and datastore [{now.ds_id}]",
+            f"VM is already running on host [{record.hid}] and datastore [{record.ds_id}]",
             attribute="HOST_ID",
         )
     architectures.check(vm, host)
-    if host.oid != now.hid:
+    if host.oid != record.hid:
         software.check(call, vm, host)
         if keeps_memory or stored_files.may_have_checkpoint(vm):
             booted.check(call, vm, host)
@@ -49,11 +53,11 @@ def check_target(
         raise action_error(
             f"datastore [{datastore.oid}] is not a system datastore.", attribute="DATASTORE_ID"
         )
-    if datastore.oid != now.ds_id and not datastore.backend.can_migrate:
+    if datastore.oid != record.ds_id and not datastore.backend.can_migrate:
         raise action_error(
             "System datastore migration not supported by driver", attribute="DATASTORE_ID"
         )
-    if datastore.backend != call.load(Datastore, now.ds_id).backend:
+    if datastore.backend != call.load(Datastore, record.ds_id).backend:
         raise action_error(
             "Cannot migrate to a system datastore with a different driver", attribute="DATASTORE_ID"
         )
@@ -69,7 +73,10 @@ def check_target(
 
 
 def check_hypervisor(vm: Vm, host: Host, *, keeps_memory: bool) -> None:
-    """A guest can change between KVM and emulation when it boots. A dummy host has no disks."""
+    """Raise ``Failure`` if the VM cannot change to the host's VM_MAD.
+
+    A guest can change between KVM and emulation only when it boots. A dummy host has no disks.
+    """
     old = vm.current_history.vm_mad
     new = host.vm_mad
     if old != new and (keeps_memory or DUMMY in (old, new)):
@@ -80,6 +87,7 @@ def check_hypervisor(vm: Vm, host: Host, *, keeps_memory: bool) -> None:
 
 
 def check_capacity(vm: Vm, host: Host, datastore: Datastore) -> None:
+    """Raise ``Failure`` if a new host lacks the CPU or memory, or a new datastore the space."""
     if host.oid != vm.current_history.hid:
         deployment.check_capacity(vm, host)
     if datastore.oid != vm.current_history.ds_id and (
@@ -90,16 +98,22 @@ def check_capacity(vm: Vm, host: Host, datastore: Datastore) -> None:
 
 @contextmanager
 def counting_arrivals(draft: Draft, vm: Vm, new_cluster: int) -> Iterator[None]:
-    """Within the block, the quotas of a VM's owners include the VMs on their way to a cluster."""
+    """Within the block, count the VMs migrating to ``new_cluster`` in that cluster's quotas.
+
+    Only VMs with the same user or group as ``vm`` are counted. Does nothing for -1.
+    """
 
     def count_in(other: Vm, cluster: int) -> None:
+        """Set a VM's cluster, and move its quota usage there without checking limits."""
         with demand.recounted(draft, other, check=False):
             other.current_history.cid = cluster
 
     routes = draft.find(ROUTES, new_cluster=new_cluster) if new_cluster >= 0 else []
-    found = (draft.call.load(Vm, route.vm) for route in routes)
+    migrating = (draft.call.load(Vm, route.vm) for route in routes)
     arriving = [
-        (it, it.current_history.cid) for it in found if it.uid == vm.uid or it.gid == vm.gid
+        (migrant, migrant.current_history.cid)
+        for migrant in migrating
+        if migrant.uid == vm.uid or migrant.gid == vm.gid
     ]
     for other, _ in arriving:
         count_in(other, new_cluster)
@@ -109,4 +123,5 @@ def counting_arrivals(draft: Draft, vm: Vm, new_cluster: int) -> Iterator[None]:
 
 
 def _ids(ids: Iterable[int]) -> str:
+    """Return the IDs sorted and joined by commas."""
     return ",".join(map(str, sorted(ids)))

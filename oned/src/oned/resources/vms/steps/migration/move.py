@@ -1,4 +1,9 @@
-"""The beginning and the end that all migrations have."""
+"""The beginning and the end that all migrations share.
+
+A migrating VM has two *placements*, or reservations: its *home* and a *target*. The *handover*
+makes the target the home, and the former home the *source*. The *spare* is whichever is not the
+home.
+"""
 
 from __future__ import annotations
 
@@ -33,7 +38,11 @@ class Move(Operation):
     has_checkpoint: bool = False
 
     def reserve(self, run: Run, *, keeps_memory: bool) -> None:
-        """Check the target, and book the VM there."""
+        """Validate the target host and datastore, add the target placement, and record the route.
+
+        ``keeps_memory`` says that the guest moves without a reboot. Raises ``Failure`` if it cannot
+        move there.
+        """
         call = run.call
         vm = run.vm
         if self.datastore_id == -1:
@@ -76,13 +85,17 @@ class Move(Operation):
 
     @adopt.result
     def adopted(self, run: Run, result: Result) -> Next:
+        """Remember whether the guest runs, and clean up the source. Fail after an error."""
         if result["outcome"] != "done":
             return FAIL
         self.is_running = result.get("running", self.is_running)
         return self.leave(run)
 
     def leave(self, run: Run) -> Next:
-        """End the placement that is not the VM's home. The VM does not wait for another host."""
+        """Start to remove the spare placement, delete the route, and return the next step.
+
+        On the same host that is ``clean_up``. Another host cleans up in the background.
+        """
         run.draft.delete(ROUTES, run.vm.oid)
         if orders.is_same_host(run, self._spare):
             return self.clean_up
@@ -90,13 +103,18 @@ class Move(Operation):
         return self.finish(run)
 
     def give_up_guest(self, run: Run) -> Next:
-        """End at a fenced home, without the guest's memory. The VM's policy applies from there."""
+        """Treat the guest and its memory as lost, retire the spare placement, and return the
+        outcome.
+
+        This ends a migration whose home is fenced. The VM's HA_POLICY then applies.
+        """
         self.is_running = self.has_checkpoint = False
         self.abandon(run)
         self._retire_spare(run)
         return self.ending
 
     def _retire_spare(self, run: Run) -> None:
+        """Order the spare's host to stop its domain and delete its own files, in the background."""
         works = [run.control("release", self._spare)]
         if not orders.is_same_directory(run, self._spare):
             works.append(self._deletion(run))
@@ -109,15 +127,22 @@ class Move(Operation):
 
     @clean_up.result
     def cleaned_up(self, run: Run, _result: Result) -> Next:
+        """End the spare placement, even after an error, and continue with ``finish``."""
         # A directory that could not be deleted is named in the VM's ERROR.
         run.unplace(self._spare)
         return self.finish(run)
 
     def finish(self, _run: Run) -> Next:
-        """Continue once the VM has a single placement again."""
+        """Return the next step once the VM has a single placement again: by default, the
+        outcome.
+        """
         return self.ending
 
     def commit(self, run: Run) -> State:
+        """Return RUNNING if the guest runs.
+
+        Else record its end, and return SUSPENDED or POWEROFF.
+        """
         if self.is_running:
             return State.RUNNING
         if (record := run.vm.current_history).rstime and not record.retime:
@@ -125,21 +150,28 @@ class Move(Operation):
         return State.SUSPENDED if self.has_checkpoint else State.POWEROFF
 
     def abort(self, run: Run) -> State:
+        """Delete the migration's route, and return the state that matches the guest, as
+        ``commit``.
+        """
         self.abandon(run)
         return self.commit(run)
 
     def abandon(self, run: Run) -> None:
+        """Delete the migration's route, the row that names its two hosts for the scheduler."""
         run.draft.delete(ROUTES, run.vm.oid)
 
     @property
     def ending(self) -> Next:
+        """The operation's outcome: ``COMMIT`` after the handover, and ``ABORT`` before it."""
         return COMMIT if self.has_moved else ABORT
 
     @property
     def _spare(self) -> Role:
+        """The role of the placement to remove: the source after the handover, else the target."""
         return Role.SOURCE if self.has_moved else Role.TARGET
 
     def _deletion(self, run: Run) -> Work:
+        """Build the work that deletes the VM's files at the spare placement."""
         machine = orders.machine(run, self._spare)
         if self.has_moved:
             return Vacate(action="vacate", machine=machine)

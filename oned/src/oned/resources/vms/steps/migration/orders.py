@@ -1,4 +1,8 @@
-"""Builds the work of a migration's orders."""
+"""Builds the *work*, the request to a host's agent, for the steps of a migration.
+
+A ``Role`` names one of the VM's *placements*, or reservations on hosts: its current *home*, the
+*target*, or the *source* that it has left. ``migration`` is the migration's unique name.
+"""
 
 from __future__ import annotations
 
@@ -12,14 +16,17 @@ from oned.resources.vms.storage import disks, volumes
 
 
 def machine(run: Run, role: Role) -> Machine:
+    """Describe the VM's domain and directory at the placement ``role``, for the agent."""
     return work.machine(run.call, run.vm_at(role))
 
 
 def is_same_host(run: Run, other: Role) -> bool:
+    """Return True if the placement ``other`` is on the same host as the VM's home."""
     return run.placement(other).host_id == run.placement(Role.HOME).host_id
 
 
 def is_same_directory(run: Run, other: Role) -> bool:
+    """Return True if the placement ``other`` and the home use one directory on shared storage."""
     return run.placement(other).ds_id == run.placement(Role.HOME).ds_id and _is_shared(run)
 
 
@@ -30,7 +37,7 @@ def new_port(run: Run, old: Role, new: Role) -> int:
 
 
 def prepare(run: Run, migration: str) -> Receive:
-    """Check the target, and create the VM's directory there."""
+    """Build the work that checks the target host, and creates the VM's directory there."""
     is_remote = not (_is_shared(run) or is_same_host(run, Role.TARGET))
     source = _directory(run, Role.HOME, is_remote=is_remote)
     return Receive(
@@ -45,7 +52,10 @@ def prepare(run: Run, migration: str) -> Receive:
 
 
 def copy(run: Run, migration: str, *, has_checkpoint: bool) -> Receive:
-    """Copy the files of a guest that does not run. A boot writes its own context CD."""
+    """Build the work that copies the files of a guest that does not run to the target.
+
+    The context CD is only copied with a checkpoint, since a boot writes its own.
+    """
     order = prepare(run, migration)
     _add_files(order, _volumes(run, with_context=has_checkpoint), mirrors={})
     if has_checkpoint:
@@ -56,7 +66,7 @@ def copy(run: Run, migration: str, *, has_checkpoint: bool) -> Receive:
 
 
 def receive(run: Run, migration: str) -> Receive:
-    """Prepare the files that a running guest needs on its target."""
+    """Build the work that prepares the target's files for a live migration."""
     order = prepare(run, migration)
     _add_files(order, _volumes(run), _mirrors(run))
     order["copies"] += records.files(run.vm)
@@ -65,6 +75,7 @@ def receive(run: Run, migration: str) -> Receive:
 
 
 def send(run: Run, migration: str, *, recall: bool = False) -> Send:
+    """Build the work that migrates a running guest to the target, or with ``recall`` cancels it."""
     return Send(
         action="recall" if recall else "send",
         machine=machine(run, Role.HOME),
@@ -75,9 +86,13 @@ def send(run: Run, migration: str, *, recall: bool = False) -> Send:
     )
 
 
-def _add_files(order: Receive, found: dict[str, Disk], mirrors: dict[str, Disk]) -> None:
+def _add_files(order: Receive, by_device: dict[str, Disk], mirrors: dict[str, Disk]) -> None:
+    """Add the firmware state and the volumes to the files that ``order`` creates on the target.
+
+    Links, and the ``mirrors`` that QEMU fills, are created without data. The others are copied.
+    """
     order["state_files"] = order["machine"].get("state_files", [])
-    for device, volume in found.items():
+    for device, volume in by_device.items():
         if device in mirrors or volume.get("kind") == "link":
             order["blanks"].append(volume)
         else:
@@ -85,10 +100,15 @@ def _add_files(order: Receive, found: dict[str, Disk], mirrors: dict[str, Disk])
 
 
 def _mirrors(run: Run) -> dict[str, Disk]:
-    """The disks that QEMU copies. To another host, it can copy only writable ones."""
+    """Return the disks that QEMU itself copies in a live migration, by device name.
+
+    To another host, it can copy only writable ones.
+    """
     if is_same_directory(run, Role.TARGET):
         return {}
-    files = {device: it for device, it in _volumes(run).items() if it.get("kind") != "link"}
+    files = {
+        device: volume for device, volume in _volumes(run).items() if volume.get("kind") != "link"
+    }
     if is_same_host(run, Role.TARGET):
         return files
     return {
@@ -99,19 +119,22 @@ def _mirrors(run: Run) -> dict[str, Disk]:
 
 
 def _volumes(run: Run, *, with_context: bool = True) -> dict[str, Disk]:
+    """Return the disks in the VM's directory, and optionally its context CD, by device name."""
     files = volumes.files(run.vm.spec.vectors("DISK"))
-    found = {it["TARGET"]: volumes.reference(run.call, it) for it in files}
+    by_device = {disk["TARGET"]: volumes.reference(run.call, disk) for disk in files}
     if with_context and (context := hardware.section(run.vm, "CONTEXT")):
-        found[context["TARGET"]] = Disk(
+        by_device[context["TARGET"]] = Disk(
             name=disks.file_name(context), source=None, format="raw", size_mb=1, filesystem=""
         )
-    return found
+    return by_device
 
 
 def _directory(run: Run, role: Role, *, is_remote: bool) -> Location:
+    """Return the VM's directory at a placement, with the host's name only if ``is_remote``."""
     host = run.placement(role).hostname if is_remote else ""
     return Location(host=host, path=machine(run, role)["directory"])
 
 
 def _is_shared(run: Run) -> bool:
+    """Return True if all hosts share the directories of the home's system datastore."""
     return run.call.load(Datastore, run.placement(Role.HOME).ds_id).backend.shares_directories

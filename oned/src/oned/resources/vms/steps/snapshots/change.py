@@ -28,14 +28,19 @@ class DiskChange(Operation):
     disk_id: int
 
     def disk(self, run: Run) -> Vector:
+        """Return the DISK that the operation changes, or raise ``Failure`` if it does not exist."""
         if (disk := devices.find(run.vm, "DISK", self.disk_id)) is None:
             raise action_error("VM disk does not exist", attribute="DISK_ID")
         return disk
 
     def tree(self, run: Run) -> Tree:
+        """Return the tree of the disk's snapshots."""
         return records.tree(run.vm, self.disk_id)
 
     def order(self, run: Run, action: Verb, snapshot: int = -1) -> ChangeDisk:
+        """Build the host's work for an action on the disk, or on a ``snapshot`` unless that is
+        -1.
+        """
         disk = self.disk(run)
         wanted = ChangeDisk(
             action=action,
@@ -54,20 +59,29 @@ class DiskChange(Operation):
 
     @settle.result
     def settled(self, run: Run, result: Result) -> Next:
+        """Pass the host's findings to ``conclude``, or abort without any. Repeat if interrupted."""
         if result["outcome"] not in ("done", "failed"):
             return self.settle
         return self.conclude(run, result) if "details" in result else ABORT
 
     def after(self, result: Result) -> Next:
+        """Return ``COMMIT`` for a successful result, and otherwise the clean-up step ``settle``."""
         return COMMIT if result["outcome"] == "done" else self.settle
 
     def conclude(self, _run: Run, _found: Result, /) -> Next:
-        """Continue with the disk's size and snapshots as the host found them."""
+        """Return how to continue after an error, given the disk's actual size and snapshots.
+
+        The default is ``ABORT``.
+        """
         return ABORT
 
     def recover(self, run: Run, *, success: bool) -> Next:
-        """A verdict cannot replace the work: `--success` repeats the step."""
+        """Repeat the current step for ``--success``, or continue with ``settle`` for ``--failure``.
+
+        An administrator's verdict cannot replace the work.
+        """
         return self.retry(run) if success else self.settle
 
     def abandon(self, run: Run) -> None:
+        """Undo the operation's changes to the database, as ``abort`` does."""
         self.abort(run)

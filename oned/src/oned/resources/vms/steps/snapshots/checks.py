@@ -16,11 +16,12 @@ from oned.resources.vms.steps.hotplug import devices
 from oned.resources.vms.storage import volumes
 
 SNAPSHOTS_MAX = 128
-"""Of all kinds in one VM. They are part of its row."""
+"""The most disk and system snapshots of one VM together. They are part of its row."""
 _NAME_MAX = 128
 
 
 def name(text: str) -> None:
+    """Raise ``Failure`` unless ``text`` is a valid name for a snapshot."""
     if len(text) > _NAME_MAX or not text.isprintable() or "]]>" in text:
         raise action_error(
             f"The name of a snapshot must be one line of at most {_NAME_MAX} characters,"
@@ -30,12 +31,14 @@ def name(text: str) -> None:
 
 
 def count(vm: Vm) -> None:
+    """Raise ``Failure`` if the VM already has ``SNAPSHOTS_MAX`` snapshots."""
     of_disks = sum(len(tree.snapshots) for tree in vm.snapshots.values())
     if of_disks + len(vm.spec.vectors("SNAPSHOT")) >= SNAPSHOTS_MAX:
         raise action_error(f"A VM can have at most {SNAPSHOTS_MAX} snapshots. Delete one first")
 
 
 def no_system_snapshots(vm: Vm, action: str) -> None:
+    """Raise ``Failure`` if the VM has system snapshots. ``action`` goes into the message."""
     if "SNAPSHOT" in vm.spec:
         raise action_error(
             f"Cannot {action} while the VM has system snapshots, which are stored inside its"
@@ -45,7 +48,10 @@ def no_system_snapshots(vm: Vm, action: str) -> None:
 
 
 def image_rights(run: Run, disk: Mapping[str, str]) -> None:
-    """Changing a persistent disk changes its image, and the quota usage of that image's owner."""
+    """Raise ``Failure`` if the disk is persistent and the caller may not manage its image.
+
+    Changing such a disk changes its image, and the quota usage of that image's owner.
+    """
     if "PERSISTENT" in disk:
         run.call.load_authorized(Image, int(disk["IMAGE_ID"]), Right.MANAGE)
 
@@ -58,7 +64,10 @@ def backend(run: Run, disk: Mapping[str, str]) -> Backend:
 
 
 def reserve_space(run: Run, disk: Mapping[str, str], size_mb: int) -> None:
-    """Refuse unless the storage of a disk has this much more space."""
+    """Raise ``Failure`` unless a disk's storage has room for ``size_mb`` more.
+
+    In a shared system datastore, also deduct it from the free space while the VM is on a host.
+    """
     call = run.call
     datastore = call.load(Datastore, _datastore_id(run.vm, disk))
     if "PERSISTENT" in disk or not datastore.is_system:
@@ -71,6 +80,7 @@ def reserve_space(run: Run, disk: Mapping[str, str], size_mb: int) -> None:
 
 
 def _datastore_id(vm: Vm, disk: Mapping[str, str]) -> int:
+    """Return the ID of the datastore with a disk's data: its image's, or the system datastore."""
     is_beside = backends.of_disk(disk).disk_type.clones_beside_image
     is_with_image = "IMAGE_ID" in disk and (volumes.is_in_place(disk) or is_beside)
     return int(disk["DATASTORE_ID"]) if is_with_image else vm.current_history.ds_id

@@ -18,6 +18,7 @@ from oned.resources.vms.steps.hotplug import methods
 def declare(
     registry: Registry, verb: str, handler: Callable[..., int], summary: str, *rest: Parameter
 ) -> None:
+    """Register the API method ``one.vm.<verb>``, which takes a VM's ID and ``rest``."""
     rights = verbs.needed(Right.MANAGE, Vm.KIND)
     with registry.since(Level.OPERATIONS):
         registry.write(
@@ -26,6 +27,10 @@ def declare(
 
 
 def start(call: Call, oid: int, right: str, operation: Operation, refusal: str) -> int:
-    """``right`` is its name in VM_*_OPERATIONS. ``refusal`` begins the error for a wrong state."""
+    """Authorize and begin an operation on VM ``oid``, and return that ID.
+
+    ``right`` is its name in VM_*_OPERATIONS. ``refusal`` is the start of the error message for a VM
+    in the wrong state.
+    """
     call.load_authorized(Vm, oid, lifecycle.right(call, right))
     return methods.start(call, oid, operation, refusal)

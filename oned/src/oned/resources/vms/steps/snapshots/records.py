@@ -21,13 +21,14 @@ from oned.template import Vector, types
 
 
 def tree(vm: Vm, disk_id: int) -> Tree:
+    """Return the tree of a disk's snapshots, which is empty if it has none."""
     return vm.snapshots.get(disk_id, EMPTY)
 
 
 def edit(vm: Vm, name: str, number: int, **items: str) -> Vector:
-    """Change the DISK or SNAPSHOT with this ID, and return it. An empty value removes its item."""
-    vectors = {int(it[f"{name}_ID"]): it for it in vm.spec.vectors(name)}
-    kept = {key: it for key, it in vectors[number].items() if key not in items}
+    """Set items of the DISK, NIC or SNAPSHOT with this ID, and return it. "" removes an item."""
+    vectors = {int(vector[f"{name}_ID"]): vector for vector in vm.spec.vectors(name)}
+    kept = {key: value for key, value in vectors[number].items() if key not in items}
     vectors[number] = Vector(kept | checks.given(items))
     vm.spec.remove(name)
     for vector in vectors.values():
@@ -36,6 +37,7 @@ def edit(vm: Vm, name: str, number: int, **items: str) -> Vector:
 
 
 def set_size(draft: Draft, vm: Vm, disk_id: int, size_mb: int, *, check: bool = False) -> None:
+    """Set a disk's SIZE, and that of a persistent image. ``check`` enforces the image's quota."""
     disk = edit(vm, "DISK", disk_id, SIZE=str(size_mb))
     if "PERSISTENT" in disk:
         with snapshots.recounted(draft, int(disk["IMAGE_ID"]), check=check) as image:
@@ -43,6 +45,10 @@ def set_size(draft: Draft, vm: Vm, disk_id: int, size_mb: int, *, check: bool = 
 
 
 def set_tree(draft: Draft, vm: Vm, disk_id: int, new: Tree, *, check: bool = False) -> None:
+    """Replace a disk's snapshots and their total size, also in a persistent image.
+
+    ``check`` enforces the quota of the image's owner.
+    """
     vm.snapshots[disk_id] = new
     disk = edit(vm, "DISK", disk_id, DISK_SNAPSHOT_TOTAL_SIZE=str(new.total_mb))
     if "PERSISTENT" in disk:
@@ -51,8 +57,12 @@ def set_tree(draft: Draft, vm: Vm, disk_id: int, new: Tree, *, check: bool = Fal
 
 
 def discard_unsaved(draft: Draft, vm: Vm) -> None:
-    """Forget the changes that were deleted with the VM's volumes."""
-    system = [int(each["SNAPSHOT_ID"]) for each in vm.spec.vectors("SNAPSHOT")]
+    """Remove the records of the snapshots that were deleted with the VM's volumes.
+
+    Their one-time scheduled actions are deleted too. A persistent image that was not saved returns
+    to its original size and snapshots.
+    """
+    system = [int(snapshot["SNAPSHOT_ID"]) for snapshot in vm.spec.vectors("SNAPSHOT")]
     reused_ids.forget_snapshots(draft, vm, system)
     vm.spec.remove("SNAPSHOT")
     for disk in vm.spec.vectors("DISK"):
@@ -69,6 +79,7 @@ def discard_unsaved(draft: Draft, vm: Vm) -> None:
 
 
 def _restore_image(draft: Draft, vm: Vm, disk_id: int, disk: Mapping[str, str]) -> None:
+    """Reset an unsaved persistent disk and its image to the original size, less new snapshots."""
     if disk["SIZE"] != disk["ORIGINAL_SIZE"]:
         set_size(draft, vm, disk_id, int(disk["ORIGINAL_SIZE"]))
     if saved := vm.snapshots.get(disk_id):
@@ -80,8 +91,11 @@ def _restore_image(draft: Draft, vm: Vm, disk_id: int, disk: Mapping[str, str]) 
 
 
 def purging(call: Call, vm: Vm, work: Work, disk_id: int | None = None) -> Work:
-    """Make a save or deletion first remove system snapshots from one or all persistent disks."""
-    if not (names := [each["HYPERVISOR_ID"] for each in vm.spec.vectors("SNAPSHOT")]):
+    """Return a host's ``work`` extended to first delete the system snapshots in persistent disks.
+
+    ``disk_id`` limits that to one disk. Without system snapshots, the work is unchanged.
+    """
+    if not (names := [snapshot["HYPERVISOR_ID"] for snapshot in vm.spec.vectors("SNAPSHOT")]):
         return work
     persistent = (
         volumes.reference(call, disk)
@@ -92,7 +106,9 @@ def purging(call: Call, vm: Vm, work: Work, disk_id: int | None = None) -> Work:
     )
     return {
         **work,
-        "system_snapshots": [[it, names] for it in persistent if it["format"] == "qcow2"],
+        "system_snapshots": [
+            [volume, names] for volume in persistent if volume["format"] == "qcow2"
+        ],
     }
 
 
@@ -103,4 +119,4 @@ def files(vm: Vm) -> list[str]:
         for disk in volumes.files(vm.spec.vectors("DISK"))
         if not volumes.is_in_place(disk)
         for number in tree(vm, int(disk["DISK_ID"])).ids
-    ] + [description_file(each["HYPERVISOR_ID"]) for each in vm.spec.vectors("SNAPSHOT")]
+    ] + [description_file(snapshot["HYPERVISOR_ID"]) for snapshot in vm.spec.vectors("SNAPSHOT")]
