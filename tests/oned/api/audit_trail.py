@@ -18,7 +18,6 @@ class Trail:
         self.server, self.services = server, server.internals.services
         self.url = f"http://127.0.0.1:{server.port}"
         self.auditor = auditor.Auditor(server.internals.dispatcher)
-        server.add_route(auditor.PATH, self.auditor.answer_follower)
 
     async def post(self, method, *parameters):
         body = xmlrpc.client.dumps(parameters, method)

@@ -90,7 +90,7 @@ async def test_a_follower_has_its_notes_stored_once_even_if_an_answer_is_lost(zo
 async def test_only_a_server_of_the_zone_stores_notes(trail, signature):
     note = [0, 1, 0, 0, 1, ",", '{"call":"forged"}']
     body = f"{signature} {json.dumps({'sender': [1, 'a'], 'notes': [note]})}"
-    async with aiohttp.request("POST", trail.url + auditor.PATH, data=body) as response:
+    async with aiohttp.request("POST", trail.url + "/audit", data=body) as response:
         assert response.status == 403
     assert len(await trail.read()) == 2
 

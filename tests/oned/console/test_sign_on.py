@@ -283,7 +283,7 @@ async def test_no_setting_shows_the_secret(admin):
 async def test_the_leader_takes_no_unsigned_outcome(carol, user):
     person = '{"identity":"a#b","name":"carol","gids":[0]}'
     body = f'{"0" * 64} {{"person":{person},"attempt":"{int(time.time())}-0","request":""}}'
-    async with carol.http.post(f"{carol.origin}{oidc_logins.PATH}", data=body) as response:
+    async with carol.http.post(f"{carol.origin}/oidc-login", data=body) as response:
         assert ("one_key" in await response.text(), user()) == (True, None)
 
 

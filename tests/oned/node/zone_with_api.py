@@ -44,7 +44,9 @@ class ZoneWithApi(Zone):
         calls = self.calls.setdefault(name, [])
         metrics = Metrics()
         metrics.call = lambda method, outcome, _: calls.append((method, outcome))
-        api = ApiServer(node, config, metrics=metrics, sources=node.sources)
+        api = ApiServer(
+            node, config, metrics=metrics, sources=node.sources, call_channel=node.calls
+        )
         await api.start()
         self.apis[name] = api
         return node

@@ -9,6 +9,7 @@ xmlrpc          the codec; ``long_answers`` and ``listings`` stream large respon
 logins          checks sessions; ``ldap_logins`` first asks the directory, if there is one
 freshness       waits until this server has every acknowledged write
 leader          finds the leader; ``forwarding`` sends it a request, which ``attempts`` watches
+peer_calls      typed calls between the zone's servers; ``compat`` reaches older releases
 channels        backups, tunnels, uploads, events and OneGate
 services        the state that all calls share, such as ``metrics``
 """

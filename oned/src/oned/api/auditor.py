@@ -7,31 +7,25 @@ table to its log, and trims the table.
 from __future__ import annotations
 
 import asyncio
-import hashlib
-import hmac
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
+from functools import partial
 
 import msgspec
 import structlog
-from aiohttp import web
 
-from oned.api.bodies import read_short
 from oned.api.dispatcher import Dispatcher
-from oned.errors import OnedError, ProposalError, StorageError
+from oned.api.peer_calls import Procedure
+from oned.background import Supervisor
+from oned.errors import OnedError
 from oned.model import standby
 from oned.model.audit import records
 from oned.model.audit.records import RECORDS, SENDERS, Record, Sender
 from oned.model.calls.call import Call
 from oned.model.calls.draft import Draft
 from oned.model.calls.failures import Failure
-from oned.model.tables import recognition
-from oned.model.tables.entry import Reader
 from oned.transactions import audit
 from oned.transactions.audit_trimming import Trimmer
-
-PATH = "/audit"
-"""The path on the API port at which the leader takes the notes of followers."""
 
 LOG_SECONDS, STORE_SECONDS, TRIM_SECONDS = 0.5, 1.0, 5.0
 """How often each kind of work is looked for."""
@@ -45,8 +39,6 @@ REPEATED_SECONDS = 5
 
 REPEATED_MAX = 20_000
 
-_BODY_MAX = 8 * BATCH_CHARACTERS
-_NO_USER = -2
 _AFTER = f"SELECT {', '.join(RECORDS.columns)} FROM audit_records WHERE id > ? ORDER BY id LIMIT ?"  # noqa: S608
 _FIRST_REPEATED = (
     "SELECT MIN(id) FROM audit_records WHERE id > ?1 - ?2 AND id <= ?1 AND time >= "
@@ -56,12 +48,17 @@ _FIRST_REPEATED = (
 _log = structlog.get_logger()
 
 
-class _Batch(msgspec.Struct, frozen=True):
+class NoteBatch(msgspec.Struct, frozen=True):
+    """Notes of one server. ``sender`` has a random ID, by which a retry is recognized."""
+
     sender: Sender
     notes: list[Record]
 
 
-def store_notes(call: Call, batch: _Batch) -> None:
+STORE_NOTES = Procedure("audit notes", NoteBatch, type(None), writes=True)
+
+
+def store_notes(call: Call, batch: NoteBatch) -> None:
     """Store a batch, unless that has been done and only the answer was lost."""
     call.require(RECORDS.level, "The audit trail")
     if SENDERS.get(call.reader, batch.sender.server_id) != batch.sender:
@@ -79,26 +76,26 @@ class Auditor:
         self._services = services = dispatcher.changes.services
         self._database = services.database
         self._audit = services.audit
-        self._tasks: list[asyncio.Task[None]] = []
-        self._batch: _Batch | None = None
+        self._tasks = Supervisor("work on the audit trail failed unexpectedly")
+        self._batch: NoteBatch | None = None
         self._term = -1
         self._logged = 0
         self._seen: int | None = None
         self._trimmer: tuple[int, Trimmer] | None = None
+        self._leader.peer_calls.serve(STORE_NOTES, self._store_batch)
 
     def start(self) -> None:
-        work = (
-            (self.log_changes, LOG_SECONDS),
-            (self.store_notes, STORE_SECONDS),
-            (self.trim, TRIM_SECONDS),
-        )
-        self._tasks = [asyncio.create_task(_repeat(*each)) for each in work]
+        """Start the three periodic tasks that log, store and trim records."""
+        for name, work, seconds in (
+            ("log audit records", self.log_changes, LOG_SECONDS),
+            ("store audit notes", self.store_notes, STORE_SECONDS),
+            ("trim the audit trail", self.trim, TRIM_SECONDS),
+        ):
+            self._tasks.repeat(name, partial(_tolerate_outage, work), seconds)
 
     async def stop(self) -> None:
         """Stop, after a short attempt to finish the work."""
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await self._tasks.stop()
         with suppress(OnedError, Failure, TimeoutError):
             async with asyncio.timeout(STORE_SECONDS):
                 await self.log_changes()
@@ -134,12 +131,10 @@ class Auditor:
             if self._database.leads():
                 await self._changes.decide(store_notes, self._batch)
             else:
-                body = msgspec.json.encode(self._batch).decode()
-                signed = f"{_signature(self._database.reader, body)} {body}"
-                await self._leader.post(PATH, signed.encode(), _NO_USER)
+                await self._leader.call(STORE_NOTES, self._batch)
             self._batch = None
 
-    def _next_batch(self) -> _Batch:
+    def _next_batch(self) -> NoteBatch:
         waiting = self._audit.waiting
         notes = list[Record]()
         size = 0
@@ -147,19 +142,11 @@ class Auditor:
             notes.append(waiting.popleft())
             size += len(notes[-1].objects) + len(notes[-1].details)
         server = self._database.status().server_id
-        return _Batch(Sender(server, self._services.sources.token(8)), notes)
+        return NoteBatch(Sender(server, self._services.sources.token(8)), notes)
 
-    async def answer_follower(self, request: web.BaseRequest) -> web.Response:
-        """Store a follower's notes. Only the zone's members have the key that signs them."""
-        signature, _, body = (await read_short(request, _BODY_MAX)).partition(" ")
-        try:
-            expected = _signature(self._database.reader, body)
-            if not (expected and hmac.compare_digest(expected.encode(), signature.encode())):
-                raise web.HTTPForbidden(text="Only the servers of this zone store audit records")
-            await self._changes.decide(store_notes, msgspec.json.decode(body, type=_Batch))
-        except (Failure, ProposalError, StorageError):
-            raise web.HTTPServiceUnavailable from None
-        return web.Response(text="")
+    async def _store_batch(self, batch: NoteBatch, _address: str) -> None:
+        """On the leader, store a follower's notes in the audit table."""
+        await self._changes.decide(store_notes, batch)
 
     async def trim(self) -> None:
         """On the leader, delete the records that are too old or too many."""
@@ -178,18 +165,9 @@ class Auditor:
         return self._services.is_read_only and standby.read(self._database.reader) is not None
 
 
-def _signature(reader: Reader, body: str) -> str:
-    keys = recognition.read(reader)
-    digest = hashlib.sha256(body.encode()).hexdigest()
-    return hmac.new(keys[0], f"audit {digest}".encode(), "sha256").hexdigest() if keys else ""
-
-
-async def _repeat(work: Callable[[], Awaitable[None]], seconds: float) -> None:
-    while True:
-        try:
-            await work()
-        except (OnedError, Failure) as error:  # no leader, or no database: others report that
-            _log.debug("work on the audit trail is retried", error=str(error))
-        except Exception:  # noqa: BLE001  # the root of a task
-            _log.exception("work on the audit trail failed unexpectedly")
-        await asyncio.sleep(seconds)
+async def _tolerate_outage(work: Callable[[], Awaitable[None]]) -> None:
+    """Run ``work``, and log expected errors, such as a missing leader, only at debug level."""
+    try:
+        await work()
+    except (OnedError, Failure) as error:
+        _log.debug("work on the audit trail is retried", error=str(error))

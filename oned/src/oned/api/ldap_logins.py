@@ -15,26 +15,24 @@ from urllib.parse import unquote
 
 import msgspec
 import structlog
-from aiohttp import web
 
-from oned.api.bodies import read_short
 from oned.api.leader import Leader
 from oned.api.logins.authenticator import NeedsToken, TooManyGuesses
+from oned.api.peer_calls import SECONDS_MAX, Procedure
 from oned.api.services import Services
-from oned.errors import ProposalError, StorageError, describe
+from oned.errors import ProposalError, describe
 from oned.model.access.callers import SERVER
 from oned.model.accounts import users
 from oned.model.calls import failures
-from oned.model.calls.failures import Code, Failure, FailureKind, transient
-from oned.model.calls.older_servers import kind_by_wording
-from oned.model.calls.replies import FailedReply, failure_headers
+from oned.model.calls.failures import Failure, transient
 from oned.model.tables.levels import Level
 from oned.resources.accounts import directory_users
 from oned.resources.accounts.directory_users import Account, Entry
 from oned.transactions.changes import Changes
 from oned.transactions.readers import Current
 
-PATH = "/ldap-login"
+UPDATE_ACCOUNT = Procedure("LDAP logins", str, type(None), writes=True, seconds=SECONDS_MAX)
+"""Has the leader verify a session, and create or update its user."""
 
 LOOKUPS_MAX = 64
 """Concurrent lookups. Each gets a thread, since the loop's pool serves the database and DNS."""
@@ -45,8 +43,6 @@ WAITING_EACH = 48
 
 WAIT_SECONDS = 60.0
 
-_BODY_MAX = 16 * 1024
-_NO_USER = -1
 _log = structlog.get_logger()
 
 
@@ -59,6 +55,7 @@ class DirectoryLogins:
         self._leader = leader
         self._lookups: dict[str, asyncio.Future[Entry | Failure | None]] = {}
         self._waiting: Counter[str] = Counter()
+        services.peer_calls.serve(UPDATE_ACCOUNT, self._update_for_follower)
 
     async def prepare(self, session: str, address: str, *, for_follower: bool = False) -> None:
         """Have the directory verify a session that needs it, and tell the authenticator.
@@ -87,24 +84,23 @@ class DirectoryLogins:
         user = users.by_name(services.database.reader, name) if account else None
         authenticator.note_verdict(session, user)
 
-    async def answer_follower(self, request: web.BaseRequest) -> web.Response:
-        """Bring a session's account up to date. The response is empty, or gives the reason."""
-        session = await read_short(request, _BODY_MAX)
-        address = self._services.clients.address(request)
+    async def _update_for_follower(self, session: str, address: str) -> None:
+        """Verify a session with the directory again, and create or update its account.
+
+        Raises:
+            Failure: the password is wrong or throttled, or the directory is unavailable.
+        """
+        services = self._services
         try:
-            services = self._services
             await services.slow_down(session, address)
             await self.prepare(session, address, for_follower=True)
-            caller = self._services.caller(session, address)  # This counts a wrong password.
-        except NeedsToken as error:  # That is for the follower to decide.
-            caller = error.caller
-        except Failure as failure:
-            return _failed(failure.text, failure.kind)
-        except (StorageError, TooManyGuesses) as error:
-            return _failed(str(error), FailureKind.TRANSIENT)
+            caller = services.caller(session, address)  # This counts a wrong password.
+        except NeedsToken:  # The follower decides whether a password is enough.
+            return
+        except TooManyGuesses as error:
+            raise transient(str(error)) from None
         if caller is None:
-            return _failed(failures.UNAUTHENTICATED, FailureKind.REFUSED)
-        return web.Response(text="")
+            raise failures.internal_error(failures.UNAUTHENTICATED)
 
     async def _synchronize(
         self, session: str, address: str, account: Account, *, may_forward: bool
@@ -119,18 +115,7 @@ class DirectoryLogins:
                 raise transient(failures.NO_LEADER) from None
             return
         if may_forward:
-            if reason := await self._leader.post(
-                PATH, session.encode(), _NO_USER, address=address, is_slow=True
-            ):
-                code = Code.INTERNAL
-                text = reason.decode()
-                raise Failure(
-                    code,
-                    text,
-                    kind=reason.kind
-                    if isinstance(reason, FailedReply)
-                    else kind_by_wording(code, text),
-                )
+            await self._leader.call(UPDATE_ACCOUNT, session, address=address)
             await self._services.freshness.confirm()
         if not directory_users.is_current(database.reader, account):
             raise transient("Cannot process request, your account is being updated, try again")
@@ -160,10 +145,6 @@ class DirectoryLogins:
         if isinstance(found, Failure):
             raise found
         return found
-
-
-def _failed(text: str, kind: FailureKind) -> web.Response:
-    return web.Response(text=text, headers=failure_headers(kind))
 
 
 def _verify(path: Path, session: str) -> Entry | Failure | None:

@@ -3,17 +3,22 @@
 from __future__ import annotations
 
 import asyncio
-from urllib.parse import urljoin
+from contextlib import AsyncExitStack
+from typing import TypeVar
 
 from oned.api.forwarding import Forwarder, Unsent
+from oned.api.peer_calls import Cause, Destination, PeerFailure, Procedure
 from oned.api.services import Services
-from oned.model.calls.failures import NO_LEADER, transient
-from oned.raft.types import NO_SERVER, Role
+from oned.model.calls.failures import NO_LEADER, Failure, transient
+from oned.raft.types import NO_SERVER, Member, Role
 
 _POLL_SECONDS = 0.02
 _WAIT_SECONDS = 1.0
 _SLOW_DISKS_SECONDS = 1.5
 """From this delay by slow disks, every call gets the long timeout: it may queue behind others."""
+
+_Request = TypeVar("_Request")
+_Reply = TypeVar("_Reply")
 
 
 class Leader:
@@ -22,6 +27,14 @@ class Leader:
         self._now = services.sources.now
         self._forwarder = forwarder
         self._clients = services.clients
+        self.peer_calls = services.peer_calls
+
+    def followed(self) -> Member | None:
+        """Return the leader that this server follows, or None if it leads or knows no leader."""
+        status = self._database.status()
+        if status.role is Role.FOLLOWER and status.leader_id not in (NO_SERVER, status.server_id):
+            return self._database.configuration().get(status.leader_id)
+        return None
 
     async def endpoint(self, wait: float) -> str | None:
         """Wait up to ``wait`` seconds for another server to lead, and return its endpoint.
@@ -30,38 +43,78 @@ class Leader:
         """
         deadline = self._now() + wait
         while True:
-            status = self._database.status()
-            leader = status.leader_id
-            if status.role is Role.FOLLOWER and leader not in (NO_SERVER, status.server_id):
-                member = self._database.configuration().get(leader)
-                if member is not None:
-                    return member.endpoint
-            if self._now() >= deadline + (status.disk_delay if wait else 0.0):
+            if (leader := self.followed()) is not None:
+                return leader.endpoint
+            if self._now() >= deadline + (self._database.status().disk_delay if wait else 0.0):
                 return None
             # The database has no event for this; it happens once per leadership transfer.
             await asyncio.sleep(_POLL_SECONDS)
 
-    async def post(
-        self, path: str, body: bytes, uid: int, *, address: str = "", is_slow: bool = False
-    ) -> bytes:
-        """Send a client's request on one of its user's connections, and return the response.
+    async def call(
+        self,
+        procedure: Procedure[_Request, _Reply],
+        request: _Request,
+        *,
+        uid: int | None = None,
+        address: str = "",
+    ) -> _Reply:
+        """Run a procedure on the leader, which may be this server, and return its reply.
+
+        A call that certainly has not run is retried for about a second, which bridges a transfer
+        of leadership. A call that may have run is never repeated.
+
+        Args:
+            procedure: see ``oned.api.peer_calls``.
+            request: its request.
+            uid: the user whose limit of concurrent calls applies; by default the procedure's own.
+            address: of the client for whom the call is made.
 
         Raises:
-            Failure: there is no leader, or it does not answer.
+            PeerFailure: the handler failed, or no leader has replied.
         """
-        async with self._forwarder.turn(uid, self._database.term):
-            if (endpoint := await self.endpoint(_WAIT_SECONDS)) is None:
-                raise transient(NO_LEADER)
-            return await self.forward(
-                endpoint, body, path=path, hops=0, writes=True, is_slow=is_slow, address=address
+        deadline = None
+        while True:
+            try:
+                return await self._call_once(procedure, request, uid, address)
+            except PeerFailure as failure:
+                deadline = deadline or self._now() + _WAIT_SECONDS
+                is_late = self._now() >= deadline + self._database.status().disk_delay
+                if failure.cause is not Cause.NOT_RUN or is_late:
+                    raise
+            await asyncio.sleep(_POLL_SECONDS)
+
+    async def _call_once(
+        self,
+        procedure: Procedure[_Request, _Reply],
+        request: _Request,
+        uid: int | None,
+        address: str,
+    ) -> _Reply:
+        """Run a procedure on the current leader like ``call``, but without a retry."""
+        database = self._database
+        if database.leads():
+            return await self.peer_calls.run(procedure, request, address)
+        turn = self._forwarder.turn(procedure.name if uid is None else uid, database.term)
+        async with AsyncExitStack() as stack:
+            try:
+                await stack.enter_async_context(turn)
+            except Failure as failure:
+                raise PeerFailure(Cause.UNAVAILABLE, failure) from None
+            if (leader := self.followed()) is None:
+                raise PeerFailure(Cause.NOT_RUN, transient(NO_LEADER))
+            destination = Destination(
+                leader,
+                database.term,
+                is_replaced=lambda: self._successor(leader.endpoint) is not None,
+                is_slow=database.status().disk_delay >= _SLOW_DISKS_SECONDS,
             )
+            return await self.peer_calls.call(destination, procedure, request, address)
 
     async def forward(
         self,
         endpoint: str,
         body: bytes,
         *,
-        path: str = "",
         hops: int,
         writes: bool,
         linearizable: bool = False,
@@ -75,7 +128,7 @@ class Leader:
 
         async def send(to: str) -> bytes:
             return await self._forwarder.forward(
-                urljoin(to, path) if path else to,
+                to,
                 body,
                 hops=hops,
                 writes=writes,

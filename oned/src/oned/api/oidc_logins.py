@@ -1,32 +1,29 @@
-"""Has the leader record a single sign-on: the account, its groups, and that the answer is spent.
+"""Has the leader record a single sign-on: the account, its groups, and that the attempt is used.
 
-The server that has checked the provider's answer signs the outcome with ``one_key``, with which it
-could issue any login anyway. Sending the same message again changes nothing.
+An *attempt* is one visit to the provider's login page, and its ID begins with its start time. Any
+server verifies the provider's answer, and passes the result to the leader. Recording the same
+result again changes nothing, so the call is retried across a failover.
 """
 
 from __future__ import annotations
 
 import asyncio
-import hmac
 
 import msgspec
-from aiohttp import web
 from msgspec import Struct
 
-from oned.api.bodies import read_short
 from oned.api.leader import Leader
 from oned.api.logins.tickets import NO_KEY
+from oned.api.peer_calls import Cause, PeerFailure, Procedure
 from oned.api.services import Services
-from oned.errors import ProposalError, StorageError
+from oned.errors import NotLeader, ProposalError
 from oned.model.access.callers import SERVER
 from oned.model.accounts.users import User
 from oned.model.calls import failures
-from oned.model.calls.failures import Code, Failure, FailureKind, internal_error, transient
+from oned.model.calls.failures import Failure, internal_error, transient
 from oned.resources.accounts import provider_users
 from oned.resources.accounts.provider_users import Person
 from oned.transactions.changes import Changes
-
-PATH = "/oidc-login"
 
 ATTEMPT_SECONDS = 600
 """The time that a user has to log in at the provider."""
@@ -35,12 +32,10 @@ LEADER_SECONDS = 15.0
 """How long a login waits for a leader. Its code is used up, so the browser cannot repeat it."""
 
 _RETRY_SECONDS = 0.25
-_BODY_MAX = 256 * 1024
-_NO_USER = -1
 _UPDATING = "Cannot process request, your account is being updated, try again"
 
 
-class _SignOn(Struct, frozen=True):
+class VerifiedSignOn(Struct, frozen=True):
     """``attempt`` is a key of ``receipts``; ``request`` tells a retry from a replay."""
 
     person: Person
@@ -48,10 +43,9 @@ class _SignOn(Struct, frozen=True):
     request: str
 
 
-class _Failed(Struct, frozen=True):
-    code: Code
-    text: str
-    kind: FailureKind
+RECORD_SIGN_ON = Procedure(
+    "single sign-on", VerifiedSignOn, type(None), writes=True, seconds=LEADER_SECONDS
+)
 
 
 class ProviderLogins:
@@ -61,6 +55,7 @@ class ProviderLogins:
         self._services = services
         self._changes = changes
         self._leader = leader
+        services.peer_calls.serve(RECORD_SIGN_ON, self._record_for_follower)
 
     def sign(self, *facts: str) -> str:
         """Return a value that only the zone's servers can compute. Raises ``Failure``."""
@@ -79,7 +74,7 @@ class ProviderLogins:
             Failure: the person may not log in, or the zone has no leader.
         """
         services = self._services
-        sign_on = _SignOn(person, attempt, services.sources.token(16))
+        sign_on = VerifiedSignOn(person, attempt, services.sources.token(16))
         try:
             async with asyncio.timeout(LEADER_SECONDS):
                 while (user := await self._try(sign_on)) is None:  # noqa: ASYNC110
@@ -88,7 +83,7 @@ class ProviderLogins:
             raise transient(failures.NO_LEADER) from None
         return user
 
-    async def _try(self, sign_on: _SignOn) -> User | None:
+    async def _try(self, sign_on: VerifiedSignOn) -> User | None:
         """Return None if the leader has changed, or this server is behind."""
         services = self._services
         person = sign_on.person
@@ -97,17 +92,12 @@ class ProviderLogins:
                 return await self._carry_out(sign_on)
             except ProposalError:
                 return None
-        text = msgspec.json.encode(sign_on).decode()
-        body = f"{self.sign('outcome', text)} {text}".encode()
         try:
-            answer = await self._leader.post(PATH, body, _NO_USER, is_slow=True)
-        except Failure:
+            await self._leader.call(RECORD_SIGN_ON, sign_on)
+        except PeerFailure as failure:
+            if failure.cause is Cause.FAILED:
+                raise
             return None
-        if answer:
-            failed = msgspec.json.decode(answer, type=_Failed)
-            if failed.text == failures.NO_LEADER:
-                return None
-            raise Failure(failed.code, failed.text, kind=failed.kind)
         await services.freshness.confirm()
         user = provider_users.check(services.database.reader, person)
         is_here = user and self._changes.read(
@@ -115,31 +105,20 @@ class ProviderLogins:
         )
         return user if is_here else None
 
-    async def answer_follower(self, request: web.BaseRequest) -> web.Response:
-        """Record a sign-on. The response is empty, or gives the reason."""
-        signature, _, text = (await read_short(request, _BODY_MAX)).partition(" ")
-        try:
-            await self._carry_out(self._opened(signature, text))
-        except Failure as error:
-            failure = error
-        except (ProposalError, StorageError):
-            failure = transient(failures.NO_LEADER)
-        else:
-            return web.Response(text="")
-        failed = _Failed(failure.code, failure.text, failure.kind)
-        return web.Response(body=msgspec.json.encode(failed))
+    async def _record_for_follower(self, sign_on: VerifiedSignOn, _address: str) -> None:
+        """On the leader, record a sign-on that another server has verified.
 
-    def _opened(self, signature: str, text: str) -> _SignOn:
-        if not hmac.compare_digest(signature.encode(), self.sign("outcome", text).encode()):
-            raise provider_users.refusal("This server and the leader have different one_key files")
-        sign_on = msgspec.json.decode(text, type=_SignOn)
+        Raises:
+            Failure: the attempt has expired, or the person may not log in.
+            ProposalError: this server does not lead, or cannot commit the change.
+        """
         if not self.is_open(sign_on.attempt):
             raise provider_users.refusal("The login took too long. Try again")
         if not self._services.database.leads():
-            raise transient(failures.NO_LEADER)
-        return sign_on
+            raise NotLeader("this server does not lead")
+        await self._carry_out(sign_on)
 
-    async def _carry_out(self, sign_on: _SignOn) -> User:
+    async def _carry_out(self, sign_on: VerifiedSignOn) -> User:
         services = self._services
         changes = self._changes
         person = sign_on.person

@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 import structlog
 from aiohttp import web
 
-from oned.api import ldap_logins, oidc_logins, simple_http
+from oned.api import compat, ldap_logins, oidc_logins, simple_http
 from oned.api.bodies import SMALL
 from oned.api.channels import addresses, backups, tunnels, uploads
 from oned.api.channels.onegate import routes
@@ -30,6 +30,7 @@ from oned.model.calls.registry import Registry
 from oned.net.http import continuing
 from oned.net.listener import Listener
 from oned.net.tls import Certificates
+from oned.node.call_channel import CallChannel
 from oned.resources.catalogue import all_methods
 from oned.transactions.database import ReplicatedDatabase
 
@@ -76,6 +77,7 @@ class ApiServer:
         forwarder: sends calls to the leader.
         certificates: if given, the port serves HTTPS.
         keys: files that may hold the key of encrypted attributes.
+        call_channel: carries the calls to and from the other servers: see ``peer_calls``.
 
     Attributes:
         on_cleartext: called with the sender of each plain HTTP request from another machine.
@@ -92,6 +94,7 @@ class ApiServer:
         forwarder: Forwarder | None = None,
         certificates: Certificates | None = None,
         keys: Sequence[Path] = (),
+        call_channel: CallChannel | None = None,
     ) -> None:
         self._database = database
         self._config = config
@@ -113,16 +116,18 @@ class ApiServer:
             backups.PATH: backups.Backups(services).answer,
             addresses.PATH: partial(addresses.answer, services, self._forwarder),
             tunnels.PATH: self._tunnels.answer,
-            routes.PATH: self._onegate.answer_follower,
         }
         if config.uses_ldap():
             directory = ldap_logins.DirectoryLogins(services, self.changes, self._dispatcher.leader)
             services.ask_directory = directory.prepare
-            self._routes[ldap_logins.PATH] = directory.answer_follower
         self.provider_logins = oidc_logins.ProviderLogins(
             services, self.changes, self._dispatcher.leader
         )
-        self._routes[oidc_logins.PATH] = self.provider_logins.answer_follower
+        older_peers = compat.PrivateRoutes(services, self._forwarder, self.provider_logins.sign)
+        self._routes.update(older_peers.routes)
+        self.peer_calls = services.peer_calls
+        if call_channel is not None:
+            self.peer_calls.attach(call_channel)
         self.internals = Internals(
             services, registry, self._dispatcher, self._forwarder, self._tunnels, uploading
         )
@@ -212,6 +217,7 @@ class ApiServer:
             await self._onegate.stop()
             await self._runner.cleanup()
             self._runner = None
+        await self.peer_calls.stop()
         await self._forwarder.close()
         if self.certificates is not None:
             await self.certificates.stop()

@@ -10,6 +10,7 @@ from oned.api.freshness import Freshness
 from oned.api.logins.authenticator import Authenticator, NeedsToken, TooManyGuesses
 from oned.api.logins.tickets import Tickets
 from oned.api.metrics import Metrics
+from oned.api.peer_calls import PeerCalls
 from oned.api.xmlrpc import write_success
 from oned.clock_and_rng import SYSTEM, Sources
 from oned.config import Config
@@ -45,6 +46,7 @@ class Services(TransactionServices):
         self.logs_calls = config.log.debug_level >= _CALLS_DEBUG_LEVEL
         self.freshness = Freshness(database, sources.now)
         self.clients = Clients(config.trusted_proxies, self.vault)
+        self.peer_calls = PeerCalls(database)
         self.tickets = Tickets(self.vault, sources)
         self.authenticator = Authenticator(
             default_umask=config.default_umask,

@@ -32,7 +32,9 @@ NAMES = {
     "oned.agent.storage:PooledStore": "oned.agent.storage:VmStorage",
     "oned.agent.storage:image_content": "oned.compat.storage:image_content",
     "oned.agent.system:MB": "oned.agent.protocol.disks:MB",
+    "oned.api.auditor:PATH": "oned.api.compat:AUDIT_PATH",
     "oned.api.channels.onegate.messages:Refusal": "oned.api.channels.http_access:Refusal",
+    "oned.api.channels.onegate.routes:PATH": "oned.api.channels.onegate.compat:PATH",
     "oned.api.dispatcher:CALLS_EACH": "oned.api.steps.authenticate:CALLS_EACH",
     "oned.api.dispatcher:Flow": "oned.api.dispatcher:Dispatcher",
     "oned.api.dispatcher:LEADERLESS_SECONDS": "oned.api.freshness:LEADERLESS_SECONDS",
@@ -40,10 +42,12 @@ NAMES = {
         "oned.api.steps.route:SUCCESSOR_TIMEOUT_SECONDS"
     ),
     "oned.api.dispatcher:UNKNOWN_METHOD": "oned.api.steps.answer:UNKNOWN_METHOD",
+    "oned.api.ldap_logins:PATH": "oned.api.compat:LDAP_PATH",
     "oned.api.logins.authenticator:seal_cipher_token": (
         "oned.api.logins.cipher_tokens:seal_cipher_token"
     ),
     "oned.api.methods:all_methods": "oned.resources.catalogue:all_methods",
+    "oned.api.oidc_logins:PATH": "oned.api.compat:OIDC_PATH",
     "oned.api.server:ANSWER_SECONDS": "oned.api.http_calls:ANSWER_SECONDS",
     "oned.api.server:BODY_MAX": "oned.api.http_calls:BODY_MAX",
     "oned.api.server:STALL_SECONDS": "oned.api.http_calls:STALL_SECONDS",
@@ -88,6 +92,7 @@ NAMES = {
     "oned.cli.toolkit.resource:print_document": "oned.cli.toolkit.documents:print_document",
     "oned.config.kinds:YesNo": "oned.template.types:Boolean",
     "oned.console.forms.vm_base:OF_NETWORKS": "oned.compat.retired:OF_NETWORKS",
+    "oned.console.peers:PATH": "oned.console.compat:PATH",
     "oned.console.problems:FLAPPING_ELECTIONS": "oned.fitness.conditions:FLAPPING_ELECTIONS",
     "oned.console.problems:FLAPPING_SECONDS": "oned.fitness.conditions:FLAPPING_SECONDS",
     "oned.console.problems:LAG_MAX": "oned.fitness.conditions:LAG_MAX",

@@ -51,13 +51,21 @@ class Logins:
     def stop(self) -> None:
         self._unrecorded.cancel_all()
 
-    async def viewer(self, request: web.BaseRequest, session: str | None = None) -> Viewer:
-        """Identify the user of a request by its cookie, or by ``session``. Raises ``Refusal``."""
-        session = request.cookies.get(COOKIE, "") if session is None else session
+    async def viewer(self, request: web.BaseRequest) -> Viewer:
+        """Return the user of a request, identified by its cookie. Raises ``Refusal``."""
+        address = self._services.clients.address(request)
+        return await self.identify(request.cookies.get(COOKIE, ""), address)
+
+    async def identify(self, session: str, address: str) -> Viewer:
+        """Catch up with the leader, and return the user whose ticket is ``session``.
+
+        Raises:
+            Refusal: the ticket is invalid, or this server cannot check tickets.
+        """
         if Ticket.parse(session):  # Another server may have ended the login.
             await catch_up(self._api, REVOKED_SECONDS)
         with suppress(LoggedOut):
-            return Viewer(self._api, session, self._services.clients.address(request))
+            return Viewer(self._api, session, address)
         if Ticket.parse(session):
             await catch_up(self._api)  # The user or the password may be new.
             # A server that cannot check tickets must not tell a page that its login has ended.
@@ -65,7 +73,7 @@ class Logins:
                 raise Refusal(503, "This server has no copy of the zone's database yet")
             if self._services.vault.cipher() is None:
                 raise Refusal(503, NO_KEY)
-        return Viewer(self._api, session, self._services.clients.address(request))
+        return Viewer(self._api, session, address)
 
     async def log_in(self, request: web.BaseRequest) -> web.Response:
         """Check a password or login token as the API does, with its limit on guesses."""

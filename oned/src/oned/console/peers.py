@@ -2,18 +2,14 @@
 
 from __future__ import annotations
 
-import asyncio
 from typing import Any
-from urllib.parse import urljoin
 
-import msgspec
 from msgspec import Struct
 
-from oned.console import guards
+from oned.api.peer_calls import Destination, PeerFailure, Procedure
+from oned.background import Supervisor
 from oned.console.viewer import Viewer
-from oned.model.calls.failures import Failure
-
-PATH = f"{guards.PATH}/peer"
+from oned.raft.types import ServerId
 
 TIMEOUT_SECONDS = 1.0
 INTERVAL_SECONDS = 0.4
@@ -29,50 +25,60 @@ class Question(Struct, forbid_unknown_fields=True, omit_defaults=True):
     image: int = -1
 
 
-async def ask(viewer: Viewer, endpoint: str, view: str, oid: int = -1, image: int = -1) -> Any:
+READ_VIEW = Procedure(
+    "the console", Question, dict[str, Any], writes=False, seconds=TIMEOUT_SECONDS
+)
+
+
+async def ask(
+    viewer: Viewer, server_id: int, view: str, oid: int = -1, image: int = -1
+) -> dict[str, Any] | None:
     """Return a view as another server computes it; None if it does not answer or refuses."""
-    body = msgspec.json.encode(Question(str(viewer.ticket), view, oid, image))
+    services = viewer.services
+    if (member := services.database.configuration().get(ServerId(server_id))) is None:
+        return None
+    question = Question(str(viewer.ticket), view, oid, image)
     try:
-        async with asyncio.timeout(TIMEOUT_SECONDS):
-            url = urljoin(endpoint, PATH)
-            answer = await viewer.api.forwarder.forward(url, body, hops=0, writes=False)
-        return msgspec.json.decode(answer)
-    except (TimeoutError, Failure, msgspec.DecodeError):
+        return await services.peer_calls.call(
+            Destination(member), READ_VIEW, question, viewer.work().address
+        )
+    except PeerFailure:
         return None
 
 
 class Survey:
-    """The latest reports of the other servers. A server that hangs delays no page."""
+    """Caches the status reports of the other servers, so that one that hangs delays no page."""
 
     def __init__(self) -> None:
-        self._reports: dict[str, tuple[float, Any]] = {}
-        self._asking: dict[str, asyncio.Task[None]] = {}
+        self._reports: dict[int, tuple[float, Any]] = {}
+        self._tasks = Supervisor()
 
-    async def reports(self, viewer: Viewer, endpoints: list[str]) -> dict[str, Any]:
-        """Return the reports by endpoint, for a viewer who has the right to see them.
+    async def reports(self, viewer: Viewer, server_ids: list[int]) -> dict[int, Any]:
+        """Refresh outdated reports, wait briefly for them, and return the latest by server ID.
 
-        A report is None if its server does not answer, and missing until that is known.
+        A report is None if its server does not answer, and missing until that is known. The caller
+        must check that the viewer may see them.
         """
-        now = viewer.services.sources.now
+        now = viewer.services.sources.now()
         self._reports = {
-            url: found
-            for url, found in self._reports.items()
-            if now() - found[0] < 3 * TIMEOUT_SECONDS  # Older ones are from an earlier visit.
+            server_id: (received_at, report)
+            for server_id, (received_at, report) in self._reports.items()
+            if now - received_at < 3 * TIMEOUT_SECONDS  # Older ones are from an earlier visit.
         }
-        for url in set(endpoints) - self._asking.keys():
-            if url not in self._reports or now() - self._reports[url][0] >= INTERVAL_SECONDS:
-                self._asking[url] = asyncio.create_task(self._ask(viewer, url))
-        if self._asking:
-            await asyncio.wait(self._asking.values(), timeout=PATIENCE_SECONDS)
-        return {url: report for url, (_, report) in self._reports.items()}
+        for server_id in server_ids:
+            cached = self._reports.get(server_id)
+            is_outdated = cached is None or now - cached[0] >= INTERVAL_SECONDS
+            if is_outdated and server_id not in self._tasks:
+                refresh = self._refresh(viewer, server_id)
+                self._tasks.spawn("ask a server for its report", refresh, key=server_id)
+        await self._tasks.wait(PATIENCE_SECONDS)
+        return {server_id: report for server_id, (_, report) in self._reports.items()}
 
-    async def _ask(self, viewer: Viewer, url: str) -> None:
-        try:
-            report = await ask(viewer, url, "server")
-            self._reports[url] = viewer.services.sources.now(), report
-        finally:
-            del self._asking[url]
+    async def _refresh(self, viewer: Viewer, server_id: int) -> None:
+        """Ask a server for its status report, and cache the result."""
+        report = await ask(viewer, server_id, "server")
+        self._reports[server_id] = viewer.services.sources.now(), report
 
     def stop(self) -> None:
-        for task in self._asking.values():
-            task.cancel()
+        """Cancel the requests in progress."""
+        self._tasks.cancel_all()

@@ -3,27 +3,28 @@
 from __future__ import annotations
 
 from base64 import b64encode
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
+from functools import partial
 
 from aiohttp import web
 
 from oned.api.channels.http_access import Refusal
 from oned.api.server import ApiServer
-from oned.console import actions, guards, outcomes, peers, submits
+from oned.console import actions, compat, guards, outcomes, peers, submits
 from oned.console.assets import Assets
 from oned.console.cache import Cache
 from oned.console.changed_objects import Journal
 from oned.console.guards import PATH, json_response
 from oned.console.live import Pages
 from oned.console.logins import Logins
-from oned.console.viewer import catch_up
+from oned.console.viewer import LoggedOut, catch_up
 from oned.console.views.base import Json, Query, Shared, View
 from oned.console.views.operations import LocalOperationsView
 from oned.console.views.zone import ServerView
 from oned.errors import StorageError
 from oned.model.calls import failures
-from oned.model.calls.failures import Failure, FailureKind
+from oned.model.calls.failures import Code, Failure, FailureKind
 from oned.transactions.feed import Feed
 from oned.transactions.problem_index import ProblemIndex
 
@@ -55,14 +56,14 @@ class Console:
         self._shared = Shared(journal, Cache(journal), peers.Survey(), assets, report, problems)
         self._logins = Logins(api)
         self._pages = Pages(api.services, self._shared)
-        self._posts = {
+        self._posts: dict[str, Callable[[web.BaseRequest], Awaitable[web.StreamResponse]]] = {
             "session/code": self._logins.take_code,
             "session/enroll": self._logins.offer_factor,
             "form": self._describe_form,
             "submit": self._submit_form,
             "action": self._act,
             "outcome": self._find_outcome,
-            "peer": self._answer_peer,
+            "peer": partial(compat.answer_older_peer, api.services),
         }
         self._sign_on = None
         if (oidc := api.services.config.oidc).issuer:
@@ -74,6 +75,9 @@ class Console:
         if settings.enabled:
             server.add_route("/", self._answer)
             server.add_route(PATH, self._answer)
+            server.peer_calls.serve(peers.READ_VIEW, self._read_for_peer)
+            ask_older_peer = partial(compat.ask_older_peer, api.forwarder)
+            server.peer_calls.add_fallback(peers.READ_VIEW, ask_older_peer)
 
     def stop(self) -> None:
         """Close the open pages, which reconnect to another server."""
@@ -106,7 +110,7 @@ class Console:
 
     async def _route(self, request: web.BaseRequest) -> web.StreamResponse:
         name = request.path.removeprefix(f"{PATH}/")
-        if request.method not in {"GET", "HEAD"} and request.path != peers.PATH:
+        if request.method not in {"GET", "HEAD"} and request.path != compat.PATH:
             guards.check_change(request)
         match request.method, name:
             case "GET" | "HEAD", "/" | "/console":
@@ -160,15 +164,23 @@ class Console:
             raise Refusal(503, failures.NO_LEADER)
         return json_response(await viewer.charged(outcomes.find(viewer, asked)))
 
-    async def _answer_peer(self, request: web.BaseRequest) -> web.Response:
-        """Compute a view for a peer. The ticket is in the body, so other sites cannot forge it."""
-        asked = await guards.read_json(request, peers.Question)
-        viewer = await self._logins.viewer(request, asked.session)
-        if asked.view not in _FOR_PEERS:
-            raise Refusal(404, "There is no such view")
-        query = Query(asked.view, asked.id, image=asked.image)
-        view = _FOR_PEERS[asked.view](viewer, self._shared, query)
-        return json_response(await viewer.charged(view.read()))
+    async def _read_for_peer(self, question: peers.Question, address: str) -> Json:
+        """Compute a view for another server, with the rights of the ticket in the question.
+
+        Raises:
+            Failure: the view is unknown or forbidden, or the ticket is not accepted.
+        """
+        try:
+            viewer = await self._logins.identify(question.session, address)
+            if question.view not in _FOR_PEERS:
+                raise Failure(Code.NO_EXISTS, "There is no such view")
+            query = Query(question.view, question.id, image=question.image)
+            view = _FOR_PEERS[question.view](viewer, self._shared, query)
+            return await viewer.charged(view.read())
+        except LoggedOut as refusal:
+            raise Failure(Code.AUTHENTICATION, str(refusal)) from None
+        except Refusal as refusal:
+            raise failures.transient(str(refusal)) from None
 
     async def _open_screen(self, request: web.BaseRequest) -> web.StreamResponse:
         """Delegate to the API's tunnel, which checks the rights for as long as it is open."""

@@ -3,7 +3,8 @@
 ``node`` creates and wires the parts, and ``driver`` runs them in each step. No part imports either.
 
 - shared state and scheduling: ``replica``, ``server_status``, ``settings``, ``steps``, ``runtime``
-- peers: ``transport``, ``connections``, ``peer_handler``, ``mailbox``, ``sample_channel``
+- peers: ``transport``, ``connections``, ``peer_handler``, ``mailbox``, ``sample_channel``,
+  ``call_channel``
 - waiting callers: ``pending_proposals``, ``pending_reads``
 - leadership: ``role_changes``, ``elections``, ``leaderless``, ``fitness``
 - membership: ``admission``, ``lineage``, ``membership``, ``adoption``, ``removal``, ``levels``

@@ -20,6 +20,7 @@ from oned.fitness.overview import Overview
 from oned.model.tables.entry import Change, Reader, encode
 from oned.node.admission import Admission
 from oned.node.adoption import Adoption
+from oned.node.call_channel import CallChannel
 from oned.node.connections import Connections
 from oned.node.corruption import CorruptionCheck
 from oned.node.database_jobs import DatabaseJobs
@@ -87,6 +88,7 @@ class Node:
         self._connections = Connections()
         self.mailbox = Mailbox(self._replica, self._connections)
         self.samples = SampleChannel(self._replica, self._connections)
+        self.calls = CallChannel(self._replica, self._connections)
         self.fitness = FitnessWatch(
             self._replica,
             self._status,
@@ -217,6 +219,7 @@ class Node:
             corruption=self.corruption,
             snapshots=self.snapshots,
             samples=self.samples,
+            calls=self.calls,
             fitness=self.fitness.exchange,
             database_failed=self._database_failed,
         )

@@ -12,6 +12,7 @@ from oned.model.tables import levels
 from oned.node import whereabouts
 from oned.node.admission import Admission, not_a_member
 from oned.node.adoption import Adoption
+from oned.node.call_channel import CallChannel
 from oned.node.connections import Connections
 from oned.node.corruption import CorruptionCheck
 from oned.node.fitness.exchange import Exchange
@@ -28,6 +29,9 @@ from oned.node.steps import Steps
 from oned.node.transport import codec
 from oned.node.transport.codec import (
     Adopt,
+    CallAck,
+    CallCancel,
+    CallChunk,
     DigestReply,
     DigestRequest,
     DigestVerdict,
@@ -67,6 +71,7 @@ class PeerHandler:
         corruption: CorruptionCheck,
         snapshots: Snapshots,
         samples: SampleChannel,
+        calls: CallChannel,
         fitness: Exchange,
         database_failed: Callable[[StorageError], None],
     ) -> None:
@@ -85,6 +90,7 @@ class PeerHandler:
         self._corruption = corruption
         self._snapshots = snapshots
         self._samples = samples
+        self._calls = calls
         self._fitness = fitness
         self._database_failed = database_failed
         self._reached: tuple[Configuration | None, tuple[bytes, ...]] = _NOT_CONNECTED
@@ -167,6 +173,7 @@ class PeerHandler:
     def link_closed(self, link: Link) -> None:
         self._removal.link_closed(link)
         self._mailbox.forget(link)
+        self._calls.link_closed(link)
         core = self._replica.core
         member = core.configuration.named(link.name)
         if member is not None and not self._admission.is_predecessor(link):
@@ -193,6 +200,8 @@ class PeerHandler:
             self._steps.spawn(self._adoption.received(link, frame))
         elif isinstance(frame, FitnessReport):
             self._fitness.received(link, frame)
+        elif isinstance(frame, CallChunk | CallAck | CallCancel):
+            self._calls.received(link, frame)
         elif self._status.trouble is not None:
             return
         elif isinstance(frame, DigestRequest | DigestReply | DigestVerdict):

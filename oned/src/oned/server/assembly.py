@@ -232,6 +232,7 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:
         sources=node.sources,
         metrics=ApiMetrics(metrics.registry),
         certificates=api_certificates,
+        call_channel=node.calls,
         keys=stored_settings.key_files(config, environment),
     )
     api.add_route(original_probe.PATH, partial(original_probe.answer, node, archive=config.archive))
@@ -267,7 +268,7 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:
         _build_problem_displays(node, api, feed, report),
         federation,
         follower,
-        _build_auditor(api),
+        auditor.Auditor(api.internals.dispatcher),
         reverts,
     )
 
@@ -309,12 +310,6 @@ def _build_problem_displays(
     node.fitness.add(Conditions(shared, report, is_readable), Objects(index, is_readable))
     node.fitness.add(Ldap(shared), OpenId(shared))
     return Console(api, feed, report, index)
-
-
-def _build_auditor(api: ApiServer) -> auditor.Auditor:
-    built = auditor.Auditor(api.internals.dispatcher)
-    api.add_route(auditor.PATH, built.answer_follower)
-    return built
 
 
 def _build_cloud_scrapes(api: ApiServer, node: Node, feed: Feed, config: Config) -> CloudScrapes:

@@ -107,8 +107,10 @@ class OperationsView(LocalOperationsView):
     async def read(self) -> Json:
         subjects = self._subjects()
         viewer = self.viewer
-        if self._is_busy and (leader := await viewer.api.dispatcher.leader.endpoint(0)):
+        if self._is_busy and (leader := viewer.api.dispatcher.leader.followed()):
             query = self.query
-            if answer := await peers.ask(viewer, leader, "operations", query.id, query.image):
-                return dict(answer)
+            if answer := await peers.ask(
+                viewer, leader.server_id, "operations", query.id, query.image
+            ):
+                return answer
         return await self._describe(subjects)

@@ -37,9 +37,9 @@ class ZoneView(ServerView):
     async def read(self) -> Json:
         own = await super().read()
         services = self.viewer.services
-        others = {it["endpoint"]: it["id"] for it in own["members"] if it["id"] != own["server_id"]}
-        found = await self.shared.survey.reports(self.viewer, list(others))
-        reports = {oid: found[url] for url, oid in others.items() if url in found}
+        others = [member["id"] for member in own["members"] if member["id"] != own["server_id"]]
+        cached = await self.shared.survey.reports(self.viewer, others)
+        reports = {server_id: cached[server_id] for server_id in others if server_id in cached}
         zone = assemble(own, reports, services.now()) | {"id": services.zone_id}
         if federation := zone["federation"]:
             zone["zones"] = [self._member(each) for each in overview.zones(federation)]

@@ -11,6 +11,8 @@ import re
 
 from oned.model.calls.failures import Code, FailureKind
 
+NO_LEADER = "Cannot process request, no leader found"
+
 _NOT_ADMITTED = "The master has not admitted this zone: "
 _ZONE_DISABLED = "Cannot process request, zone disabled"
 
@@ -58,6 +60,11 @@ def attribute_by_wording(text: str) -> str:
 def is_lasting(text: str) -> bool:
     """Return True if the text of an HTTP 503 says that the zone is disabled: a retry is useless."""
     return text == _ZONE_DISABLED
+
+
+def is_leaderless(text: str) -> bool:
+    """Return True if an older server's failure says that it has no leader, or does not lead."""
+    return text == NO_LEADER
 
 
 def _starts_with(patterns: tuple[str, ...], text: str) -> bool:

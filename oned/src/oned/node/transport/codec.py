@@ -6,7 +6,7 @@ limited before it is read.
 
 from __future__ import annotations
 
-from dataclasses import astuple, dataclass
+from dataclasses import astuple, dataclass, field
 from typing import TypeAlias, get_type_hints
 
 import msgspec
@@ -37,7 +37,10 @@ SAMPLES = "samples"
 FITNESS = "fitness"
 """The peer exchanges reports on its fitness to lead."""
 
-SUPPORTS: tuple[str, ...] = (DIGESTS, SAMPLES, FITNESS)
+CALLS = "calls"
+"""The peer makes and serves calls: see ``oned.node.call_channel``."""
+
+SUPPORTS: tuple[str, ...] = (DIGESTS, SAMPLES, FITNESS, CALLS)
 """The optional features of the protocol that this server supports.
 
 A server closes the connection on an unknown frame, and ignores unknown fields of a known one. A new
@@ -181,6 +184,30 @@ class SampleData:
     data: bytes
 
 
+@dataclass(frozen=True, slots=True)
+class CallChunk:
+    """A part of the request or the reply of call ``number``. It may contain a password."""
+
+    number: int
+    is_reply: bool
+    data: bytes = field(repr=False)
+    is_last: bool
+
+
+@dataclass(frozen=True, slots=True)
+class CallAck:
+    """Acknowledges ``size`` more bytes of chunks: see ``call_streams``."""
+
+    size: int
+
+
+@dataclass(frozen=True, slots=True)
+class CallCancel:
+    """The sender no longer waits for the reply to its call ``number``."""
+
+    number: int
+
+
 Frame: TypeAlias = (
     Hello
     | Adopt
@@ -189,6 +216,9 @@ Frame: TypeAlias = (
     | DigestVerdict
     | SampleData
     | FitnessReport
+    | CallChunk
+    | CallAck
+    | CallCancel
     | Message
 )
 
@@ -207,6 +237,9 @@ _KINDS: tuple[type, ...] = (
     DigestVerdict,
     SampleData,
     FitnessReport,
+    CallChunk,
+    CallAck,
+    CallCancel,
 )
 _NUMBERS = {kind: bytes((number,)) for number, kind in enumerate(_KINDS)}
 _DECODERS: tuple[msgspec.msgpack.Decoder[Frame], ...] = tuple(

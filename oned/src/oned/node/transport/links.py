@@ -49,6 +49,7 @@ class Link:
         self._socket = socket
         self._queue: deque[bytes] = deque()
         self._queued_bytes = 0
+        self._reliable_queue: deque[bytes] = deque()
         self._must_knock = False
         self._wake = asyncio.Event()
         self._tasks = Supervisor()
@@ -96,6 +97,14 @@ class Link:
         self._queued_bytes += len(data)
         self._wake.set()
         return True
+
+    def send_reliably(self, frame: Frame) -> None:
+        """Queue a frame that is lost only if the connection closes.
+
+        The caller must limit how much it queues. These frames alternate with those of ``send``.
+        """
+        self._reliable_queue.append(codec.encode(frame))
+        self._wake.set()
 
     def knock(self) -> None:
         """Send a few bytes for the peer's kernel to acknowledge.
@@ -147,7 +156,10 @@ class Link:
                 if self._must_knock:
                     self._must_knock = False
                     await self._socket.pong()
-                while self._queue:
-                    data = self._queue.popleft()
-                    self._queued_bytes -= len(data)
-                    await self._socket.send_bytes(data)
+                while self._queue or self._reliable_queue:
+                    if self._queue:
+                        data = self._queue.popleft()
+                        self._queued_bytes -= len(data)
+                        await self._socket.send_bytes(data)
+                    if self._reliable_queue:
+                        await self._socket.send_bytes(self._reliable_queue.popleft())

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from msgspec import Struct
 
+from oned.api.peer_calls import Procedure
+
 
 class Request(Struct, frozen=True):
     method: str
@@ -16,3 +18,7 @@ class Request(Struct, frozen=True):
 class Reply(Struct, frozen=True):
     status: int
     text: str = ""
+
+
+UPDATE_VM = Procedure("OneGate", Request, Reply, writes=True)
+"""Passes a guest's update to the leader, which checks the token again."""

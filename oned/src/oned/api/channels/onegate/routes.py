@@ -11,10 +11,11 @@ import msgspec
 
 from oned.api.channels.http_access import Refusal
 from oned.api.channels.onegate import updates
-from oned.api.channels.onegate.messages import Reply, Request
+from oned.api.channels.onegate.messages import UPDATE_VM, Reply, Request
 from oned.api.channels.onegate.views import Json, Views
 from oned.api.dispatcher import Dispatcher
 from oned.api.freshness import REMOVED, Tables
+from oned.api.peer_calls import PeerFailure
 from oned.api.services import Services
 from oned.errors import ProposalError, StorageError, TemplateError
 from oned.model.access.callers import SERVER, Caller
@@ -30,9 +31,6 @@ from oned.resources.vms.contextualization import gate_tokens
 from oned.resources.vms.model import Vm
 from oned.transactions.fair_scheduling import Work
 from oned.transactions.readers import Current
-
-PATH = "/onegate"
-"""The path on the API port at which the leader accepts requests forwarded by followers."""
 
 _ID = re.compile("[0-9]{1,9}")
 _REFUSED = describing.action("onegate", integer("vm_id"))
@@ -165,9 +163,8 @@ class Routes:
 
     async def _forward(self, request: Request, owner: Caller, address: str) -> Reply:
         try:
-            answer = await self._dispatcher.leader.post(
-                PATH, msgspec.json.encode(request), owner.uid, address=address
+            return await self._dispatcher.leader.call(
+                UPDATE_VM, request, uid=owner.uid, address=address
             )
-        except Failure as failure:
+        except PeerFailure as failure:
             return Reply(503, failure.text)
-        return msgspec.json.decode(answer, type=Reply)

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
+from functools import partial
 from urllib.parse import parse_qsl
 
-import msgspec
 import structlog
 from aiohttp import web
 
 from oned.api.bodies import read_short
-from oned.api.channels.onegate.messages import Reply, Request
+from oned.api.channels.onegate.messages import UPDATE_VM, Reply, Request
 from oned.api.channels.onegate.routes import Routes
 from oned.api.services import Services
 from oned.net.http import continuing
@@ -20,8 +20,6 @@ BODY_MAX = 64 * 1024
 CONNECTIONS_MAX = 256
 CONNECTIONS_EACH = 64
 
-_FORWARDED_MAX = 8 * BODY_MAX
-"""JSON may need six characters for one."""
 
 _log = structlog.get_logger()
 
@@ -38,6 +36,7 @@ class OneGate:
         config = self._services.config
         if not (config.onegate.endpoint and config.onegate.port):
             return
+        self._services.peer_calls.serve(UPDATE_VM, partial(self._answer, may_forward=False))
         server = web.Server(
             continuing(self._handle),
             access_log=None,
@@ -67,30 +66,19 @@ class OneGate:
             await self._runner.cleanup()
             self._runner = None
 
-    async def answer_follower(self, http: web.BaseRequest) -> web.Response:
-        """Answer a request that a follower passed on. Its token is checked again."""
-        if self._runner is None:
-            raise web.HTTPNotFound(text="OneGate is off on this server")
-        try:
-            request = msgspec.json.decode(await read_short(http, _FORWARDED_MAX), type=Request)
-        except msgspec.DecodeError:
-            raise web.HTTPBadRequest from None
-        reply = await self._answer(http, request, may_forward=False)
-        return web.Response(body=msgspec.json.encode(reply))
-
     async def _handle(self, http: web.BaseRequest) -> web.Response:
         request = _parse(http, await read_short(http, BODY_MAX))
+        address = self._services.clients.address(http)
         assert self._listener is not None
         self._listener.set_busy(http.protocol, is_busy=True)
         try:
-            reply = await self._answer(http, request, may_forward=True)
+            reply = await self._answer(request, address, may_forward=True)
         finally:
             self._listener.set_busy(http.protocol, is_busy=False)
         return web.Response(status=reply.status, text=reply.text, content_type="application/json")
 
-    async def _answer(self, http: web.BaseRequest, request: Request, *, may_forward: bool) -> Reply:
+    async def _answer(self, request: Request, address: str, *, may_forward: bool) -> Reply:
         turns = self._services.turns
-        address = self._services.clients.address(http)
         work = Work(turns.account(address), address=address)
         return await turns.run(work, self._routes.answer(request, work, may_forward=may_forward))
 

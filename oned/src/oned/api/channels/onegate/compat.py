@@ -1,0 +1,3 @@
+"""OneGate's private route for peers of 0.5 and earlier, which ``oned.api.compat`` implements."""
+
+PATH = "/onegate"
