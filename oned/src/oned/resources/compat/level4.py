@@ -37,10 +37,10 @@ def references(model: type[PoolObject]) -> DataMigration:
 def _move_references(model: type[PoolObject], draft: Draft, oid: int) -> bool:
     """Move a batch of references from an object's body to rows. Return True if more remain."""
     sets = draft.edit(model, oid).reference_sets().values()
-    inline = [(each, member) for each in sets for member in sorted(each.inline)]
-    for each, member in inline[:BATCH]:
-        each.inline.remove(member)
-        each.added.add(member)
+    inline = [(ids, member) for ids in sets for member in sorted(ids.inline)]
+    for id_set, member in inline[:BATCH]:
+        id_set.inline.remove(member)
+        id_set.added.add(member)
     return len(inline) > BATCH
 
 
@@ -55,9 +55,13 @@ def _move_usage(holder: Holder, draft: Draft, oid: int) -> bool:
 def _move_leases(draft: Draft, oid: int) -> bool:
     """Move a batch of leases from a network's body to rows. Return True if more remain."""
     network = draft.edit(Network, oid)
-    inline = [Lease(each, index) for each in network.ranges for index in sorted(each.inline)]
-    for each, index in inline[:BATCH]:
-        LeaseEditor.of(draft, oid, each).take(index, each.inline.pop(index))
+    inline = [
+        Lease(addresses, index)
+        for addresses in network.ranges
+        for index in sorted(addresses.inline)
+    ]
+    for address_range, index in inline[:BATCH]:
+        LeaseEditor.of(draft, oid, address_range).take(index, address_range.inline.pop(index))
     return len(inline) > BATCH
 
 

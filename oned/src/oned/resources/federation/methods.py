@@ -199,12 +199,12 @@ def _status(call: Call) -> str:
         "replaced": int(call.membership.is_replaced),
         "unaware_of_key": ", ".join(map(str, live.get("unaware_of_key", ()))),
     }
-    addresses = {each.zone_id: each.addresses for each in own.members}
+    addresses = {member.zone_id: member.addresses for member in own.members}
     zones = []
-    for each in overview.zones(live) if live else ():
-        zone = call.peek(Zone, each.id)
-        known = {name: value for name, value in each._asdict().items() if value is not None}
-        named = {"name": zone.name if zone else "", "addresses": addresses.get(each.id, "")}
+    for zone_lag in overview.zones(live) if live else ():
+        zone = call.peek(Zone, zone_lag.id)
+        known = {name: value for name, value in zone_lag._asdict().items() if value is not None}
+        named = {"name": zone.name if zone else "", "addresses": addresses.get(zone_lag.id, "")}
         zones.append(xml.record("ZONE", known | named))
     return xml.record("FEDERATION", fields, "".join(zones))
 

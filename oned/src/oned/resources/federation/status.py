@@ -153,11 +153,11 @@ def lost_writes(reader: Reader) -> list[LostWrite]:
 
 def dismiss_lost_writes(call: Call) -> int:
     """Delete those that ``lost_writes`` lists, and return their number."""
-    found = lost_writes(call.reader)
+    listed = lost_writes(call.reader)
     with Draft(call) as draft:
-        for each in found:
-            draft.replace(LOST_WRITES, each[:2], each, None)
-    return len(found)
+        for write in listed:
+            draft.replace(LOST_WRITES, write[:2], write, None)
+    return len(listed)
 
 
 class Orphan(NamedTuple):

@@ -1,4 +1,7 @@
-"""Decrypts orders for their hosts, and passes each result to the resource that waits for it."""
+"""Decrypts orders for their hosts, and passes each result to the resource that waits for it.
+
+An *order* is one action that the leader sends to a host. It is stored until its result arrives.
+"""
 
 from __future__ import annotations
 
@@ -34,12 +37,15 @@ _IMAGE_FINISHERS = {
 
 
 def finish(call: Call, sent: OpenOrder, result: Result) -> None:
-    """Close an order; the result of one that was finished or replaced changes nothing."""
+    """Apply an order's result to its VM, host, image or app, and close the order.
+
+    Nothing changes if the order was already finished or replaced.
+    """
     finish_all(call, [(sent, result)])
 
 
 def finish_all(call: Call, answered: Sequence[tuple[OpenOrder, Result]]) -> None:
-    """Close several orders in one entry."""
+    """Apply the results of several orders and close them, in one transaction."""
     with Draft(call) as draft:
         for sent, result in answered:
             message = xml.printable(result.get("message", result["outcome"]))
@@ -48,6 +54,7 @@ def finish_all(call: Call, answered: Sequence[tuple[OpenOrder, Result]]) -> None
 
 
 def _finish_image(draft: Draft, sent: OpenOrder, result: Result) -> None:
+    """Delete an image's or app's order and apply its result, unless it is no longer open."""
     stored = draft.get(orders.ROWS, orders.name(sent.kind, sent.oid))
     if stored and (row := OpenOrder.parse(stored.body)).order["id"] == sent.order["id"]:
         draft.delete(orders.ROWS, stored.name)
@@ -56,7 +63,11 @@ def _finish_image(draft: Draft, sent: OpenOrder, result: Result) -> None:
 
 
 def copy_account(call: Call, row: OpenOrder) -> tuple[int, int]:
-    """Owner and datastore of an order's image: a hanging datastore must not hold up another."""
+    """Return the IDs of the owner and the datastore that an image's or app's order counts against.
+
+    Both are -1 if the app is gone. The datastore is included so that one which hangs does not delay
+    another.
+    """
     if row.kind == App.KIND.root:
         if (app := App.load(call.reader, row.oid)) is None:  # lost in a forced promotion
             return -1, -1
@@ -66,10 +77,13 @@ def copy_account(call: Call, row: OpenOrder) -> tuple[int, int]:
 
 
 def decrypted(call: Call, order: Order) -> Order:
-    """An order as its host needs it: in the log, the secrets of a context are encrypted.
+    """Return an order with the secrets that its host needs, in clear text.
+
+    These are a fence device's options, the credentials of a bucket or backup repository, or a VM's
+    context with its OneGate token. The stored order omits or encrypts them.
 
     Raises:
-        Failure: it has some, and this server does not have the zone's key.
+        Failure: there are encrypted values, and this server does not have the zone's key.
     """
     work = order["work"]
     if work["action"] == POWER_OFF:

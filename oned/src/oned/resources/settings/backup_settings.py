@@ -11,18 +11,20 @@ from oned.model.pools.xml import Body
 from oned.template import types
 
 INCREMENTS_MAX = 256
-"""In one chain. The next backup is a full one."""
+"""The most increments in one chain of backups. The next backup is a full one."""
 
 
 NO_DISKS = (-1,)
-"""As DISK_IDS, once all its disks are detached. An empty list would select all others."""
+"""The value of DISK_IDS once all listed disks are detached. An empty list means all disks."""
 
 
 class _DiskIds(types.ListOf[int]):
     def format(self, value: tuple[int, ...]) -> str:
+        """Return the IDs separated by commas, or NONE for ``NO_DISKS``."""
         return "NONE" if value == NO_DISKS else super().format(value)
 
     def parse(self, text: str) -> tuple[int, ...]:
+        """Parse a list into sorted, unique IDs. NONE gives ``NO_DISKS``, and -1 an empty tuple."""
         if types.bare(text) == "NONE":
             return NO_DISKS
         # Forms send -1 for all disks.
@@ -62,20 +64,22 @@ class Backups:
 
     @property
     def keep_last(self) -> int:
-        """0 keeps all."""
+        """The number of backups to keep, or 0 to keep all."""
         return KEEP_LAST.read(self.config.get("KEEP_LAST", ""), 0)
 
     @property
     def has_volatile(self) -> bool:
+        """Whether backups include the VM's volatile disks."""
         return types.BOOLEAN.read(self.config.get("BACKUP_VOLATILE", ""), False)
 
     @property
     def disk_ids(self) -> tuple[int, ...]:
-        """Empty for all disks."""
+        """The IDs of the disks to back up. Empty means all disks."""
         return DISK_IDS.read(self.config.get("DISK_IDS", ""), ())
 
     @property
     def job(self) -> int:
+        """The ID of the backup job that the VM belongs to, or -1."""
         return int(self.config.get("BACKUP_JOB_ID") or -1)
 
     @property
@@ -104,18 +108,22 @@ NO_BACKUPS = Backups()
 
 
 def _write(backups: Backups) -> str:
-    items = [f"<{name}>{xml.cdata(it)}</{name}>" for name, it in sorted(backups.config.items())]
+    """Serialize a VM's backup settings and backup IDs as the XML element BACKUPS."""
+    items = [
+        f"<{name}>{xml.cdata(value)}</{name}>" for name, value in sorted(backups.config.items())
+    ]
     config = f"<BACKUP_CONFIG>{''.join(items)}</BACKUP_CONFIG>" if items else "<BACKUP_CONFIG/>"
     images = xml.ids("BACKUP_IDS", backups.images) if backups.images else "<BACKUP_IDS/>"
     return f"<BACKUPS>{config}{images}</BACKUPS>"
 
 
 def _read(body: Body) -> Backups:
+    """Parse the element BACKUPS of a VM's XML. Return ``NO_BACKUPS`` if it is missing or empty."""
     for element in body.elements("BACKUPS"):
         if any(map(len, element)):
             return Backups(
-                {str(it.tag): it.text or "" for it in element.iterfind("BACKUP_CONFIG/*")},
-                frozenset(int(it.text or 0) for it in element.iterfind("BACKUP_IDS/ID")),
+                {str(child.tag): child.text or "" for child in element.iterfind("BACKUP_CONFIG/*")},
+                frozenset(int(child.text or 0) for child in element.iterfind("BACKUP_IDS/ID")),
             )
     return NO_BACKUPS
 

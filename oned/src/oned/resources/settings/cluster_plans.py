@@ -47,21 +47,25 @@ class Settings(NamedTuple):
 
 
 def settings(template: Template) -> Settings:
-    """Read a cluster's settings. Those stored at level 3 may be invalid."""
-    given = template.vector("ONE_DRS") or Vector()
-    limits = [_LIMIT.read(given.get(name, ""), -1) for name in _LIMITS]
-    weights = tuple(float(_WEIGHT.read(given.get(name, ""), 0)) for name in _WEIGHTS)
+    """Read ONE_DRS from a cluster's template, with defaults for missing or invalid values.
+
+    Values that were stored at zone level 3 may be invalid.
+    """
+    drs = template.vector("ONE_DRS") or Vector()
+    limits = [_LIMIT.read(drs.get(name, ""), -1) for name in _LIMITS]
+    weights = tuple(float(_WEIGHT.read(drs.get(name, ""), 0)) for name in _WEIGHTS)
     return Settings(
-        _POLICY.read(given.get("POLICY", ""), "") == "pack",
-        _AUTOMATION.read(given.get("AUTOMATION", ""), "manual"),
+        _POLICY.read(drs.get("POLICY", ""), "") == "pack",
+        _AUTOMATION.read(drs.get("AUTOMATION", ""), "manual"),
         min(it for it in (ACTIONS_MAX, *limits) if it >= 0),
         weights if any(weights) else (1, 1, 0),
     )
 
 
 def warn_of_unused(template: Template) -> None:
-    given = template.vector("ONE_DRS") or Vector()
-    if names := [name for name in _UNUSED if _WEIGHT.read(given.get(name, ""), 0)]:
+    """Add a warning to the template if ONE_DRS sets weights that have no effect here."""
+    drs = template.vector("ONE_DRS") or Vector()
+    if names := [name for name in _UNUSED if _WEIGHT.read(drs.get(name, ""), 0)]:
         checks.warn(template, f"ONE_DRS has no effect with {', '.join(names)}.")
 
 
@@ -93,7 +97,7 @@ ACTIONS = Table("plan_actions", Action, key=2, level=Level.OPERATIONS, shared=Fa
 
 
 def show(call: Call, oid: int, body: str) -> str:
-    """Add its plan to the body of a cluster."""
+    """Return a cluster's XML with its PLAN element, or unchanged if no plan has been computed."""
     plan = PLANS.get(call.reader, oid) if call.has(PLANS.level) else None
     if plan is None or plan.state == REQUESTED:
         return body

@@ -27,8 +27,13 @@ class _Filter(Type[tuple[str, ...]]):
     """Vendor, device and class. An empty or missing part matches anything."""
 
     def parse(self, text: str) -> tuple[str, ...]:
+        """Split ``vendor:device:class`` into PCI IDs, with "" for a wildcard, or raise
+        ``BadValue``.
+        """
         try:
-            return tuple("" if it in ("", "*") else PciId().parse(it) for it in text.split(":", 2))
+            return tuple(
+                "" if part in ("", "*") else PciId().parse(part) for part in text.split(":", 2)
+            )
         except BadValue:
             raise BadValue("vendor:device:class in hex, such as 10de:*:0302") from None
 
@@ -38,8 +43,9 @@ class _Filter(Type[tuple[str, ...]]):
 
 class _CpuRange(Type[range]):
     def parse(self, text: str) -> range:
-        found = re.fullmatch(r"([0-9]{1,4})(?:-([0-9]{1,4}))?", text)
-        if not found or not (cpus := range(int(found[1]), int(found[2] or found[1]) + 1)):
+        """Parse a CPU number, or an inclusive range such as 0-3. Raise ``BadValue`` otherwise."""
+        match = re.fullmatch(r"([0-9]{1,4})(?:-([0-9]{1,4}))?", text)
+        if not match or not (cpus := range(int(match[1]), int(match[2] or match[1]) + 1)):
             raise BadValue("a CPU number or a range, such as 0-3")
         return cpus
 
@@ -64,6 +70,8 @@ FIELDS: Fields = {
 
 
 class Settings(NamedTuple):
+    """A host's ISOLCPUS, VMS_THREAD, PCI_FILTER and PCI_SHORT_ADDRESS, parsed."""
+
     isolated: tuple[range, ...] = ()
     vms_per_thread: int = 1
     filters: tuple[tuple[str, ...], ...] = ()
@@ -71,24 +79,33 @@ class Settings(NamedTuple):
 
     @classmethod
     def read(cls, host: Template, cluster: Template) -> Self:
-        given = {name: host.get(name) or cluster.get(name) for name in FIELDS}
-        if not any(given.values()):
+        """Read each setting from the host's template, or else from its cluster's.
+
+        If either PCI list is invalid, both are dropped, so that no device is allowed.
+        """
+        texts = {name: host.get(name) or cluster.get(name) for name in FIELDS}
+        if not any(texts.values()):
             return cls()
         lists = (("PCI_FILTER", _FILTERS), ("PCI_SHORT_ADDRESS", _ADDRESSES))
-        if any(bare(given[name]) and kind.read(given[name], None) is None for name, kind in lists):
-            given |= {name: "" for name, _ in lists}  # the other list alone would allow too much
+        if any(bare(texts[name]) and kind.read(texts[name], None) is None for name, kind in lists):
+            texts |= {name: "" for name, _ in lists}  # the other list alone would allow too much
         return cls(
-            _CPUS.read(given["ISOLCPUS"], ()),
-            VMS_THREAD.read(given["VMS_THREAD"], 1) or 1,
-            _FILTERS.read(given["PCI_FILTER"], ()),
-            _ADDRESSES.read(given["PCI_SHORT_ADDRESS"], ()),
+            _CPUS.read(texts["ISOLCPUS"], ()),
+            VMS_THREAD.read(texts["VMS_THREAD"], 1) or 1,
+            _FILTERS.read(texts["PCI_FILTER"], ()),
+            _ADDRESSES.read(texts["PCI_SHORT_ADDRESS"], ()),
         )
 
     def is_isolated(self, cpu: int) -> bool:
+        """Return True if ISOLCPUS lists this CPU."""
         return any(cpu in cpus for cpus in self.isolated)
 
     def allows(self, device: Device) -> bool:
-        """A device must pass each list that is set. Without any list, none is allowed."""
+        """Return True if a PCI device matches PCI_FILTER and PCI_SHORT_ADDRESS, as far as they are
+        set.
+
+        If neither is set, no device is allowed.
+        """
         if self.addresses and short_address(device["address"]) not in self.addresses:
             return False
         if not self.filters:
@@ -97,18 +114,24 @@ class Settings(NamedTuple):
 
 
 def short_address(address: str) -> str:
+    """Return a PCI address without its domain: 81:00.1 for 0000:81:00.1."""
     return address.partition(":")[2]
 
 
 def has_ids(device: Device, wanted: tuple[str, ...]) -> bool:
-    return all(it in ("", own) for it, own in zip(wanted, device["ids"], strict=False))
+    """Return True if a device has the ``wanted`` vendor, device and class. "" matches any."""
+    return all(pci_id in ("", own) for pci_id, own in zip(wanted, device["ids"], strict=False))
 
 
 def is_for_pinned_vms(host: Template, cluster: Template) -> bool:
+    """Return True if the PIN_POLICY of the host, or else of its cluster, is PINNED."""
     return _POLICY.read(host.get("PIN_POLICY") or cluster.get("PIN_POLICY"), "") == "PINNED"
 
 
 def check_level(call: Call, new: Template, old: Template) -> None:
-    """Refuse a policy that a server of level 3 would ignore."""
+    """Raise ``Failure`` if an update sets PIN_POLICY to PINNED while old servers would ignore it.
+
+    That is the case up to zone level 3.
+    """
     if is_for_pinned_vms(new, Template()) and not is_for_pinned_vms(old, Template()):
         call.require(Level.OPERATIONS, "PIN_POLICY")

@@ -28,6 +28,7 @@ _REFUSED_OPTION = re.compile(
 @dataclass(frozen=True)
 class _Line(types.Text):
     def parse(self, text: str) -> str:
+        """Return the text. Raise ``BadValue`` if it is too long, or is not one printable line."""
         if not text.isprintable():
             raise types.BadValue("one line of text")
         return super().parse(text)
@@ -36,18 +37,22 @@ class _Line(types.Text):
 _LINE = _Line(1024)
 
 POLICY: Mapping[str, types.Type[Any]] = {"HA_POLICY": HA_POLICY, "HA_BLOCKLIST": types.BOOLEAN}
-"""For VMs and clusters."""
+"""The attributes of VMs and clusters that decide about restarts."""
 
 DEVICE: Fields = {
     "FENCE_AGENT": types.Pattern(r"fence_\w{1,64}", "the name of an agent, such as fence_ipmilan"),
     **dict.fromkeys(OPTIONS, _LINE),
     "FENCE_OPTIONS": Schema({}),
 }
-"""For hosts."""
+"""The attributes of a host that describe its fence device."""
 
 
 def check_level(call: Call, new: Template, old: Template) -> None:
-    """Refuse settings that a server of level 3 would ignore."""
+    """Raise ``Failure`` if an update sets an HA policy or FENCE_AGENT that old servers would
+    ignore.
+
+    That is the case up to zone level 3.
+    """
     for name in (*POLICY, "FENCE_AGENT"):
         is_label = name in POLICY and POLICY[name].read(new.get(name), None) is None
         if not is_label and new.get(name) not in ("", old.get(name)):
@@ -55,14 +60,19 @@ def check_level(call: Call, new: Template, old: Template) -> None:
 
 
 def check_cluster(call: Call, new: Template, old: Template) -> None:
-    """Refuse a fence password on a cluster, which would store it in clear text."""
+    """Apply ``check_level``, and refuse a new FENCE_PASSWORD, which a cluster would not encrypt."""
     check_level(call, new, old)
     if new.get("FENCE_PASSWORD") not in ("", old.get("FENCE_PASSWORD")):
         raise internal_error("FENCE_PASSWORD belongs to a host, not to a cluster")
 
 
 def check_host(call: Call, new: Template, old: Template) -> None:
-    """Apply the rules for a host's template that its schema cannot express."""
+    """Apply ``check_level``, and validate the fence device of a host that has a FENCE_AGENT.
+
+    Raises:
+        Failure: FENCE_PASSWORD would be stored unencrypted, or FENCE_OPTIONS has too many, unsafe
+            or malformed items.
+    """
     check_level(call, new, old)
     if not new.get("FENCE_AGENT"):
         return

@@ -39,7 +39,10 @@ class Reserved(types.Type[Reservation]):
             raise types.BadValue(f"a percentage of up to 100% or {self.meaning}") from None
 
     def part_of(self, total: int, text: str) -> int:
-        """Compute what a stored value reserves. One from level 3 may be a fraction, or 150%."""
+        """Return how much of ``total`` the stored value ``text`` reserves, or 0 if it is invalid.
+
+        A value that was stored at zone level 3 may be a fraction, or above 100%.
+        """
         word = types.bare(text)
         stored = Reservation(_STORED.read(word.removesuffix("%"), 0), word.endswith("%"))
         amount, is_percent = self.read(word, stored)
@@ -47,9 +50,13 @@ class Reserved(types.Type[Reservation]):
 
 
 class _Amount(types.Type[str]):
-    """What ``part_of`` reads, although it is a fraction or more than the whole."""
+    """Any amount that ``Reserved.part_of`` can read, even a fraction or more than 100%."""
 
     def parse(self, text: str) -> str:
+        """Return the trimmed text if it is a number or a percentage.
+
+        Raise ``BadValue`` otherwise.
+        """
         _STORED.parse(types.bare(text).removesuffix("%"))
         return types.bare(text)
 

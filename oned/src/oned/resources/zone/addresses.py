@@ -31,6 +31,7 @@ def store(call: Call) -> None:
 
 
 def _moved(call: Call, zone: Zone) -> list[Member]:
+    """Return the Raft members whose endpoints differ from those in the zone's row."""
     return [
         member
         for member in call.servers.configuration().members

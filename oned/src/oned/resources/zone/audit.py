@@ -58,6 +58,11 @@ def register(registry: Registry) -> None:
 
 
 def _page(call: Call, after: str, uid: int, kind: str, oid: int, since: str, until: str) -> str:  # noqa: PLR0917
+    """Handle ``one.zone.audit``: return the matching records after the ID ``after`` as JSON lines.
+
+    The first line is the next page's ``after``, or empty at the end. ``uid`` filters by caller, and
+    ``kind`` and ``oid`` by object. -1 and "" match anything.
+    """
     caller = call.caller
     reader = call.reader
     if caller.restricted and not caller.is_admin:
@@ -69,9 +74,13 @@ def _page(call: Call, after: str, uid: int, kind: str, oid: int, since: str, unt
     page = _select(call, conditions, f"id LIMIT {PAGE_RECORDS}")
     if len(page) == PAGE_RECORDS:
         end = page[-1].id
-    shown = [_shown(call, it) for it in page]
+    shown = [_shown(call, record) for record in page]
     if kind:  # The filter must not reveal an object that the tenant is not shown.
-        shown = [it for it in shown if any(_matches(each, kind, oid) for each in it["objects"])]
+        shown = [
+            record
+            for record in shown
+            if any(_matches(subject, kind, oid) for subject in record["objects"])
+        ]
     following = str(end) if end < records.last_id(reader) else ""
     return "\n".join([following, *map(records.line, shown)])
 
@@ -93,19 +102,19 @@ def newest(
         named = (search.uid, *(f",{kind} {oid} " for kind, oid in wanted))
         conditions[f"(caller_id = ?){' OR instr(objects, ?)' * len(wanted)}"] = named
     page = _select(call, conditions, f"id DESC LIMIT {search.most:d}")
-    found = [(it.time, _shown(call, it)) for it in page]
+    matches = [(record.time, _shown(call, record)) for record in page]
     if wanted is not None:  # As in ``_page``.
-        found = [
-            (time, it)
-            for time, it in found
-            if it["uid"] == search.uid
-            or any((each["type"], each["id"]) in wanted for each in it["objects"])
+        matches = [
+            (time, record)
+            for time, record in matches
+            if record["uid"] == search.uid
+            or any((subject["type"], subject["id"]) in wanted for subject in record["objects"])
         ]
-    return found, page[-1].id if len(page) == search.most else start
+    return matches, page[-1].id if len(page) == search.most else start
 
 
 def _visible(call: Call, after: int) -> tuple[int, _Conditions]:
-    """Narrow a search to the records that the caller may see."""
+    """Return the ID to search after, and the SQL conditions, for the records the caller may see."""
     if call.caller.is_admin:
         return after, {}
     own = call.caller.uid, f" {call.caller.uid},"
@@ -113,38 +122,47 @@ def _visible(call: Call, after: int) -> tuple[int, _Conditions]:
 
 
 def _select(call: Call, conditions: _Conditions, order: str) -> list[Record]:
-    found = call.reader.rows(
+    """Return the records that meet all SQL ``conditions``. ``order`` follows ORDER BY."""
+    rows = call.reader.rows(
         f"SELECT {', '.join(RECORDS.columns)} FROM audit_records"  # noqa: S608  # constants
         f" WHERE ({') AND ('.join(conditions)}) ORDER BY {order}",
         tuple(value for values in conditions.values() for value in values),
     )
-    return list(map(Record._make, found))
+    return list(map(Record._make, rows))
 
 
 def _shown(call: Call, record: Record) -> dict[str, Any]:
+    """Return a record's fields for display, redacted unless the caller is an administrator."""
     return records.shown(record) if call.caller.is_admin else _for_tenant(record, call.caller.uid)
 
 
 def _conditions(uid: int, kind: str, oid: int, since: str, until: str) -> _Conditions:
-    found: _Conditions = {}
+    """Turn the filters into SQL conditions with parameters.
+
+    Raise ``Failure`` for an invalid one.
+    """
+    conditions: _Conditions = {}
     if uid != _ANY:
-        found["caller_id = ?"] = (uid,)
+        conditions["caller_id = ?"] = (uid,)
     if kind or oid != _ANY:
         if kind not in describing.types():
             raise wrong_parameter(
                 f"The type of an object is one of {', '.join(sorted(describing.types()))}",
                 attribute="OBJECT",
             )
-        found["instr(objects, ?)"] = (f",{kind} " if oid == _ANY else f",{kind} {oid} ",)
+        conditions["instr(objects, ?)"] = (f",{kind} " if oid == _ANY else f",{kind} {oid} ",)
     if since:
-        found["time >= ?"] = (_number("since", since),)
+        conditions["time >= ?"] = (_number("since", since),)
     if until:
-        found["time < ?"] = (_number("until", until),)
-    return found
+        conditions["time < ?"] = (_number("until", until),)
+    return conditions
 
 
 def _number(name: str, text: str) -> int:
-    """Read an ID or a time. XML-RPC's integers are too short for them."""
+    """Parse the parameter ``name`` as a number of up to 18 digits, or raise ``Failure``.
+
+    IDs and times are sent as text, because XML-RPC's integers are too short for them.
+    """
     if not (text.isascii() and text.isdecimal() and len(text) <= len(str(10**17))):
         raise wrong_parameter(
             f"{name} must be a number of at most 18 digits", attribute=name.upper()
@@ -153,18 +171,23 @@ def _number(name: str, text: str) -> int:
 
 
 def _matches(shown: dict[str, Any], kind: str, oid: int) -> bool:
+    """Return True if an object of a record has this type and ID. An ``oid`` of -1 matches any."""
     return shown["type"] == kind and oid in (_ANY, shown["id"])
 
 
 def _for_tenant(record: Record, uid: int) -> dict[str, Any]:
-    """Hide other owners; and of another user's call, all but who did what to the tenant's own."""
+    """Return a record's fields, redacted for the ordinary user ``uid``.
+
+    In the user's own calls, other users' objects show only their type and ID. Other calls lose the
+    client's address, other users' objects, and all parameters except the action.
+    """
     fields = records.shown(record)
     objects = fields["objects"]
-    own = [each for each in objects if each["owner"] == uid]
+    own = [subject for subject in objects if subject["owner"] == uid]
     if record.caller_id == uid and record.group_id != NOBODY:
         others = dict.fromkeys((it["type"], it["id"]) for it in objects)
-        for each in own:
-            del others[each["type"], each["id"]]
+        for owned in own:
+            del others[owned["type"], owned["id"]]
         return fields | {"objects": own + [{"type": kind, "id": oid} for kind, oid in others]}
     fields.pop("more_objects", None)
     action = {key: value for key, value in fields["parameters"].items() if key == "action"}

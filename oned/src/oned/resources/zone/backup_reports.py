@@ -1,4 +1,4 @@
-"""``one.zone.reportbackup``: the scheduler of the zone's backups says how they stand."""
+"""Implements ``one.zone.reportbackup``, by which a backup scheduler reports its status."""
 
 from __future__ import annotations
 
@@ -28,6 +28,7 @@ def register(registry: Registry) -> None:
 
 
 def _report_backup(call: Call, oid: int, deadline: str, failed: bool) -> int:
+    """Store when the next backup is overdue and whether the last failed. Return the zone's ID."""
     if oid != call.zone_id:
         raise action_error("Backups have to be reported through the target zone endpoints")
     call.load_authorized(Zone, oid, Right.ADMIN)
@@ -40,6 +41,7 @@ def _report_backup(call: Call, oid: int, deadline: str, failed: bool) -> int:
 
 
 def _parse_deadline(text: str) -> int:
+    """Convert an RFC 3339 time with a UTC offset to Unix time, or raise ``Failure``."""
     with suppress(ValueError, OverflowError):
         moment = datetime.fromisoformat(text).replace(microsecond=0)
         if moment.tzinfo is not None and moment.timestamp() >= 1:

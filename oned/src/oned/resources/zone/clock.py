@@ -1,4 +1,4 @@
-"""``one.zone.acceptclock``: an administrator confirms the date to which clocks have leapt."""
+"""Implements ``one.zone.acceptclock``, which confirms the time after the clocks have jumped."""
 
 from __future__ import annotations
 
@@ -22,6 +22,10 @@ def register(registry: Registry) -> None:
 
 
 def _accept(call: Call, oid: int) -> int:
+    """Set ``call.effect`` so that the leader's clock becomes the zone's time.
+
+    Return the zone's ID.
+    """
     if oid != call.zone_id:
         raise action_error("A clock has to be accepted through the target zone endpoints")
     call.load_authorized(Zone, oid, Right.ADMIN)

@@ -1,4 +1,8 @@
-"""Methods on the servers' fitness to lead. OpenNebula has none of them."""
+"""API methods on the servers' fitness to lead. OpenNebula has none of them.
+
+An *impairment* is a fault, such as a wrong clock, that makes the zone prefer another leader. An
+administrator can *keep* a leader despite certain impairments.
+"""
 
 from __future__ import annotations
 
@@ -40,6 +44,7 @@ def register(registry: Registry) -> None:
 
 
 def _fitness(call: Call, oid: int) -> str:
+    """Handle ``one.zone.fitness``: return this server's view of each server's fitness as XML."""
     if oid != call.zone_id:
         raise action_error("Fitness is reported through the target zone endpoints")
     call.load_authorized(Zone, oid, Right.ADMIN)
@@ -79,11 +84,12 @@ def _server_xml(server: Server) -> str:
         "clock_offset": "" if offset is None else offset,
         "auto_transfer": int(server.auto_transfer),
     }
-    found = "".join(xml.record("IMPAIRMENT", asdict(each)) for each in server.impairments)
-    return xml.record("SERVER", fields, found + _problems_xml(server.problems))
+    impairments_xml = "".join(xml.record("IMPAIRMENT", asdict(each)) for each in server.impairments)
+    return xml.record("SERVER", fields, impairments_xml + _problems_xml(server.problems))
 
 
 def _release_leader(call: Call, oid: int) -> int:
+    """Handle ``one.zone.releaseleader``: stop keeping an impaired leader. Return the zone's ID."""
     if oid != call.zone_id:
         raise action_error("The leader has to be released through the target zone endpoints")
     call.load_authorized(Zone, oid, Right.ADMIN)
@@ -92,22 +98,27 @@ def _release_leader(call: Call, oid: int) -> int:
 
 
 def _release(call: Call) -> None:
+    """Delete the stored choice to keep a leader, if there is one."""
     if attributes.read(call.reader, kept_leader.NAME) is not None:
         with Draft(call) as draft:
             draft.delete(attributes.ROWS, kept_leader.NAME)
 
 
 def choose_leader(call: Call, leader: Member | None, despite: str) -> None:
-    """Record an administrator's choice, and warn if the zone would not stay with it.
+    """Store the impairments despite which ``leader`` is kept, and warn of its other ones.
 
     Args:
         call: of ``one.zone.transferleader``.
         leader: the server that is to lead.
-        despite: the impairments that the caller accepts, separated by commas.
+        despite: the accepted impairments, separated by commas. If it is empty, an earlier choice
+            stays only if it is for the same server.
+
+    Raises:
+        Failure: ``leader`` is None, an impairment is unknown, or the zone's level is too low.
     """
     if leader is None:
         raise action_error("This server is being removed from its zone")
-    accepted = tuple(sorted({each.strip().lower() for each in despite.split(",")} - {""}))
+    accepted = tuple(sorted({name.strip().lower() for name in despite.split(",")} - {""}))
     if unknown := set(accepted) - {*impairments.ALL, choice.EVERYTHING}:
         raise action_error(
             f"No impairment is called {impairments.listed(unknown)[:100]}: name some of"
@@ -129,11 +140,21 @@ def choose_leader(call: Call, leader: Member | None, despite: str) -> None:
 
 
 def _warnings(server: Server, accepted: tuple[str, ...], *, is_automatic: bool) -> list[str]:
-    found = [it for it in server.impairments if it.severity != outlook.NOTICE]
-    names = sorted({it.name for it in found})
+    """Return a warning for each impairment that is neither ``accepted`` nor a mere notice.
+
+    If there are any and transfers are automatic, a last one says how to keep the server as leader.
+    """
+    serious = [
+        impairment for impairment in server.impairments if impairment.severity != outlook.NOTICE
+    ]
+    names = sorted({impairment.name for impairment in serious})
     if choice.EVERYTHING in accepted or set(names) <= set(accepted):
         return []
-    warnings = [f"{server.name} {it.detail}" for it in found if it.name not in accepted]
+    warnings = [
+        f"{server.name} {impairment.detail}"
+        for impairment in serious
+        if impairment.name not in accepted
+    ]
     if is_automatic:
         warnings.append(
             f"{server.name} will hand over if another server is fitter. To keep it, promote it"

@@ -1,4 +1,7 @@
-"""Decides which journals a host no longer needs."""
+"""Decides which journals a host no longer needs.
+
+A host keeps a *journal* of the actions that it has carried out for each VM or other object.
+"""
 
 from __future__ import annotations
 
@@ -17,15 +20,17 @@ _SUBJECTS = (ObjectType.VM, ObjectType.IMAGE, ObjectType.MARKETPLACEAPP, ObjectT
 
 
 def ended(call: Call, host: str, names: Iterable[str]) -> list[str]:
-    """Return the journals of terminated VMs and of deleted objects.
+    """Return those journal ``names`` that belong to terminated VMs or deleted objects.
 
-    A VM that a restored zone does not know may still be reclaimed, so it keeps its journal.
+    None are returned while a restored zone is comparing itself with its hosts, or has not compared
+    this one. A VM that a restored zone lacks may still be reclaimed, so it keeps its journal.
     """
     if comparison.is_open(call.reader) or comparison.source(call.reader, host):
         return []
     kinds = {MODELS[subject].KIND.root.lower(): MODELS[subject].KIND for subject in _SUBJECTS}
 
     def has_ended(name: str) -> bool:
+        """Return True if a journal's object is terminated or deleted, and cannot be reclaimed."""
         match = _NAME.fullmatch(name)
         if match is None or (kind := kinds.get(match[1])) is None:
             return False

@@ -1,7 +1,8 @@
-"""Methods that maintain a zone's servers: transfer leadership, restart, and hold the level.
+"""API methods that maintain a zone's servers: transfer leadership, restart, and hold the level.
 
-OpenNebula has none of them. Writes wait during a transfer of leadership, so one that cannot succeed
-at once is refused before it begins.
+OpenNebula has none of them. The *level* is the version of the stored formats, which rises after an
+upgrade unless it is held. Writes wait during a transfer of leadership, so one that cannot succeed
+immediately is refused before it begins.
 """
 
 from __future__ import annotations
@@ -75,18 +76,21 @@ def register(registry: Registry) -> None:
 
 
 def _data_migrations(call: Call, oid: int) -> str:
+    """Handle ``one.zone.migrations``: return the unfinished data migrations' progress as XML."""
     if oid != call.zone_id:
         raise action_error("Data migrations are listed through the target zone endpoints")
     call.load_authorized(Zone, oid, Right.ADMIN)
     records = [
-        xml.record("MIGRATION", {"name": each.name, "done": each.done, "total": each.total})
-        for each in PROGRESS.find(call.reader)
+        xml.record(
+            "MIGRATION", {"name": progress.name, "done": progress.done, "total": progress.total}
+        )
+        for progress in PROGRESS.find(call.reader)
     ]
     return f"<MIGRATIONS>{''.join(records)}</MIGRATIONS>"
 
 
 def _hold_level(call: Call, oid: int, held: bool) -> int:
-    """Return the zone's level."""
+    """Handle ``one.zone.holdlevel``: store or remove the hold, and return the zone's level."""
     if oid != call.zone_id:
         raise action_error("The level has to be held through the target zone endpoints")
     call.load_authorized(Zone, oid, Right.ADMIN)
@@ -99,14 +103,18 @@ def _hold_level(call: Call, oid: int, held: bool) -> int:
 
 
 def _restart_server(call: Call, oid: int, number: int) -> int:
-    """Return the ID of the server, which may stop now."""
+    """Handle ``one.zone.restartserver``: ask whether server ``number`` may stop. Return that ID.
+
+    This sets ``call.effect`` with the other voters that are unavailable, from which the server
+    decides. A solo server may always stop.
+    """
     if oid != call.zone_id:
         raise action_error("Servers restart through the target zone endpoints")
     call.load_authorized(Zone, oid, Right.ADMIN)
-    front = call.servers
+    servers = call.servers
     server = ServerId(number)
-    status = front.status()
-    configuration = front.configuration()
+    status = servers.status()
+    configuration = servers.configuration()
     if status.role is Role.SOLO:
         return number
     if status.role is not Role.LEADER:
@@ -114,19 +122,28 @@ def _restart_server(call: Call, oid: int, number: int) -> int:
     unwell = {
         other: fault
         for other in configuration.voters - {server, status.server_id}
-        if (fault := refusal(other, configuration, front.follower(other), leader=other))
+        if (fault := refusal(other, configuration, servers.follower(other), leader=other))
     }
     call.effect = AllowRestart(server, unwell)
     return number
 
 
 def _transfer_leader(call: Call, oid: int, number: int, despite: str = "") -> int:
-    """Return the ID of the new leader, which stays ``despite`` these impairments."""
+    """Set ``call.effect`` to make server ``number``, or the ``BEST`` one, the leader.
+
+    Return its ID.
+
+    The impairments in ``despite`` are stored as accepted. If the server leads already, only that
+    happens.
+
+    Raises:
+        Failure: the server cannot take over immediately.
+    """
     if oid != call.zone_id:
         raise action_error("Leadership has to be transferred through the target zone endpoints")
     call.load_authorized(Zone, oid, Right.ADMIN)
-    front = call.servers
-    status = front.status()
+    servers = call.servers
+    status = servers.status()
     if status.role is Role.SOLO:
         raise action_error("This server is alone in its zone: nobody else can lead")
     if status.role is not Role.LEADER:
@@ -134,20 +151,20 @@ def _transfer_leader(call: Call, oid: int, number: int, despite: str = "") -> in
     if despite and number == BEST:
         raise action_error("Name the server that is to lead despite its impairments")
     if number == status.server_id:
-        fitness.choose_leader(call, front.configuration().get(status.server_id), despite)
+        fitness.choose_leader(call, servers.configuration().get(status.server_id), despite)
         return number
-    target = front.successor() if number == BEST else ServerId(number)
+    target = servers.successor() if number == BEST else ServerId(number)
     fault = refusal(
         target,
-        front.configuration(),
-        None if target is None else front.follower(target),
+        servers.configuration(),
+        None if target is None else servers.follower(target),
         leader=status.server_id,
     )
     if fault or target is None:
-        members = front.configuration()
+        members = servers.configuration()
         may_catch_up = len(members.voters) > 1 if target is None else members.get(target)
         raise transient(fault, Code.ACTION) if may_catch_up else action_error(fault)
-    fitness.choose_leader(call, front.configuration().get(target), despite)
+    fitness.choose_leader(call, servers.configuration().get(target), despite)
     call.effect = TransferLeadership(target, any_will_do=number == BEST)
     return target
 
@@ -159,7 +176,7 @@ def refusal(
     *,
     leader: ServerId,
 ) -> str:
-    """Why ``target`` cannot take over at once; empty when it can.
+    """Return the reason why ``target`` cannot become the leader immediately, or "" if it can.
 
     Args:
         target: the next leader; None if there is no candidate.

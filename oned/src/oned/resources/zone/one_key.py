@@ -1,4 +1,7 @@
-"""``one.zone.adoptkey``: the zone goes over to the ``one_key`` that its servers have been given."""
+"""Implements ``one.zone.adoptkey``, which switches the zone to the leader's new file ``one_key``.
+
+That key encrypts the secret attributes. Former keys are stored, so that old values stay readable.
+"""
 
 from __future__ import annotations
 
@@ -32,6 +35,15 @@ def register(registry: Registry) -> None:
 
 
 def _adopt(call: Call, oid: int, old_key: str, is_lost: bool) -> int:
+    """Make the leader's key file the zone's key, and return the zone's ID.
+
+    The former key comes from ``old_key`` or the leader's memory, and stays usable for decryption.
+    ``is_lost`` permits the change without it. A repetition only warns.
+
+    Raises:
+        Failure: the caller is no administrator, there is no new key, or the former key is wrong or
+            missing.
+    """
     if not call.caller.is_admin:
         raise unauthorized(call.caller.uid, "Only the group oneadmin may replace one_key")
     if oid != call.zone_id:
@@ -41,12 +53,12 @@ def _adopt(call: Call, oid: int, old_key: str, is_lost: bool) -> int:
         )
     if (new := call.reader.observed.key_file()) is None:
         raise action_error("Nothing was changed: the leader has no usable file one_key")
-    given = _parse(old_key) if old_key else None
-    if given and given.keys != new.keys and _has_only_records(call):
-        _store(call, AttributeCipher(new.keys[0], given.keys))
+    supplied = _parse(old_key) if old_key else None
+    if supplied and supplied.keys != new.keys and _has_only_records(call):
+        _store(call, AttributeCipher(new.keys[0], supplied.keys))
         return oid
     if (present := sealing.completed(call.reader, new)) is not None:
-        is_repeated = given is None or given.keys[0] in present.keys[1:]
+        is_repeated = supplied is None or supplied.keys[0] in present.keys[1:]
         if not (is_repeated or sealing.is_zones_key(call.reader, None)):
             raise action_error(
                 "Nothing was changed: the leader's file one_key is still the zone's key. Put the"
@@ -54,11 +66,11 @@ def _adopt(call: Call, oid: int, old_key: str, is_lost: bool) -> int:
             )
         call.warn("The leader's file one_key is the zone's key already.")
         return oid
-    old = sealing.completed(call.reader, given or call.reader.cipher)
-    if old is None and (given or not is_lost):
+    old = sealing.completed(call.reader, supplied or call.reader.cipher)
+    if old is None and (supplied or not is_lost):
         raise action_error(
-            f"Nothing was changed: {'this is not' if given else 'the leader no longer has'} the key"
-            " that the zone has used so far. Give that one, or say that it is lost",
+            f"Nothing was changed: {'this is not' if supplied else 'the leader no longer has'}"
+            " the key that the zone has used so far. Give that one, or say that it is lost",
             attribute="old_key",
         )
     if old and len(old.keys) > FORMER_MAX:
@@ -82,6 +94,7 @@ def _has_only_records(call: Call) -> bool:
 
 
 def _parse(old_key: str) -> AttributeCipher:
+    """Build a cipher from the text of a key. Raise ``Failure`` if the text is invalid."""
     try:
         return AttributeCipher(old_key.strip())
     except ValueError as error:
@@ -89,6 +102,7 @@ def _parse(old_key: str) -> AttributeCipher:
 
 
 def _store(call: Call, cipher: AttributeCipher) -> None:
+    """Store the check value and former keys of ``cipher``, and re-encrypt the federation key."""
     with Draft(call) as draft:
         draft.put(attributes.ROWS, sealing.key_mark(cipher))
         draft.put(attributes.ROWS, sealing.former_keys(cipher))

@@ -51,6 +51,7 @@ def register(registry: Registry) -> None:
 
 
 def _refuse(call: Call, *_parameters: object) -> int:
+    """Raise the ``Failure`` that says that this port does not serve replication."""
     reason = "servers replicate over their own, mutually authenticated one"
     if call.method.rpartition(".")[2] in _BETWEEN_ZONES:
         reason += ", and so do the zones of a federation"
@@ -58,6 +59,7 @@ def _refuse(call: Call, *_parameters: object) -> int:
 
 
 def _status(call: Call) -> str:
+    """Handle ``one.zone.raftstatus``: return this server's Raft state as XML."""
     if Zone.load(call.reader, call.zone_id) is not None:
         call.load_authorized(Zone, call.zone_id, Right.ADMIN)
     elif not call.caller.is_admin:
@@ -87,7 +89,10 @@ def status_xml(
     standby_lag: str = "",
     takeover_advice: str = "",
 ) -> str:
-    """The answer of ``raftstatus``; a solo server reports neither an ID nor a log."""
+    """Render the answer of ``one.zone.raftstatus``.
+
+    A solo server reports neither an ID nor a log.
+    """
     solo = status.role is Role.SOLO
     values = {
         "SERVER_ID": -1 if solo else status.server_id,

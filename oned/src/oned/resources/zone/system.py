@@ -34,10 +34,15 @@ def register(registry: Registry) -> None:
 
 
 def _version(_call: Call) -> str:
+    """Return the version of OpenNebula whose API this server implements."""
     return OPENNEBULA_VERSION
 
 
 def _config(call: Call) -> str:
+    """Return the effective oned.conf as XML, with the zone's actual federation role and ID.
+
+    Secrets are masked unless the caller's primary group is oneadmin.
+    """
     template = fit_to_schema(call.config.to_template())
     for attribute in driver_defaults():
         if attribute.name not in call.config.attributes:
@@ -52,11 +57,14 @@ def _config(call: Call) -> str:
             federation["MASTER_ONED"] = master.template.get("ENDPOINT")
     template.set("FEDERATION", Vector(federation))
     if call.caller.gid != ONEADMIN:
-        template = Template.stored(Attribute(name, _masked(name, it)) for name, it, _ in template)
+        template = Template.stored(
+            Attribute(name, _masked(name, value)) for name, value, _ in template
+        )
     return template.to_xml("OPENNEBULA_CONFIGURATION")
 
 
 def _masked(name: str, value: Value) -> Value:
+    """Return an attribute's value with its secrets and database connection details masked."""
     if isinstance(value, str):
         return _unless_secret(name, value)
     masks = _MASKS if name == "DB" else {}
@@ -64,4 +72,5 @@ def _masked(name: str, value: Value) -> Value:
 
 
 def _unless_secret(name: str, text: str) -> str:
+    """Return ``text``, or asterisks if ``name`` suggests a password, token or key."""
     return "***" if _SECRET.search(name) else text

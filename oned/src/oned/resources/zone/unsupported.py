@@ -21,6 +21,7 @@ def register(registry: Registry) -> None:
 
 
 def _refuse(_call: Call, *_parameters: object) -> int:
+    """Raise the ``Failure`` that explains why raw SQL is not offered, and what to use instead."""
     raise action_error(
         "This zone takes no raw SQL: its tables are not OpenNebula's, and a statement could have a"
         " different effect on each server. Use its own onedb show-body, onedb change-body,"

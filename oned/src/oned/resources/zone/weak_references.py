@@ -1,6 +1,7 @@
-"""The references that do not keep their target from being deleted, and are not removed with it.
+"""Finds dangling weak references in an object's stored XML, and describes each in a warning.
 
-All others are refused, counted or cleaned up by their own resource.
+A *weak* reference neither prevents the deletion of its target, nor is removed with it. All other
+references are refused, counted or cleaned up by their own resource.
 """
 
 from __future__ import annotations
@@ -67,7 +68,7 @@ _BY_NAME = (
 _OWNERS = BodyPath(None, "|".join(f"{it[1]}_UID|{it[1]}_UNAME" for it in _BY_NAME))
 
 _VALUES_MAX = 1024
-"""Of one attribute in one object. Further ones are not checked."""
+"""The most values of one attribute in one object that are checked."""
 _VECTORS_MAX = 32
 _ID = re.compile(r"(?<![-0-9])[0-9]{1,10}(?![0-9])")
 _LIST = re.compile(r"[-0-9, ]{1,400}")
@@ -77,15 +78,19 @@ _MISSING = "SELECT value FROM json_each(?) WHERE value NOT IN (SELECT oid FROM {
 def _by_id(
     model: type[PoolObject], named: Mapping[str, Kind], call: Call, body: str
 ) -> Iterator[str]:
-    found: dict[tuple[str, ObjectType], set[int]] = {}
+    """Yield a warning for each ID at the XML paths in ``named`` whose object does not exist.
+
+    Security groups that the caller may not use are reported too.
+    """
+    referenced: dict[tuple[str, ObjectType], set[int]] = {}
     for path, kind in named.items():
         for text in objects.path_in(model.KIND.type, path).texts(body)[:_VALUES_MAX]:
             # A network from level 3 names the default security group, which comes with level 4.
             if _LIST.fullmatch(text) and call.has(kind.level):
                 key = path.rpartition("/")[2], kind.type
-                found.setdefault(key, set()).update(map(int, _ID.findall(text)))
-    for (name, of), numbers in found.items():
-        kind = objects.MODELS[of].KIND
+                referenced.setdefault(key, set()).update(map(int, _ID.findall(text)))
+    for (name, object_type), numbers in referenced.items():
+        kind = objects.MODELS[object_type].KIND
         ids = sorted(numbers)
         query = rows.loose(kind.table, _MISSING.format(kind.table))
         for (oid,) in call.reader.rows(*query(str(ids))):
@@ -95,21 +100,27 @@ def _by_id(
 
 
 def _forbidden(call: Call, groups: list[int]) -> Iterator[str]:
-    """A NIC needs the right to use each of its groups, also those of its network."""
+    """Yield a warning for each of these security groups that the caller may not use.
+
+    A NIC needs the right to use each of its groups, also those of its network.
+    """
     for oid in groups:
-        if found := objects.read_body(call.reader, SecurityGroup.KIND, oid):
-            wanted = access.needs(Right.USE, found[0], SecurityGroup.KIND)
+        if stored := objects.read_body(call.reader, SecurityGroup.KIND, oid):
+            wanted = access.needs(Right.USE, stored[0], SecurityGroup.KIND)
             if access.refusal(call.caller, wanted, call.rules):
                 yield f"{GROUPS} has security group {oid}, which you may not use"
 
 
 def _by_name(call: Call, body: str) -> Iterator[str]:
-    """A name without an owner depends on the instantiating user, so it is not checked."""
+    """Yield a warning for each missing object that a VM template refers to by name and owner.
+
+    A name without an owner depends on the instantiating user, so it is not checked.
+    """
     for vector, key, kind in _BY_NAME if _OWNERS.may_be_in(body) else ():
         stored = objects.path_in(ObjectType.TEMPLATE, f"TEMPLATE/{vector}").elements(body)
         for number, attribute in enumerate(parse_stored("".join(islice(stored, _VECTORS_MAX)))):
-            given = attribute.value.items() if isinstance(attribute.value, Vector) else ()
-            items = {item: it for item, it in given if 0 < len(it) <= NAME_LENGTH_MAX}
+            pairs = attribute.value.items() if isinstance(attribute.value, Vector) else ()
+            items = {item: value for item, value in pairs if 0 < len(value) <= NAME_LENGTH_MAX}
             if name := items.get(key) or items.get(f"{key}_NAME"):
                 try:
                     if f"{key}_UID" in items or f"{key}_UNAME" in items:
@@ -119,6 +130,7 @@ def _by_name(call: Call, body: str) -> Iterator[str]:
 
 
 def _of_template(call: Call, body: str) -> Iterator[str]:
+    """Yield the warnings about a VM template's references, by ID and by name."""
     yield from _by_id(VmTemplate, _BY_ID[VmTemplate, "template"], call, body)
     yield from _by_name(call, body)
 

@@ -1,4 +1,4 @@
-"""Zones, and the servers of this one.
+"""The API methods that manage zone objects, and add and remove the servers of this zone.
 
 A server is added as a learner and becomes a voter automatically once it has caught up: the zone's
 row and the member set change in one log entry.
@@ -39,7 +39,7 @@ _SERVER = Schema(
 
 
 def _check_servers(call: Call, zone: Zone, new: Template) -> None:
-    """A template may repeat the zone's servers, but cannot add or change one."""
+    """Warn if a template tries to add or change a SERVER, which has no effect there."""
     for value in new.values("SERVER"):
         if isinstance(value, str) or not any(
             checks.given(value).items() <= server.items() for server in zone.servers.values()
@@ -48,6 +48,7 @@ def _check_servers(call: Call, zone: Zone, new: Template) -> None:
 
 
 def _delete_blocker(call: Call, zone: Zone) -> str | None:
+    """Return the reason why a zone cannot be deleted, or None if it can."""
     if reason := system_stays(call, zone):
         return reason
     if zone.oid == call.zone_id:
@@ -106,13 +107,14 @@ def register(registry: Registry) -> None:
     verbs.register(registry, RESOURCE)
 
 
-def _allocate(call: Call, given: TemplateArgument) -> int:
+def _allocate(call: Call, argument: TemplateArgument) -> int:
+    """Handle ``one.zone.allocate``: create a zone object in the master, and return its ID."""
     if call.membership.epoch is None and call.config.federation.mode != "MASTER":
         raise Failure(
             Code.ALLOCATE,
             "Error allocating a new zone. New zones can only be created at federation master",
         )
-    template = given.accept()
+    template = argument.accept()
     call.authorize(create(Zone.KIND))
     name = template.get("NAME")
     verbs.check_free_name(call, RESOURCE, name)
@@ -128,15 +130,18 @@ def _allocate(call: Call, given: TemplateArgument) -> int:
 
 
 def _require_own(call: Call, oid: int, text: str) -> None:
+    """Raise ``Failure`` with the message ``text`` unless ``oid`` is this zone's ID."""
     if oid != call.zone_id:
         raise action_error(text)
 
 
 def _obtain(call: Call, oid: int) -> Zone:
+    """Load a zone. Raise ``Failure`` unless the caller has the right ADMIN on it."""
     return call.load_authorized(Zone, oid, Right.ADMIN)
 
 
 def _enable(call: Call, oid: int, enable: bool) -> int:
+    """Handle ``one.zone.enable``: store this zone as enabled or disabled, and return its ID."""
     _require_own(call, oid, "Enable/disable mode have to be set through the target zone endpoints")
     zone = _obtain(call, oid)
     state = zones.ENABLED if enable else zones.DISABLED
@@ -146,11 +151,15 @@ def _enable(call: Call, oid: int, enable: bool) -> int:
     return oid
 
 
-def _add_server(call: Call, oid: int, given: TemplateArgument) -> int:
+def _add_server(call: Call, oid: int, argument: TemplateArgument) -> int:
+    """Add the template's SERVER to the zone's row and the Raft members. Return the zone's ID.
+
+    With SELF=YES, replace the name and endpoints of the zone's only server instead.
+    """
     _require_own(call, oid, "Servers have to be added through the target zone endpoints")
     zone = _obtain(call, oid)
     try:
-        text = given.read()
+        text = argument.read()
         Schema({"SERVER": _SERVER}, once=("SERVER",)).check(text)
         vector = text.vector("SERVER")
     except TemplateError as error:
@@ -207,6 +216,11 @@ def set_schemes(call: Call, schemes: Mapping[str, str]) -> None:
 
 
 def _delete_server(call: Call, oid: int, number: int) -> int:
+    """Remove server ``number`` from the zone's row and the Raft members. Return the zone's ID.
+
+    If that is this leader, it steps down instead, and its successor handles the call. The last
+    voter cannot be removed.
+    """
     _require_own(call, oid, "Servers have to be deleted through the target zone endpoints")
     server_id = ServerId(number)
     zone = _obtain(call, oid)
@@ -235,6 +249,11 @@ def _without(configuration: Configuration, server_id: ServerId) -> Configuration
 
 
 def _reset_server(call: Call, oid: int, number: int) -> int:
+    """Set ``call.effect`` to send server ``number`` a database snapshot. Return the zone's ID.
+
+    Raises:
+        Failure: the server is unknown, or is the leader.
+    """
     _require_own(call, oid, "Servers have to be deleted through the target zone endpoints")
     zone = _obtain(call, oid)
     server_id = ServerId(number)

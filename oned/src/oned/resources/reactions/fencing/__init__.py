@@ -1,9 +1,14 @@
 """Fences hosts that have failed. ``oned.resources.vms.ha`` then restarts their VMs.
 
-silence   when a host that does not answer may be fenced
-phases    from the decision to fence a host to its return; ``jobs`` has the orders to other hosts
-headroom  whether a cluster has the capacity to lose a host
-methods   the API
+To *fence* a host is to power it off, or to put it on the storage's *blocklist*, so that its VMs can
+safely start elsewhere. Another host of the cluster, the *executor*, does that. A *silent* host is
+one that does not answer. Begin with ``phases``.
+
+- ``silence`` decides when a silent host may be fenced
+- ``phases`` takes a host from that decision until it is back in service
+- ``jobs`` orders executors to act, and records their results
+- ``headroom`` computes whether a cluster has the capacity to lose a host
+- ``methods`` has the API
 """
 
 from oned.resources.reactions.fencing.methods import register

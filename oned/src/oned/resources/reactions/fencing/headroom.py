@@ -25,9 +25,9 @@ def without_room(call: Call, hosts: Sequence[Host]) -> Steps[dict[int, int]]:
     """Count for each host the VMs that would find no CPU or memory if it failed."""
     offers = sorted(
         (
-            (Size(it.free.memory_kb, it.free.cpu), it.oid, it.vm_mad)
-            for it in hosts
-            if it.state == MONITORED
+            (Size(other.free.memory_kb, other.free.cpu), other.oid, other.vm_mad)
+            for other in hosts
+            if other.state == MONITORED
         ),
         reverse=True,
     )

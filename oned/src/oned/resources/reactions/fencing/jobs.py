@@ -1,7 +1,10 @@
-"""The orders by which other hosts power a host off, or change a storage blocklist.
+"""Manages the orders by which other hosts power a failed host off, or change a storage blocklist.
+
+The failed host's ``Fence`` has one *job* for its power, and one for the blocklist. An *executor* is
+the host that gets a job's *order*. These functions change jobs in place, and orders in the draft.
 
 An order that is no longer wanted is never just dropped, since it may still arrive. A ``withdraw``
-replaces it, and the executor's journal rejects it from then on.
+order replaces it, and the executor's journal rejects it from then on.
 """
 
 from __future__ import annotations
@@ -31,17 +34,22 @@ RETRY_SECONDS_MAX = 60
 
 
 def aim(draft: Draft, fence: Fence, job: Job, action: str) -> None:
-    """Give a job another action, or none."""
+    """Set a job's action, or "" for none. If it changes, withdraw the order and reset the job."""
     if job.action != action:
         _withdraw(draft, fence, job)
-        job.action, job.is_done, job.must_drain = action, False, job is fence.blocklist
+        job.action = action
+        job.is_done = False
+        job.must_drain = job is fence.blocklist
         job.failures = 0
         job.retry_at = 0
         job.error = ""
 
 
 def hold(draft: Draft, fence: Fence, objection: str) -> None:
-    """Record why fencing is on hold, and withdraw any order to power the host off."""
+    """Record ``objection`` in the jobs that have yet to fence the host, and withdraw any power-off.
+
+    An empty ``objection`` only clears an earlier one.
+    """
     for job in fence.jobs:
         if objection and job in fence.isolating_jobs:
             job.error = _HELD + objection
@@ -52,7 +60,11 @@ def hold(draft: Draft, fence: Fence, objection: str) -> None:
 
 
 def leave_lost_executors(draft: Draft, fence: Fence, job: Job, silent: Collection[int]) -> None:
-    """Withdraw the order of an executor that is silent, and forget those that are off."""
+    """Withdraw a job's order if its executor is in ``silent``, is being fenced, or was deleted.
+
+    Also stop waiting for powered-off or deleted hosts to confirm a withdrawal. If a silent one
+    delays the fenced host's return, say so in the job's error.
+    """
     reader = draft.call.reader
     if (oid := job.executor) is not None:
         if oid in silent or fences.load(reader, oid) or not Host.load(reader, oid):
@@ -66,7 +78,10 @@ def leave_lost_executors(draft: Draft, fence: Fence, job: Job, silent: Collectio
 
 
 def attempt(draft: Draft, fence: Fence, job: Job, executors: Sequence[int]) -> None:
-    """Give the job to the next executor, if it is due."""
+    """Store the job's order for the next of ``executors``, if the job is due and has no order.
+
+    If no executor is available, the job's error says so.
+    """
     call = draft.call
     job.must_drain &= bool(job.withdrawing)
     is_waiting = call.now < job.retry_at and not is_future(job.retry_at, call.now)
@@ -91,7 +106,10 @@ def attempt(draft: Draft, fence: Fence, job: Job, executors: Sequence[int]) -> N
 
 
 def finish(draft: Draft, sent: OpenOrder, result: Result) -> None:
-    """Record the result of an order, unless it was finished or withdrawn meanwhile."""
+    """Delete an order, and record its result in the job. A failure schedules a retry.
+
+    Nothing changes if the order was finished or withdrawn meanwhile.
+    """
     name = _name(sent.oid, sent.purpose, sent.host_id)
     stored = draft.get(orders.ROWS, name)
     fence = fences.load(draft.call.reader, sent.oid)
@@ -107,23 +125,29 @@ def finish(draft: Draft, sent: OpenOrder, result: Result) -> None:
         job.error = ""
     else:
         job.retry_at = draft.call.now + min(job.failures**2, RETRY_SECONDS_MAX)
-        job.executor, job.failures = None, job.failures + 1
+        job.executor = None
+        job.failures += 1
         job.error = f"{job.action} on {sent.target.host}: {result['message']}"
     fences.save(draft, fence)
 
 
 def with_device(call: Call, work: Work) -> Work:
-    """Add the agent and its decrypted options, which are not stored in the order."""
+    """Return ``work`` with the host's fence agent and decrypted options, which orders do not
+    store.
+    """
     template = call.load(Host, work["host"]).template.copy()
     sealing.unseal(call, Host.KIND, template)
     options = {
-        name.lower(): it for name, it in dict(template.vector("FENCE_OPTIONS") or {}).items()
+        name.lower(): value for name, value in dict(template.vector("FENCE_OPTIONS") or {}).items()
     }
-    options |= {key: it for name, key in ha_settings.OPTIONS.items() if (it := template.get(name))}
+    options |= {
+        key: option for name, key in ha_settings.OPTIONS.items() if (option := template.get(name))
+    }
     return {**work, "agent": template.get("FENCE_AGENT"), "options": options}
 
 
 def _withdraw(draft: Draft, fence: Fence, job: Job) -> None:
+    """Replace the job's open order, if any, with a withdrawal that its executor must confirm."""
     if job.executor is not None:
         stored = draft.get(orders.ROWS, _name(fence.host_id, job.name, job.executor))
         assert stored is not None
@@ -133,6 +157,7 @@ def _withdraw(draft: Draft, fence: Fence, job: Job) -> None:
 
 
 def _order(draft: Draft, fence: Fence, job: Job, target: orders.Target, work: Work) -> None:
+    """Store an order with ``work`` for the job's current executor in ``draft``."""
     assert job.executor is not None
     row = ordering.build(
         draft,
@@ -147,4 +172,5 @@ def _order(draft: Draft, fence: Fence, job: Job, target: orders.Target, work: Wo
 
 
 def _name(host_id: int, job: str, executor: int) -> str:
+    """Return the row name of the order that an executor has for one of a failed host's jobs."""
     return f"{orders.name(Host.KIND.root, host_id)}@{executor}/{job}"

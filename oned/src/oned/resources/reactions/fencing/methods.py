@@ -42,6 +42,11 @@ def register(registry: Registry) -> None:
 
 
 def _fenced(call: Call, oid: int) -> int:
+    """Handle ``one.host.fenced``: record that a host is powered off, and return its ID.
+
+    Raises:
+        Failure: the host is neither unreachable nor OFFLINE.
+    """
     host = call.load_authorized(Host, oid, Right.ADMIN)
     has_failed = host.template.get("ERROR") and oid not in call.reader.observed.hosts
     if not (has_failed or host.state == OFFLINE):
@@ -58,12 +63,14 @@ def _fenced(call: Call, oid: int) -> int:
 
 @RENAMED.of(Host)
 def _refuse_rename(draft: Draft, host: Host) -> None:
+    """Raise ``Failure`` if the host that is being renamed is in any phase of fencing."""
     # Orders are held back by the name of their host.
     if fences.load(draft.call.reader, host.oid):
         raise action_error(f"Host [{host.oid}] is fenced, and cannot be renamed until it is back")
 
 
 def _availability(call: Call, oid: int) -> str:
+    """Handle ``one.cluster.ha``: return as XML whether a cluster can lose any one host."""
     cluster = call.load_authorized(Cluster, oid, Right.USE)
     if not call.has(fences.FENCES.level):
         return "<HA/>"
@@ -71,6 +78,10 @@ def _availability(call: Call, oid: int) -> str:
 
 
 def _describe(oid: int, host_ids: list[int], call: Call) -> Steps[str]:
+    """Return a cluster's HA report as XML, with a record for each host that the caller may use.
+
+    The generator yields the cost of each step, so that the server can pause.
+    """
     hosts: list[Host] = []
     yield from long_changes.for_each(call, Host, host_ids, hosts.append)
     left = yield from headroom.without_room(call, hosts)

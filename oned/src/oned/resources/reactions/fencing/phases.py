@@ -1,4 +1,9 @@
-"""Takes a host from the decision to fence it to its return. Any leader can continue."""
+"""The state machine that fences an unresponsive ("silent") host, and returns it to service.
+
+To *fence* a host is to power it off with its *fence agent*, or to put it on the storage's
+*blocklist*. Other hosts carry out these two *jobs*. The state is stored in a ``Fence``, so any
+leader can continue.
+"""
 
 from __future__ import annotations
 
@@ -42,7 +47,11 @@ class Contact(NamedTuple):
 
 
 def advance(call: Call, host_id: int, contact: Contact) -> None:
-    """Take the next step for a host that is silent or fenced, if there is one."""
+    """Start, continue or end the fencing of a host, and store the resulting state and orders.
+
+    Nothing changes for a host that is not being fenced, unless fencing is allowed and would let one
+    of its VMs restart.
+    """
     host = Host.load(call.reader, host_id)
     fence = fences.load(call.reader, host_id)
     if host is None or not call.has(FENCES.level):
@@ -73,7 +82,10 @@ def advance(call: Call, host_id: int, contact: Contact) -> None:
 
 
 def is_to_be_fenced(call: Call, host_id: int) -> bool:
-    """Whether ``advance`` would act against a host that is not off yet, if it may."""
+    """Return True if ``advance`` would start or continue to fence a host, given permission.
+
+    This is meant for a host that is not off yet.
+    """
     host = Host.load(call.reader, host_id)
     fence = fences.load(call.reader, host_id)
     if host is None or not call.has(FENCES.level):
@@ -85,7 +97,7 @@ def is_to_be_fenced(call: Call, host_id: int) -> bool:
 
 
 def declare_off(draft: Draft, host: Host) -> None:
-    """Record an administrator's confirmation that a host is off."""
+    """Store an administrator's confirmation that a host is off, and cancel its power-off job."""
     fence = fences.load(draft.call.reader, host.oid) or Fence(host.oid, host.name, draft.call.now)
     fence.is_declared = True
     fence.is_returning = False
@@ -94,30 +106,40 @@ def declare_off(draft: Draft, host: Host) -> None:
 
 
 def may_send(row: OpenOrder, phase: Phase | None) -> bool:
-    """Whether a host in this phase gets an order. One that counts as off must start no guest."""
+    """Return True if an order may be sent to a host in this phase. None means "not fenced".
+
+    A host that counts as off must start no guest. It gets only withdrawals, and cleanups as it
+    returns.
+    """
     action = row.order["work"]["action"]
     is_clean_up = action == "release" and row.purpose in (RETIRE, INTERPOSED)
     return phase is None or action == jobs.WITHDRAW or (phase is Phase.RETURNING and is_clean_up)
 
 
 def _is_worth_fencing(call: Call, host: Host) -> bool:
+    """Return True if the host can be fenced in a way that lets one of its VMs restart elsewhere."""
     if host.template.get("FENCE_AGENT"):
         return any(policy.would_move(call, call.view(Vm, oid), host) for oid in sorted(host.vms))
     return bool(_saved_by_blocklist(call, host))
 
 
 def _saved_by_blocklist(call: Call, host: Host) -> list[Vm]:
+    """Return the host's VMs that could restart elsewhere if the host were only blocklisted."""
     if not (
         policy.allows_blocklist(call, host.cluster_id) and records.own_addresses(call, host.oid)
     ):
         return []
     vms = (call.view(Vm, oid) for oid in sorted(host.vms))
     return [
-        it for it in vms if policy.would_move(call, it, host) and policy.accepts_blocklist(call, it)
+        vm for vm in vms if policy.would_move(call, vm, host) and policy.accepts_blocklist(call, vm)
     ]
 
 
 def _isolate(draft: Draft, host: Host, fence: Fence) -> None:
+    """Set the fence's jobs to power the host off and to blocklist it, as far as each applies.
+
+    A fence agent gets a head start on the blocklist. Nothing changes if the host is off already.
+    """
     call = draft.call
     has_agent = bool(host.template.get("FENCE_AGENT"))
     if fence.phase is Phase.FENCED:
@@ -127,7 +149,7 @@ def _isolate(draft: Draft, host: Host, fence: Fence) -> None:
     if has_head_start or fence.blocklist.action == BLOCK:
         return
     if vms := _saved_by_blocklist(call, host):
-        for cluster in (each for vm in vms for each in blocklist.clusters(call, vm)):
+        for cluster in (scope for vm in vms for scope in blocklist.clusters(call, vm)):
             if cluster not in fence.clusters:
                 fence.clusters.append(cluster)
         fence.addresses = sorted({*fence.addresses, *records.own_addresses(call, host.oid)})
@@ -135,13 +157,19 @@ def _isolate(draft: Draft, host: Host, fence: Fence) -> None:
 
 
 def _bring_back(draft: Draft, host: Host, fence: Fence) -> bool:
-    """Have a host that answers destroy its old domains. Return whether it has confirmed that."""
+    """Begin the return of a host that answers again, and order it to destroy its stale guests.
+
+    Returns True once the host has confirmed that.
+    """
     begin_return(draft, host, fence)
     return not returning.order_clean_up(draft, fence) and returning.is_released(draft, host)
 
 
 def begin_return(draft: Draft, host: Host, fence: Fence) -> None:
-    """Stop counting a host as off. If it is silent after all, it is fenced again."""
+    """Mark a fence as returning: cancel the power-off, and plan the removal from any blocklist.
+
+    The caller saves the fence. If the host is silent after all, it is fenced again.
+    """
     if not fence.is_returning:
         job = fence.blocklist
         if job.action == BLOCK and (job.is_done or job.has_orders):
@@ -153,6 +181,7 @@ def begin_return(draft: Draft, host: Host, fence: Fence) -> None:
 
 
 def _put_in_service(draft: Draft, host_id: int) -> None:
+    """Delete a host's fence and its displayed state, and reset the host from ERROR to INIT."""
     draft.delete(FENCES, host_id)
     host = draft.edit(Host, host_id)
     fences.show(host, None)

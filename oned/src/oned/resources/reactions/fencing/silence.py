@@ -1,4 +1,8 @@
-"""Decides from one leader's connections whether a silent host may be fenced."""
+"""Decides from one leader's connections whether an unresponsive ("silent") host may be fenced.
+
+To fence a host is to power it off or cut it off from storage. Fencing is suspended when most hosts
+of a cluster fall silent together, because the network is then the likely cause.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +12,7 @@ WINDOW_SECONDS = 60.0
 """Hosts that fall silent within this time are taken to have a common cause."""
 
 CALM_SECONDS = 30.0
-"""After such an outage hosts reconnect one by one, and the last must not be fenced."""
+"""How long fencing stays suspended after such an outage, while hosts reconnect one by one."""
 
 
 class Silence:
@@ -29,12 +33,17 @@ class Silence:
         self._suspended_until: dict[int, float] = {}
 
     def note(self, oid: int, now: float, *, is_confirmed: bool) -> None:
+        """Record that a host is silent, since ``now`` unless it already was.
+
+        ``is_confirmed`` says that a new connection has failed too.
+        """
         self.since.setdefault(oid, now)
         self.untried.discard(oid)
         if is_confirmed:
             self.confirmed.add(oid)
 
     def end(self, oid: int) -> None:
+        """Stop counting a host as silent or untried."""
         self.since.pop(oid, None)
         self.confirmed.discard(oid)
         self.untried.discard(oid)
@@ -58,5 +67,8 @@ class Silence:
         return now < self._suspended_until.get(cluster, now)
 
     def may_fence(self, oid: int, cluster: int, now: float) -> bool:
+        """Return True if a host's silence is confirmed and long enough, and its cluster allows
+        fencing.
+        """
         is_overdue = oid in self.confirmed and now >= self.since[oid] + self._delay_seconds
         return is_overdue and cluster not in self._undecided and not self.is_suspended(cluster, now)

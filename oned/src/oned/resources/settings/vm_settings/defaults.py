@@ -60,15 +60,19 @@ _LABELS = VECTORS.keys() - {"CPU_MODEL"}
 
 
 def check(call: Call, holder: PoolObject, old: Template) -> None:
-    """Check the defaults that an update changes, and warn of those without effect."""
+    """Add warnings about invalid or ineffective VM defaults to the template of ``holder``.
+
+    Raises:
+        Failure: the update from ``old`` sets I/O limits that conflict, or need a higher zone level.
+    """
     template = holder.template
-    given = Template.stored(
-        it
-        for it in template
-        if it.name not in (("RAW",) if isinstance(it.value, Vector) else _LABELS)
+    defaults = Template.stored(
+        attribute
+        for attribute in template
+        if attribute.name not in (("RAW",) if isinstance(attribute.value, Vector) else _LABELS)
     )
-    checks.warn(template, *islice(_SCHEMA.warnings(given), warnings.MOST))
-    if (disk := given.vector("DISK")) and disk != old.vector("DISK"):
+    checks.warn(template, *islice(_SCHEMA.warnings(defaults), warnings.MOST))
+    if (disk := defaults.vector("DISK")) and disk != old.vector("DISK"):
         with checks.within("DISK"):
             io_limits.check(disk)
             if io_limits.read(disk):
@@ -84,14 +88,17 @@ def check(call: Call, holder: PoolObject, old: Template) -> None:
         checks.warn(template, 'RAW has no effect as a vector here: write RAW = "<xml>".')
     for name, items in VECTORS.items():
         known = (*items, *_REFUSED.get(name, ()))
-        if unknown := sorted(checks.given(given.vector(name), without=known)):
+        if unknown := sorted(checks.given(defaults.vector(name), without=known)):
             checks.warn(template, f"{name} has no effect with {', '.join(unknown):.200}.")
-    if not call.has(Level.OPERATIONS) and any(name in given for name in (*_LABELS, "RAW")):
+    if not call.has(Level.OPERATIONS) and any(name in defaults for name in (*_LABELS, "RAW")):
         checks.warn(template, "Defaults for VMs have no effect until the zone's upgrade is done.")
 
 
 def check_delegated(call: Call, holder: PoolObject, old: Template) -> None:
-    """As ``check``, for a cluster or zone: the right to update one gives no access to hosts."""
+    """Run ``check``, and refuse changes of EMULATOR, RAW or SPICE_OPTIONS by a non-administrator.
+
+    This is for clusters and zones: the right to update one must give no access to hosts.
+    """
     for name in _PRIVILEGED:
         if holder.template.values(name) != old.values(name) and not call.caller.is_admin:
             raise internal_error(f"Only the group oneadmin may change {name}")

@@ -1,4 +1,7 @@
-"""The types of the attributes that describe a VM's machine."""
+"""The types of the attributes that describe a VM's machine.
+
+Each type's ``parse`` returns a value in canonical form, or raises ``BadValue``.
+"""
 
 from __future__ import annotations
 
@@ -50,6 +53,7 @@ class _CpuModel(Type[str]):
     """A CPU model of libvirt. Only the family is checked: its variants depend on the host."""
 
     def parse(self, text: str) -> str:
+        """Return a libvirt CPU mode, or a model name with its known family spelled canonically."""
         if mode := CPU_MODES.read(text, ""):
             return mode
         family, hyphen, variant = _CPU_NAME.parse(text).partition("-")
@@ -62,16 +66,18 @@ class _ListenAddress(Type[str]):
     """An IP address, or the one name that every host resolves to itself."""
 
     def parse(self, text: str) -> str:
+        """Return "localhost" or a normalized IP address."""
         return "localhost" if bare(text).lower() == "localhost" else str(IP.parse(text))
 
 
 class _Architecture(Choice):
     def parse(self, text: str) -> str:
+        """Return one of the allowed architectures, accepting arm64 for aarch64."""
         return super().parse(ARM if bare(text).lower() == "arm64" else text)
 
 
 class _Firmware(Type[str]):
-    """Any user may name a path, so it must be one that a firmware package installs."""
+    """BIOS, UEFI or a path. Any user may set it, so only a firmware package's paths are allowed."""
 
     _KINDS = Choice("BIOS", "UEFI")
     _PATH = Pattern(
@@ -80,6 +86,7 @@ class _Firmware(Type[str]):
     )
 
     def parse(self, text: str) -> str:
+        """Return BIOS, UEFI, or the path of a packaged OVMF or AAVMF file."""
         return self._KINDS.read(text, "") or self._PATH.parse(text)
 
 
@@ -90,10 +97,14 @@ class OrOff(Type[str]):
     kind: Type[Any]
 
     def parse(self, text: str) -> str:
+        """Return a spelling of "off" as it is, and any other value in the canonical form of
+        ``kind``.
+        """
         return bare(text) if is_off(text) else self.kind.format(self.kind.parse(text))
 
 
 def is_off(text: str) -> bool:
+    """Return True if the text switches a feature off, as NO or 0 does."""
     return UNSUPPORTED.read(text, None) is not None
 
 

@@ -20,7 +20,7 @@ _TEXT = Text(32 * 1024)
 _ELEMENTS_MAX = 512
 
 _OF_SERVER = ("name", "uuid", "memory", "currentMemory", "maxMemory", "vcpu")
-"""Orders identify a domain by these, or quotas count them."""
+"""Elements that only the server may set, because they identify a domain or count in quotas."""
 
 _OF_DOMAIN = (
     *("blkiotune", "clock", "cpu", "cputune", "defaultiothread", "description", "devices"),
@@ -62,17 +62,20 @@ class _Fragment(Type[str]):
     check: Callable[[Node], None]
 
     def parse(self, text: str) -> str:
+        """Return the text unchanged if it is XML that passes ``check``. Else raise ``BadValue``."""
         self.check(parse(text))
         return text
 
 
 def _check_identity(root: Node) -> None:
+    """Raise ``BadValue`` for an element that only the server may set, such as name or memory."""
     for node in root:
         if node.tag in _OF_SERVER:
             raise BadValue(f"XML without <{node.tag!s}>, which the server sets")
 
 
 def _check_domain(root: Node) -> None:
+    """Raise ``BadValue`` for an unknown element or device, or one that only the server may set."""
     _check_identity(root)
     _check_children(root, _OF_DOMAIN, "domain")
     for devices in root.iterfind("devices"):
@@ -80,13 +83,17 @@ def _check_domain(root: Node) -> None:
 
 
 def _check_children(parent: Node, known: tuple[str, ...], place: str) -> None:
+    """Raise ``BadValue`` if a child's tag is not in ``known``. ``place`` is for the message."""
     for node in parent:
         if node.tag not in known:
             raise BadValue(f"valid for libvirt, which has no <{node.tag!s:.60}> in <{place}>")
 
 
 def _check_switches(root: Node, known: tuple[str, ...], place: str) -> None:
-    """Any user may set these, so their values must be plain words."""
+    """Raise ``BadValue`` unless all descendants are ``known``, with plain words as attributes.
+
+    The check is strict because any user may set these fragments.
+    """
     for node in root.iter():
         _check_children(node, known, place)
         if not all(re.fullmatch(r"[\w .-]{1,32}", str(it), re.ASCII) for it in node.values()):

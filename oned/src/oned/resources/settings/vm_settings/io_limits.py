@@ -26,12 +26,13 @@ GROUPS = [frozenset(key for key in IO_LIMITS if unit in key) for unit in ("BYTES
 
 
 def read(disk: Mapping[str, str]) -> dict[str, int]:
-    """The limits that are in force."""
-    given = filter(_TYPES.__contains__, disk)
-    return {key: it for key in given if (it := _TYPES[key].read(disk[key], 0))}
+    """Return a disk's I/O limits by name, without those that are off or invalid."""
+    keys = filter(_TYPES.__contains__, disk)
+    return {key: limit for key in keys if (limit := _TYPES[key].read(disk[key], 0))}
 
 
 def check(disk: Mapping[str, str]) -> None:
+    """Raise ``Failure`` if a disk combines I/O limits in a way that QEMU rejects."""
     limits = read(disk)
     for key, value in limits.items():
         direction, _, rest = key.partition("_")

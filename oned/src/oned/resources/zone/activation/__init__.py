@@ -1,10 +1,15 @@
-"""Activation of a zone that was imported from OpenNebula. ``oned.model.activation`` has its phases.
+"""Activates a zone that was imported from OpenNebula. ``oned.model.activation`` has its phases.
 
-survey         checks that the old daemon is stopped and that the hosts match the database
-vm_files       its checks of each VM's disks
-old_settings   its checks of settings, which the import's dry run makes too
-batches        writes the orders that adopt images and VMs
-methods        ``one.zone.activate``, which also reports progress and repeats failed adoptions
+An imported zone sends nothing to its hosts until it is activated. First a read-only *survey* checks
+the hosts and the old *front-ends*, the machines that ran OpenNebula. Then each image and VM is
+*adopted*: a host takes over the files and the guest that OpenNebula has left. Begin with
+``methods``.
+
+- ``methods`` has ``one.zone.activate``, which also reports progress and retries failed adoptions
+- ``survey`` checks that the old daemon is stopped, and that the hosts match the database
+- ``vm_files``, ``old_volumes`` and ``tpms`` check disk files, volumes and TPMs for the survey
+- ``old_settings`` checks OpenNebula's settings, also for the import's dry run
+- ``batches`` starts the adoption of the images and VMs
 """
 
 from oned.resources.zone.activation.methods import register

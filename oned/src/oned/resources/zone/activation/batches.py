@@ -1,4 +1,7 @@
-"""Writes the orders that adopt images and VMs, a few in each entry, and then activates the zone."""
+"""Starts the adoption of imported images and VMs in batches, and then activates the zone.
+
+To *adopt* an object is to have a host take over the files or guest that OpenNebula has left.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,7 @@ from oned.resources.vms.operations import adopt
 from oned.resources.vms.storage import stored_files
 
 OBJECTS = 16
-"""In one entry."""
+"""The most images or VMs in one Raft entry."""
 
 _IMAGES = rows.loose("image_pool", "SELECT oid FROM image_pool WHERE oid > ? ORDER BY 1 LIMIT ?")
 _VMS = rows.loose(
@@ -29,7 +32,11 @@ _VMS = rows.loose(
 
 
 def advance(call: Call, limit: int = OBJECTS) -> None:
-    """Decide the next batch. Images come first, because a pending VM has to wait for its own."""
+    """Start adopting the next ``limit`` images or VMs, or mark the zone active if none are left.
+
+    Nothing happens unless the zone is activating. Images come first, because a pending VM has to
+    wait for its images.
+    """
     state, images, vms = _next(call, limit)
     if state.phase is not Phase.ACTIVATING:
         return
@@ -45,7 +52,7 @@ def advance(call: Call, limit: int = OBJECTS) -> None:
 
 
 def skip(call: Call, reason: str) -> None:
-    """Go on without the next object, and say why on it."""
+    """Mark the adoption of the next image or VM as failed for ``reason``, and move past it."""
     state, images, vms = _next(call, 1)
     with Draft(call) as draft:
         for oid in images:
@@ -56,6 +63,7 @@ def skip(call: Call, reason: str) -> None:
 
 
 def _next(call: Call, limit: int) -> tuple[Import, list[int], list[int]]:
+    """Return the import's state, the next image IDs, and the next VM IDs if no images are left."""
     state = activation.read(call.reader)
     assert state is not None
     if images := call.reader.rows(*_IMAGES(state.last_image, limit)):
@@ -65,6 +73,7 @@ def _next(call: Call, limit: int) -> tuple[Import, list[int], list[int]]:
 
 
 def _record(draft: Draft, state: Import, images: list[int], vms: list[int]) -> None:
+    """Store the last image and VM of a batch as the progress. An empty batch activates the zone."""
     state = replace(
         state,
         phase=Phase.ACTIVATING if images or vms else Phase.ACTIVE,
@@ -75,7 +84,7 @@ def _record(draft: Draft, state: Import, images: list[int], vms: list[int]) -> N
 
 
 def _is_in_place(call: Call, image: Image) -> bool:
-    """Whether a VM writes to the image itself. That VM's order then covers it."""
+    """Return True if a deployed VM writes directly to this image, and so adopts it too."""
     return image.persistent and any(
         disk.get("IMAGE_ID") == str(image.oid) and imported_disks.is_image_itself(disk)
         for vm in Vm.load_all(call.reader, image.vms)
@@ -85,6 +94,9 @@ def _is_in_place(call: Call, image: Image) -> bool:
 
 
 def _adopt(draft: Draft, vm: Vm) -> None:
+    """Start the adoption of an imported VM, and make a pending VM wait until its images are
+    ready.
+    """
     if hardware.is_legacy(vm):  # Otherwise it was created after the import.
         lifecycle.start(draft, vm, adopt.Adopt(), cause="adopted from OpenNebula")
     if vm.lifecycle_state is State.PENDING and not stored_files.is_stored(vm):

@@ -1,4 +1,9 @@
-"""``one.zone.activate``."""
+"""Implements ``one.zone.activate``, which lets an imported or restored zone control its hosts.
+
+A zone that was imported from OpenNebula first *surveys* (checks) its machines, and then *adopts*
+(takes over) each image and VM. A restored zone is a *copy*, which stays inactive while its original
+may be alive.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +35,7 @@ from oned.template import Template, types
 from oned.template.schema import Schema
 
 LINES_MAX = 100
-"""Of the problems, and of the notes, in one answer. So many adoptions are repeated in one call."""
+"""The most problems, and notes, in one answer. Also the most VMs, and images, in one retry."""
 
 _VMS = rows.loose(
     store.OPERATIONS.name,
@@ -43,6 +48,7 @@ _OPEN_IMAGES = rows.loose(
 
 class _Machine(types.Type[str]):
     def parse(self, text: str) -> str:
+        """Return the text if it is a host name or an IP address. Otherwise raise ``BadValue``."""
         if not is_host(text):
             raise types.BadValue("a host name or an IP address")
         return text
@@ -54,7 +60,7 @@ _OPTIONS = Schema({"FRONT_ENDS": _NAMES, "SKIP": _NAMES, "FORCE": _FLAG}, closed
 
 
 class _Status(NamedTuple):
-    """Adoptions whose orders are open, and those that have failed."""
+    """The numbers of running adoptions, and the IDs of the VMs and images whose adoption failed."""
 
     open_vms: int
     open_images: int
@@ -78,27 +84,35 @@ def register(registry: Registry) -> None:
 
 
 def _activate(call: Call, oid: int, check_only: bool, options: str) -> str:
+    """Take the next step of activation, or with ``check_only`` just report.
+
+    Return the report as XML.
+
+    Depending on the zone's state, this activates a copy, overrules a host's report of a takeover,
+    begins an import's activation, or retries failed adoptions. ``options`` is a template with
+    FRONT_ENDS, SKIP and FORCE.
+    """
     call.load_authorized(Zone, oid, Right.ADMIN)
     if oid != call.zone_id:
         raise action_error(
             f"A zone has to be activated through its own endpoints. This is zone {call.zone_id}"
         )
-    given = Template.parse(options)
-    checks.review(call, _OPTIONS, given)
+    parsed = Template.parse(options)
+    checks.review(call, _OPTIONS, parsed)
     if copy := activation.inactive_copy(call.reader):
-        return _take_hosts(call, copy, given, check_only=check_only)
-    if word := takeover.read(call.reader):
-        return _overrule(call, word, check_only=check_only)
+        return _take_hosts(call, copy, parsed, check_only=check_only)
+    if report := takeover.read(call.reader):
+        return _overrule(call, report, check_only=check_only)
     state = activation.read(call.reader)
     if not call.has(Level.OPERATIONS):  # too old to be an import
         return _answer(Phase.ACTIVE, Verdict())
     if state and state.phase is Phase.INACTIVE:
-        return _begin(call, state, given, check_only=check_only)
+        return _begin(call, state, parsed, check_only=check_only)
     status = _status(call)
     if not check_only and (status.vms or status.images):
         return _answer(Phase.ACTIVE, Verdict(), _repeat(call, state or Import(), status))
-    problems = [_error(call, Vm, it) for it in status.vms[:LINES_MAX]]
-    problems += [_error(call, Image, it) for it in status.images[:LINES_MAX]]
+    problems = [_error(call, Vm, object_id) for object_id in status.vms[:LINES_MAX]]
+    problems += [_error(call, Image, object_id) for object_id in status.images[:LINES_MAX]]
     return _answer(activation.phase(call.reader), Verdict(problems), status)
 
 
@@ -108,6 +122,10 @@ def _require_admin(call: Call) -> None:
 
 
 def _overrule(call: Call, word: takeover.Word, *, check_only: bool) -> str:
+    """Discard a host's report that another zone has taken over, unless ``check_only``.
+
+    Returns the call's answer as XML.
+    """
     _require_admin(call)
     if check_only:
         return _answer(Phase.ACTIVE, Verdict([], [takeover.advice(call.reader)]))
@@ -116,21 +134,33 @@ def _overrule(call: Call, word: takeover.Word, *, check_only: bool) -> str:
     return _answer(Phase.ACTIVE, Verdict([], [note]))
 
 
-def _take_hosts(call: Call, copy: Copy, given: Template, *, check_only: bool) -> str:
+def _take_hosts(call: Call, copy: Copy, options: Template, *, check_only: bool) -> str:
+    """Activate a copy, or with ``check_only`` just look for its original. Return the XML answer.
+
+    Without the option FORCE, activation is refused while the original is alive.
+    """
     _require_admin(call)
-    if given.get("FRONT_ENDS") or given.get("SKIP"):
+    if options.get("FRONT_ENDS") or options.get("SKIP"):
         raise action_error("--front-end and --skip are for an imported zone, and this is a copy")
-    force = _FLAG.read(given.get("FORCE"), default=False)
-    found = copies.activate(call, copy, check_only=check_only, force=force)
-    notes = [f"{it} does not answer, and is asked again before it is used" for it in found.unasked]
-    return _answer(Phase.INACTIVE if check_only else Phase.ACTIVE, Verdict(found.signs, notes))
+    force = _FLAG.read(options.get("FORCE"), default=False)
+    findings = copies.activate(call, copy, check_only=check_only, force=force)
+    notes = [
+        f"{host} does not answer, and is asked again before it is used" for host in findings.unasked
+    ]
+    return _answer(Phase.INACTIVE if check_only else Phase.ACTIVE, Verdict(findings.signs, notes))
 
 
-def _begin(call: Call, state: Import, given: Template, *, check_only: bool) -> str:
+def _begin(call: Call, state: Import, options: Template, *, check_only: bool) -> str:
+    """Survey an imported zone, and start its activation unless ``check_only``.
+
+    Return the XML answer.
+
+    The start is refused if the survey finds problems.
+    """
     _require_admin(call)
-    if _FLAG.read(given.get("FORCE"), default=False):
+    if _FLAG.read(options.get("FORCE"), default=False):
         raise action_error("--force is for a copy of a zone, and this is an import: see --skip")
-    named, skipped = (_NAMES.read(given.get(it), ()) for it in ("FRONT_ENDS", "SKIP"))
+    named, skipped = (_NAMES.read(options.get(name), ()) for name in ("FRONT_ENDS", "SKIP"))
     front_ends = tuple(dict.fromkeys((*named, *state.front_ends)))
     verdict = survey.run(call, front_ends, skipped)
     if check_only:
@@ -139,7 +169,7 @@ def _begin(call: Call, state: Import, given: Template, *, check_only: bool) -> s
         lines = "".join(f"\n  {line}" for line in _shortened(verdict.problems))
         raise action_error(f"Nothing was changed. The zone cannot be activated yet:{lines}")
     with Draft(call) as draft:
-        reachable = tuple(it for it in front_ends if it not in skipped)
+        reachable = tuple(name for name in front_ends if name not in skipped)
         draft.put(
             attributes.ROWS, replace(state, phase=Phase.ACTIVATING, front_ends=reachable).row()
         )
@@ -147,17 +177,22 @@ def _begin(call: Call, state: Import, given: Template, *, check_only: bool) -> s
 
 
 def _status(call: Call) -> _Status:
+    """Count the running adoptions, and list the VMs and images whose adoption has failed."""
     vms = call.reader.rows(*_VMS(adopt.NAME))
     parked = sorted(int(oid or 0) for oid, order in vms if order is None)
     ((images,),) = call.reader.rows(*_OPEN_IMAGES(f'"purpose":"{adoption.PURPOSE}"'))
-    found = search.matching(
+    failed_images = search.matching(
         call.reader, Image, adoption.FAILED, adoption.has_failed, form=rows.loose
     )
-    failed = [it.oid for it in found]
+    failed = [it.oid for it in failed_images]
     return _Status(len(vms) - len(parked), int(images or 0), parked, failed)
 
 
 def _repeat(call: Call, state: Import, status: _Status) -> _Status:
+    """Retry the failed adoptions of up to ``LINES_MAX`` VMs, and as many images.
+
+    Returns a status that counts them as running, and lists no failures.
+    """
     vms = status.vms[:LINES_MAX]
     images = status.images[:LINES_MAX]
     with Draft(call) as draft:
@@ -171,15 +206,18 @@ def _repeat(call: Call, state: Import, status: _Status) -> _Status:
 
 
 def _error(call: Call, model: type[Vm | Image], oid: int) -> str:
+    """Return a line with an object's type, ID and ERROR attribute."""
     return f"{model.KIND.root} {oid}: {call.load(model, oid).template.get('ERROR')}"
 
 
 def _shortened(lines: list[str]) -> list[str]:
+    """Return the first ``LINES_MAX`` lines, and a line that counts the rest if there are more."""
     more = len(lines) - LINES_MAX
     return [*lines[:LINES_MAX], f"and {more} more"] if more > 0 else lines
 
 
 def _answer(phase: Phase, verdict: Verdict, status: _Status | None = None) -> str:
+    """Render the phase, running adoptions, problems and notes as the XML element ACTIVATION."""
     fields: list[tuple[str, object]] = [("PHASE", phase.value)]
     if status:
         fields += [("OPEN_VMS", status.open_vms), ("OPEN_IMAGES", status.open_images)]

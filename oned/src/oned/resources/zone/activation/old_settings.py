@@ -1,6 +1,7 @@
-"""Names the settings of OpenNebula that would stop applying, for the dry run and the survey.
+"""Finds the settings of OpenNebula that would stop applying after an import.
 
-They are in the templates of hosts and clusters, and in the files of its drivers.
+They are in the templates of hosts and clusters, and in the configuration files of its drivers. Each
+is reported as a ``Concern``, both by the import's dry run and before the zone's activation.
 """
 
 from __future__ import annotations
@@ -81,7 +82,10 @@ _CHECK = "Check that your VMs can do without."
 
 
 class Concern(NamedTuple):
-    """With ``is_loss``, guests would lose a protection, a limit, a connection or a disk."""
+    """A setting that would stop applying, and what to do about it.
+
+    With ``is_loss``, guests would lose a protection, a limit, a connection or a disk.
+    """
 
     problem: str
     action: str
@@ -104,7 +108,10 @@ class Cloud(NamedTuple):
 
 
 def of_template(template: Template, command: str) -> Iterator[Concern]:
-    """Judge the defaults for VMs in a host or cluster, which ``command`` changes."""
+    """Yield concerns about the VM defaults in a host's or cluster's template that have no effect.
+
+    ``command`` is the command that edits the template, for the advice.
+    """
     values = dict(_values(template))
     yield from _protections(values, f"'{command}'")
     if unused := [it for it in _NO_DEFAULTS if it in values]:
@@ -112,16 +119,22 @@ def of_template(template: Template, command: str) -> Iterator[Concern]:
 
 
 def of_files(files: Mapping[str, str], cloud: Cloud) -> Iterator[tuple[str, Concern]]:
-    """Compare the texts of the drivers' files, by name, with those that OpenNebula ships."""
+    """Yield a file name and a concern for each change from OpenNebula's shipped files that matters.
+
+    ``files`` has the text of each driver file by name. An unreadable file is a concern too.
+    """
     readers = {KVM: _kvm, NETWORK: _network, **dict.fromkeys((KVMRC, *_OF_STORAGE), _variables)}
     for name, text in sorted(files.items()):
         try:
-            yield from ((name, it) for it in readers[name](text, cloud))
+            yield from ((name, concern) for concern in readers[name](text, cloud))
         except (TemplateError, yaml.YAMLError, ValueError, RecursionError):
             yield name, Concern("It cannot be read", "Compare it with the default yourself.")
 
 
 def of_hooks(paths: Iterable[str]) -> Iterator[Concern]:
+    """Yield one concern that lists the network hook scripts, if any, since they will no longer
+    run.
+    """
     if listed := ", ".join(sorted(set(paths))):
         action = "Do their work in the hosts' own configuration, or in a hook of libvirt."
         yield Concern(f"These scripts will no longer run for NICs: {listed:.600}", action)
@@ -131,10 +144,14 @@ def _values(template: Template) -> Iterator[tuple[str, str]]:
     """Yield the values that are not empty, with paths such as NIC/FILTER."""
     for name, value, _ in template:
         items = value.items() if isinstance(value, Vector) else [("", value)]
-        yield from ((f"{name}/{key}".rstrip("/"), bare(it)) for key, it in items if bare(it))
+        yield from ((f"{name}/{key}".rstrip("/"), bare(text)) for key, text in items if bare(text))
 
 
 def _protections(values: Mapping[str, str], remover: str) -> Iterator[Concern]:
+    """Yield a concern for each default NIC filter or console password that guests would lose.
+
+    ``remover`` names the tool that removes the setting, for the advice.
+    """
     for path, (effect, advice) in _PROTECTIONS.items():
         if path in values and (path == "GRAPHICS/PASSWD" or not is_off(values[path])):
             problem = f"{path} is no default here, so {effect} at their next boot"
@@ -142,12 +159,20 @@ def _protections(values: Mapping[str, str], remover: str) -> Iterator[Concern]:
 
 
 def _kvm(text: str, cloud: Cloud) -> Iterator[Concern]:
-    shipped = {(path, it.lower()) for path, it in _values(_SHIPPED_KVM)}
-    found = _values(Template.parse(text, literal=True))
-    return _defaults({path: it for path, it in found if (path, it.lower()) not in shipped}, cloud)
+    """Yield concerns about the values in vmm_exec_kvm.conf that differ from the shipped ones."""
+    shipped = {(path, value.lower()) for path, value in _values(_SHIPPED_KVM)}
+    configured = _values(Template.parse(text, literal=True))
+    return _defaults(
+        {path: value for path, value in configured if (path, value.lower()) not in shipped}, cloud
+    )
 
 
 def _defaults(changed: Mapping[str, str], cloud: Cloud) -> Iterator[Concern]:
+    """Yield concerns about ``changed`` VM defaults, which are given by paths such as DISK/CACHE.
+
+    A default may be a lost protection, have no effect here, or need to be copied to the zone's
+    template.
+    """
     yield from _protections(changed, "an editor")
     wanted: defaultdict[str, dict[str, str]] = defaultdict(dict)
     unused = []
@@ -157,7 +182,9 @@ def _defaults(changed: Mapping[str, str], cloud: Cloud) -> Iterator[Concern]:
             continue
         if not (key in VECTORS.get(name, ()) or path in SINGLES):
             unused.append(path)
-        elif not all(any(_has(it, name, key) for it in each) for each in cloud.defaults):
+        elif not all(
+            any(_has(template, name, key) for template in templates) for templates in cloud.defaults
+        ):
             wanted[name][key] = value
     for name, items in wanted.items():
         line = Template()
@@ -170,41 +197,51 @@ def _defaults(changed: Mapping[str, str], cloud: Cloud) -> Iterator[Concern]:
 
 
 def _has(template: Template, name: str, key: str) -> bool:
+    """Return True if the template has the item ``name/key``, or ``name`` if ``key`` is empty."""
     return key in (template.vector(name) or ()) if key else name in template
 
 
 def _update(line: Template, command: str) -> str:
+    """Return a shell command that appends the attributes in ``line`` by means of ``command``."""
     return f"echo {quote(' '.join(line.to_text().split()))} | {command} --append"
 
 
 def _variables(text: str, cloud: Cloud) -> Iterator[Concern]:
-    found = {name: it.partition(" #")[0].strip("\"' \t") for name, it in _VARIABLE.findall(text)}
+    """Yield concerns about the changed shell variables in kvmrc or a storage driver's file."""
+    variables = {
+        name: raw.partition(" #")[0].strip("\"' \t") for name, raw in _VARIABLE.findall(text)
+    }
     changed = {
-        name: it
-        for name, it in found.items()
-        if it and name not in _OF_PACKAGES and f"{name}={it}" not in _SHIPPED_VARIABLES
+        name: setting
+        for name, setting in variables.items()
+        if setting and name not in _OF_PACKAGES and f"{name}={setting}" not in _SHIPPED_VARIABLES
     }
     for backend in backends.ALL:
         for name, noun in backend.imports.inherited.items():
             value = changed.pop(name, "")
-            for each in cloud.datastores:
-                if value and each.backend is backend and not each.template.get(name):
-                    problem = f"Datastore {each.oid} takes its {noun} from it"
-                    action = f"Set {name}={value} with 'onedatastore update {each.oid}'."
+            for datastore in cloud.datastores:
+                if value and datastore.backend is backend and not datastore.template.get(name):
+                    problem = f"Datastore {datastore.oid} takes its {noun} from it"
+                    action = f"Set {name}={value} with 'onedatastore update {datastore.oid}'."
                     yield Concern(problem, action, is_loss=True)
-    paths = {f"DEFAULT_ATTACH_{it}": f"DISK/{it}" for it in IO_LIMITS}
+    paths = {f"DEFAULT_ATTACH_{limit}": f"DISK/{limit}" for limit in IO_LIMITS}
     paths["DEFAULT_ATTACH_NIC_FILTER"] = "NIC/FILTER"
-    yield from _defaults({paths.get(name, name): it for name, it in changed.items()}, cloud)
+    yield from _defaults(
+        {paths.get(name, name): setting for name, setting in changed.items()}, cloud
+    )
 
 
 def _network(text: str, cloud: Cloud) -> Iterator[Concern]:
-    given = _options(yaml.safe_load(text))
+    """Yield concerns about the settings in OpenNebulaNetwork.conf that networks would lose."""
+    options = _options(yaml.safe_load(text))
     conf = {
-        key: _word(given[key])
+        key: _word(options[key])
         for key, shipped in _SHIPPED_NETWORK.items()
-        if _word(given.get(key)).lower() not in ("", shipped)
+        if _word(options.get(key)).lower() not in ("", shipped)
     }
-    nested = {it.upper(): _options(given.get(it)) for it in ("ip_link_conf", "ovs_bridge_conf")}
+    nested = {
+        name.upper(): _options(options.get(name)) for name in ("ip_link_conf", "ovs_bridge_conf")
+    }
     lacking: defaultdict[str, list[int]] = defaultdict(list)
     for network in cloud.networks if conf or any(nested.values()) else ():
         if not network.read_only and (line := _lacking(network, conf, nested)):
@@ -212,22 +249,29 @@ def _network(text: str, cloud: Cloud) -> Iterator[Concern]:
     for command, oids in lacking.items():
         problem = f"Hosts would connect these networks differently: {', '.join(map(str, oids))}"
         yield Concern(problem, f"For each ID, run: {command}", is_loss=True)
-    if unused := [it for it in ("ip_bridge_conf", "bridge_conf", "tproxy") if given.get(it)]:
+    if unused := [
+        name for name in ("ip_bridge_conf", "bridge_conf", "tproxy") if options.get(name)
+    ]:
         yield Concern(f"These settings have no effect here: {', '.join(unused)}", _CHECK)
 
 
 def _lacking(
     network: Network, conf: Mapping[str, str], nested: Mapping[str, Mapping[str, object]]
 ) -> Template:
-    """Return the attributes with which a network keeps the settings that it does not override."""
+    """Return the attributes to add to a network so that the global settings keep applying to it.
+
+    ``conf`` has the plain settings, and ``nested`` the option maps. The network's own values win.
+    """
     line = Template()
     for link in links.by_range(network).values():
         driver = DRIVERS[link["VN_MAD"]]
-        own = {it.lower() for it in link} | ({"vlan_mtu", "vxlan_mtu"} if "MTU" in link else set())
+        own = {item.lower() for item in link} | (
+            {"vlan_mtu", "vxlan_mtu"} if "MTU" in link else set()
+        )
         wanted: dict[str, Mapping[str, object]] = {}
         if driver.uplink:
             prefixes = (f"{driver.uplink}_", "keep_")
-            used = {key: it for key, it in conf.items() if key.startswith(prefixes)}
+            used = {key: value for key, value in conf.items() if key.startswith(prefixes)}
             wanted["CONF"] = checks.given(used, without=own)
             wanted["IP_LINK_CONF"] = nested["IP_LINK_CONF"]
         if driver.bridge_type == OPEN_VSWITCH:
@@ -236,19 +280,25 @@ def _lacking(
             present = OPTIONS.read(link.get(name, ""), dict[str, str]())
             if options.keys() - present.keys():
                 line.set(
-                    name, OPTIONS.format({k: _word(it) for k, it in options.items()} | present)
+                    name,
+                    OPTIONS.format({k: _word(value) for k, value in options.items()} | present),
                 )
     return line
 
 
 def _options(document: object) -> dict[str, object]:
-    """Ruby's symbols begin with a colon."""
+    """Return a YAML mapping, or {} for None, without the leading colons of Ruby symbols in its
+    keys.
+
+    Anything else raises ``ValueError``.
+    """
     if not isinstance(document, dict | None):
         raise ValueError("not a mapping")  # noqa: TRY004
-    return {str(key).lstrip(":"): it for key, it in (document or {}).items()}
+    return {str(key).lstrip(":"): value for key, value in (document or {}).items()}
 
 
 def _word(value: object) -> str:
+    """Format a YAML scalar as text, and None as "". Raise ``ValueError`` for a list or mapping."""
     if isinstance(value, dict | list):
         raise ValueError("not a plain value")  # noqa: TRY004
     return "" if value is None else str(value).lower() if isinstance(value, bool) else str(value)

@@ -1,4 +1,8 @@
-"""Lists the volumes that the survey lets their backend compare with the hosts' answers."""
+"""Lists the storage volumes that an imported zone expects OpenNebula to have left.
+
+Before the zone is activated, each storage backend's ``Survey`` compares them with the hosts'
+reports. The *adopter* is the host that will take a volume over.
+"""
 
 from __future__ import annotations
 
@@ -28,30 +32,36 @@ def collect(
     stores: Iterable[Datastore],
     targets: Mapping[str, str],
 ) -> Steps[list[OldVolume]]:
-    """``targets`` has what ``vm_files.SCRIPT`` has printed."""
-    found: list[OldVolume] = []
+    """Return the volumes of these VMs, and of the images in ``stores``, that ``survey`` checks.
+
+    ``targets`` has the link target of each disk file, as ``vm_files.SCRIPT`` has printed it. The
+    generator yields the cost of each step.
+    """
+    old_volumes: list[OldVolume] = []
     for oid in vms:
         if (vm := Vm.load(call.reader, oid)) and _is_adopted(call, vm):
-            found += _of_vm(call, survey, vm, targets)
+            old_volumes += _of_vm(call, survey, vm, targets)
         yield vm_files.COST
-    in_use = {it.name for it in found}
+    in_use = {it.name for it in old_volumes}
     for store in stores:
         if store.backend.imports.survey is survey and (target := datastores.target(call, store)):
             for oid in store.images:
                 image = Image.load(call.reader, oid)
                 if image and not (image.read_only or image.has_failed or image.source in in_use):
-                    found.append(_of_image(image, target.host))
+                    old_volumes.append(_of_image(image, target.host))
                 yield OBJECT
-    return found
+    return old_volumes
 
 
 def _is_adopted(call: Call, vm: Vm) -> bool:
+    """Return True if activation will take over the VM: it is imported, deployed and supported."""
     if vm.read_only or not (hardware.is_legacy(vm) and imported.is_deployed(vm)):
         return False
     return not any(imported.obstacles(vm, call.view))
 
 
 def _of_vm(call: Call, survey: Survey, vm: Vm, targets: Mapping[str, str]) -> Iterator[OldVolume]:
+    """Yield the volume of each of a VM's disks whose backend uses ``survey``."""
     host = "" if stored_files.is_stored(vm) else vm.current_history.hostname
     for disk in imported.bound_disks(vm, call.view):
         if (backend := backends.of_disk(disk)).imports.survey is survey:
@@ -68,7 +78,7 @@ def _of_vm(call: Call, survey: Survey, vm: Vm, targets: Mapping[str, str]) -> It
 
 
 def _keeper(call: Call, vm: Vm) -> str:
-    """The host that works on a stopped or undeployed VM."""
+    """Return the name of the host that handles the disks of a stopped or undeployed VM."""
     if storage.has_files(vm, keeps_memory=stored_files.has_memory(vm)):
         with suppress(Failure):
             if not (keeper := stored_files.keeper(call, vm)).backend.shares_directories:
@@ -77,6 +87,7 @@ def _keeper(call: Call, vm: Vm) -> str:
 
 
 def _of_image(image: Image, adopter: str) -> OldVolume:
+    """Describe an image's volume, which the host ``adopter`` will take over."""
     return OldVolume(
         name=image.source,
         user=f"image {image.oid}",

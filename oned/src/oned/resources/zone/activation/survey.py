@@ -1,7 +1,8 @@
-"""Checks, without changing anything, that OpenNebula has stopped and left what the database says.
+"""Checks that OpenNebula has stopped, and that its machines match the imported database.
 
-Each old front-end, host and storage host runs a shell script that only reads. A line of its output
-is a word and a value.
+Each host, storage host and old *front-end* (a machine that ran OpenNebula) runs a read-only shell
+script. Each line of its output is a keyword and a value. The result is a ``Verdict`` with
+*problems*, which prevent the zone's activation, and *notes*, which do not.
 """
 
 from __future__ import annotations
@@ -103,7 +104,10 @@ class Verdict:
 
 
 def run(call: Call, front_ends: Sequence[str], skipped: Collection[str]) -> Verdict:
-    """Ask all machines but the ``skipped`` ones, which the administrator knows to be off."""
+    """Run the checks over SSH on all machines, and return the problems and notes.
+
+    The ``skipped`` machines, which the administrator knows to be off, are left out.
+    """
     survey = _Survey(call, front_ends, skipped)
     scripts = survey.scripts()
     query = cast("Query", Survey(query="survey", scripts=scripts))
@@ -121,31 +125,38 @@ def run(call: Call, front_ends: Sequence[str], skipped: Collection[str]) -> Verd
 
 
 class _Survey:
+    """Builds each machine's script, and collects the findings from their output in ``verdict``."""
+
     def __init__(self, call: Call, front_ends: Sequence[str], skipped: Collection[str]) -> None:
+        """Load the hosts, datastores and placements, and record problems with the arguments."""
         self.verdict = Verdict()
         self._call = call
         self._skipped = skipped
-        self._front_ends = [it for it in front_ends if it not in skipped]
+        self._front_ends = [machine for machine in front_ends if machine not in skipped]
         hosts = [Host.parse(str(body)) for (body,) in call.reader.rows(*_HOSTS())]
-        self._all_hosts = [it for it in hosts if not it.read_only]
-        self._hosts = {it.oid: it.name for it in hosts if it.target and it.vm_mad != DUMMY}
+        self._all_hosts = [host for host in hosts if not host.read_only]
+        self._hosts = {
+            host.oid: host.name for host in hosts if host.target and host.vm_mad != DUMMY
+        }
         live = call.reader.rows(*_LIVE_VMS(State.DONE.value[0]))
         self._live = {int(oid or 0) for (oid,) in live}
         oids = [int(oid or 0) for (oid,) in call.reader.rows(*_DATASTORES())]
-        found = Datastore.load_all(call.reader, oids)
+        stores = Datastore.load_all(call.reader, oids)
         self._datastores = {
-            it.oid: it for it in found if not (it.read_only or it.is_dummy or it.is_backup)
+            store.oid: store
+            for store in stores
+            if not (store.read_only or store.is_dummy or store.is_backup)
         }
-        self._placements = {it.vm: it for it in PLACEMENTS.find(call.reader)}
+        self._placements = {place.vm: place for place in PLACEMENTS.find(call.reader)}
         self._lines: dict[str, defaultdict[str, list[str]]] = {}
-        self._keepers = {it.bridge for it in self._datastores.values() if it.storage_host}
-        surveyed = [it for it in self._datastores.values() if it.backend.imports.survey]
+        self._keepers = {store.bridge for store in self._datastores.values() if store.storage_host}
+        surveyed = [store for store in self._datastores.values() if store.backend.imports.survey]
         self._surveys = {
-            it.backend.disk_type.backend: survey
-            for it in surveyed
-            if (survey := it.backend.imports.survey)
+            store.backend.disk_type.backend: survey
+            for store in surveyed
+            if (survey := store.backend.imports.survey)
         }
-        self._bridges = {name for it in surveyed for name in it.bridges}
+        self._bridges = {name for store in surveyed for name in store.bridges}
         if self._hosts and not front_ends:
             self.problem("The old front-ends are unknown. Name each one with --front-end HOST")
         known = {*front_ends, *self._hosts.values(), *self._keepers, *self._bridges}
@@ -153,9 +164,11 @@ class _Survey:
             self.problem(f"{name} is neither a host nor an old front-end, so it cannot be skipped")
 
     def problem(self, text: str) -> None:
+        """Add a problem to the verdict."""
         self.verdict.problems.append(xml.printable(text))
 
     def scripts(self) -> dict[str, str]:
+        """Return the shell script to run on each machine that is not skipped, by its name."""
         parts: defaultdict[str, str] = defaultdict(str)
         filtered = set(enforcement.hosts(self._call.reader))
         for oid, name in self._hosts.items():
@@ -164,34 +177,40 @@ class _Survey:
             if not self._front_ends:  # Each host has a copy of the drivers.
                 parts[name] += _drivers(_ON_HOSTS)
         places: defaultdict[tuple[str, int], list[int]] = defaultdict(list)
-        for each in self._on_hosts():
-            places[each.hostname, each.ds_id].append(each.vm)
+        for placement in self._on_hosts():
+            places[placement.hostname, placement.ds_id].append(placement.vm)
         for (name, oid), vms in sorted(places.items()):
             parts[name] += _listing(datastore := self._datastores[oid])
             parts[name] += f"disks {quote(datastore.base_path)} {' '.join(map(str, vms))}\n"
         for name in self._front_ends:
             parts[name] += _drivers("/var/lib/one/remotes")
-            for oid in sorted({it.ds_id for it in self._on_front_ends()}):
+            for oid in sorted({place.ds_id for place in self._on_front_ends()}):
                 parts[name] += _listing(self._datastores[oid])
         for datastore in self._datastores.values():
             if datastore.storage_host:
                 for name in {datastore.bridge, *self._front_ends}:
                     parts[name] += _listing(datastore)
         for name in sorted(self._keepers):
-            others = (it for it in self._front_ends if it != name)
-            parts[name] += _PYTHON + "".join(_LOGIN.format(host=quote(it)) for it in others)
+            others = (other for other in self._front_ends if other != name)
+            parts[name] += _PYTHON + "".join(_LOGIN.format(host=quote(other)) for other in others)
         for word, survey in self._surveys.items():
             for name in self._surveyed():
                 parts[name] += f"{{ {survey.script}\n}} </dev/null | sed 's/^/{word} /'\n"
-        return {it: _DAEMONS + parts[it] + _END for it in sorted(parts) if it not in self._skipped}
+        return {
+            machine: _DAEMONS + parts[machine] + _END
+            for machine in sorted(parts)
+            if machine not in self._skipped
+        }
 
     def read(self, name: str, output: str) -> None:
+        """Parse the output of the machine ``name``, and keep its values by keyword."""
         lines = self._lines[name] = defaultdict(list)
         for line in output.splitlines():
             word, _, value = line.partition(" ")
             lines[word].append(value.strip())
 
     def judge(self) -> None:
+        """Run all checks on the outputs that were read, and add the findings to the verdict."""
         for name, lines in self._lines.items():
             for text in _daemons(name, lines["process"], is_enabled=bool(lines["unit"])):
                 self.problem(text)
@@ -207,31 +226,39 @@ class _Survey:
         self.verdict.notes += [f"{name} was not checked" for name in sorted(self._skipped)]
 
     def _surveyed(self) -> set[str]:
-        """The machines that may have to adopt a volume."""
+        """Return the names of the machines that may have to take over a volume."""
         return {*self._hosts.values(), *self._keepers, *self._bridges}
 
     def _on_hosts(self) -> Iterator[Placement]:
-        for each in self._placements.values():
-            if each.host_id in self._hosts and each.ds_id in self._datastores:
-                yield each
+        """Yield the placements of the VMs that are on a real host and a checked datastore."""
+        for placement in self._placements.values():
+            if placement.host_id in self._hosts and placement.ds_id in self._datastores:
+                yield placement
 
     def _on_front_ends(self) -> Iterator[Placement]:
-        for each in self._placements.values():
-            if each.is_stored and (datastore := self._datastores.get(each.ds_id)):
-                if not datastore.backend.shares_directories and self._has_files(each, datastore):
-                    yield each
+        """Yield the placements of stopped or undeployed VMs whose files should be on a
+        front-end.
+        """
+        for placement in self._placements.values():
+            if placement.is_stored and (datastore := self._datastores.get(placement.ds_id)):
+                if not datastore.backend.shares_directories and self._has_files(
+                    placement, datastore
+                ):
+                    yield placement
 
     def _has_files(self, stored: Placement, datastore: Datastore) -> bool:
+        """Return True if a stopped or undeployed VM has files, and not only shared volumes."""
         if not datastore.backend.shares_volumes:
             return True
         vm = self._call.view(Vm, stored.vm)
         return storage.has_files(vm, keeps_memory=stored_files.has_memory(vm))
 
     def _check_domains(self) -> None:
+        """Add a problem for each guest on an unexpected host, or a note if its VM has ended."""
         last = counters.last_oid(self._call.reader, "vm_pool")
         for host_id, name in self._hosts.items():
             domains = self._lines[name]["domain"] if name in self._lines else []
-            for oid in (int(it[1]) for it in map(_DOMAIN.fullmatch, domains) if it):
+            for oid in (int(match[1]) for match in map(_DOMAIN.fullmatch, domains) if match):
                 if (home := self._placements.get(oid)) and home.host_id == host_id:
                     continue
                 if oid in self._live or oid > last:
@@ -240,25 +267,37 @@ class _Survey:
                     self.verdict.notes.append(f"{name} runs one-{oid}, a VM that has ended")
 
     def _check_directories(self) -> None:
+        """Add a problem for each VM directory that a host lacks, and a note if the front-ends
+        lack one.
+        """
         listed: dict[tuple[str, int], set[str]] = {}
-        for each in self._on_hosts():
-            if (key := (each.hostname, each.ds_id)) not in listed:
+        for placement in self._on_hosts():
+            if (key := (placement.hostname, placement.ds_id)) not in listed:
                 listed[key] = self._entries(*key)
-            if each.hostname in self._lines and str(each.vm) not in listed[key]:
+            if placement.hostname in self._lines and str(placement.vm) not in listed[key]:
                 self.problem(
-                    f"{each.hostname} has no directory {self._datastores[each.ds_id].base_path}/"
-                    f"{each.vm}. Mount the datastore, or import again if the VM has moved. To go"
-                    f" on without it: onevm recover --delete-db {each.vm}"
+                    f"{placement.hostname} has no directory"
+                    f" {self._datastores[placement.ds_id].base_path}/{placement.vm}."
+                    " Mount the datastore, or import again if the VM has moved. To go"
+                    f" on without it: onevm recover --delete-db {placement.vm}"
                 )
-        checked = [it for it in self._front_ends if it in self._lines]
-        for each in self._on_front_ends() if checked else ():
-            if not any(str(each.vm) in self._lines[it][str(each.ds_id)] for it in checked):
+        checked = [name for name in self._front_ends if name in self._lines]
+        for placement in self._on_front_ends() if checked else ():
+            if not any(
+                str(placement.vm) in self._lines[name][str(placement.ds_id)] for name in checked
+            ):
                 self.verdict.notes.append(
-                    f"No front-end has the files of VM {each.vm}. Its adoption fails unless its"
-                    f" storage host has them in {self._datastores[each.ds_id].base_path}/{each.vm}"
+                    f"No front-end has the files of VM {placement.vm}. Its adoption fails unless"
+                    " its storage host has them in"
+                    f" {self._datastores[placement.ds_id].base_path}/{placement.vm}"
                 )
 
     def _check_datastores(self) -> None:
+        """Check that each datastore with images has a host, which can fetch files from the
+        front-ends.
+
+        Failures become problems, and the number of images to fetch becomes a note.
+        """
         fetchers = set(self._keepers) if any(self._on_front_ends()) else set()
         for oid, datastore in self._datastores.items():
             if not datastore.images:
@@ -268,7 +307,7 @@ class _Survey:
             except Failure as failure:
                 self.problem(failure.text)
             if keeper := datastore.storage_host:
-                old = {it for name in self._front_ends for it in self._entries(name, oid)}
+                old = {entry for name in self._front_ends for entry in self._entries(name, oid)}
                 if count := len(
                     list(filter(_IMAGE_FILE.fullmatch, old - self._entries(keeper, oid)))
                 ):
@@ -284,19 +323,22 @@ class _Survey:
                 )
 
     def _check_vms(self) -> None:
+        """Add a problem for each reason why a VM or its disk files cannot be taken over."""
         work = partial(vm_files.check, oids=sorted(self._live), targets=self._targets())
         for text in self._call.sliced("disks", work):
             self.problem(text)
 
     def _check_tpms(self) -> None:
+        """Add a problem for each host that cannot run the TPMs of its VMs."""
         names = self._lines.keys() & self._hosts.values()
-        faults = {it: tpms.fault(self._lines[it]["tpm"]) for it in names}
-        homes = {it.vm: it.hostname for it in self._on_hosts()}
+        faults = {name: tpms.fault(self._lines[name]["tpm"]) for name in names}
+        homes = {place.vm: place.hostname for place in self._on_hosts()}
         work = partial(tpms.check, oids=sorted(self._live), faults=faults, homes=homes)
         for text in self._call.sliced("TPMs", work):
             self.problem(text)
 
     def _check_volumes(self) -> None:
+        """Let each storage backend check its volumes, and add the findings to the verdict."""
         hosts = self._surveyed() & self._lines.keys()
         for word, survey in self._surveys.items():
             work = partial(
@@ -307,71 +349,88 @@ class _Survey:
                 targets=self._targets(),
             )
             answers = {it: self._lines[it][word] for it in hosts}
-            for each in survey.judge(self._call.sliced(("volumes", word), work), answers):
-                lines = self.verdict.problems if each.is_problem else self.verdict.notes
-                lines.append(xml.printable(each.text))
+            for finding in survey.judge(self._call.sliced(("volumes", word), work), answers):
+                lines = self.verdict.problems if finding.is_problem else self.verdict.notes
+                lines.append(xml.printable(finding.text))
 
     def _targets(self) -> dict[str, str]:
-        return dict(it.partition(" ")[::2] for it in self._said("disk"))
+        """Map each reported disk file, as ``VM/disk.N``, to its link target, or "" if it is no
+        link.
+        """
+        return dict(line.partition(" ")[::2] for line in self._reported("disk"))
 
     def _check_settings(self) -> None:
+        """Add a problem or note for each of OpenNebula's settings that would stop applying."""
         call = self._call
         hosts = self._all_hosts
-        clusters = {it.cluster_id: call.view(Cluster, it.cluster_id) for it in hosts}
+        clusters = {host.cluster_id: call.view(Cluster, host.cluster_id) for host in hosts}
         for holder in (*clusters.values(), *hosts):
             command = f"one{holder.KIND.word} update {holder.oid}"
-            for each in old_settings.of_template(holder.template, command):
-                self._concern(f"{holder.KIND.word.title()} {holder.oid}", each)
+            for concern in old_settings.of_template(holder.template, command):
+                self._concern(f"{holder.KIND.word.title()} {holder.oid}", concern)
         files = {
             name: b64decode(text).decode(errors="replace")
-            for name, _, text in (it.partition(" ") for it in self._said("file"))
+            for name, _, text in (line.partition(" ") for line in self._reported("file"))
         }
         zone = call.view(Zone, call.zone_id).template
         cloud = old_settings.Cloud(
             zone_id=call.zone_id,
             zone=zone,
-            defaults=[(it.template, clusters[it.cluster_id].template, zone) for it in hosts],
+            defaults=[(host.template, clusters[host.cluster_id].template, zone) for host in hosts],
             networks=(Network.parse(str(body)) for (body,) in call.reader.rows(*_NETWORKS())),
             datastores=self._datastores.values(),
         )
-        for name, each in old_settings.of_files(files, cloud):
-            self._concern(name, each)
-        for each in old_settings.of_hooks(self._said("hook")):
-            self._concern("Network drivers", each)
+        for name, concern in old_settings.of_files(files, cloud):
+            self._concern(name, concern)
+        for concern in old_settings.of_hooks(self._reported("hook")):
+            self._concern("Network drivers", concern)
 
     def _concern(self, subject: str, concern: Concern) -> None:
+        """Add a concern to the verdict: as a problem if guests would lose something, else as a
+        note.
+        """
         lines = self.verdict.problems if concern.is_loss else self.verdict.notes
         lines.append(xml.printable(f"{subject}: {concern.problem}. {concern.action}"))
 
-    def _said(self, word: str) -> list[str]:
+    def _reported(self, word: str) -> list[str]:
+        """Return the values that all machines have printed after the keyword ``word``."""
         return [value for lines in self._lines.values() for value in lines[word]]
 
     def _entries(self, name: str, datastore: int) -> set[str]:
+        """Return the file names that the machine ``name`` has listed in a datastore's directory."""
         return set(self._lines[name][str(datastore)]) if name in self._lines else set()
 
 
 def _listing(datastore: Datastore) -> str:
+    """Return the script line that lists a datastore's directory, with its ID as the keyword."""
     return f"list {datastore.oid} {quote(datastore.base_path)}\n"
 
 
 def _drivers(remotes: str) -> str:
-    folders = {name: f"/etc/one/{it}" for name, it in old_settings.IN_ETC.items()}
-    folders |= {name: f"{remotes}/{it}" for name, it in old_settings.IN_REMOTES.items()}
+    """Return the script lines that print the drivers' configuration files, and name their hooks.
+
+    ``remotes`` is the directory of OpenNebula's drivers on the machine.
+    """
+    folders = {name: f"/etc/one/{folder}" for name, folder in old_settings.IN_ETC.items()}
+    folders |= {name: f"{remotes}/{folder}" for name, folder in old_settings.IN_REMOTES.items()}
     files = "".join(
-        _SETTINGS.format(name=name, path=f"{it}/{name}", size=old_settings.FILE_BYTES)
-        for name, it in folders.items()
+        _SETTINGS.format(name=name, path=f"{folder}/{name}", size=old_settings.FILE_BYTES)
+        for name, folder in folders.items()
     )
     return files + _HOOKS.format(remotes=remotes, patterns=" ".join(old_settings.HOOKS))
 
 
 def _daemons(name: str, processes: list[str], *, is_enabled: bool) -> Iterator[str]:
+    """Yield a problem for each OpenNebula process on a machine, or if its unit would start at
+    boot.
+    """
     stop = "sudo systemctl disable --now opennebula"
-    for pid, program, *arguments in (it.split() for it in processes if len(it.split()) > 1):
+    for pid, program, *arguments in (line.split() for line in processes if len(line.split()) > 1):
         # OneZone's oned is a script, so its program is Python.
         if basename(program) in ("oned", "onemonitord"):
             yield f"OpenNebula's {basename(program)} runs on {name}. Run there: {stop}"
             is_enabled = False
-        elif any(it.endswith("/monitord-client.rb") for it in arguments[:2]):
+        elif any(argument.endswith("/monitord-client.rb") for argument in arguments[:2]):
             yield f"OpenNebula's monitoring probe runs on {name}. Run there: kill {pid}"
     if is_enabled:
         yield f"OpenNebula would start again when {name} boots. Run there: {stop}"

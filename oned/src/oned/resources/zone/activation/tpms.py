@@ -22,14 +22,17 @@ virsh -q -c qemu:///system version --daemon </dev/null | sed -n 's/.*daemon: /tp
 [ ! -e {tpm_setup.PROFILE} ] || [ -e {tpm_setup.DISABLED_PROFILE} ] ||
     grep -qs /monitor.sock {tpm_setup.LOCAL_RULES} {tpm_setup.PROFILE} || echo 'tpm confined'
 """
-"""It cannot try swtpm as the agent does, because the survey writes nothing."""
+"""Prints what ``fault`` evaluates. It does not try to run swtpm, because it must write nothing."""
 
 
 def fault(lines: Sequence[str]) -> str:
-    """Judge what ``SCRIPT`` has printed after the word tpm."""
+    """Return why a host cannot run TPMs, or "" if it can.
+
+    ``lines`` are what ``SCRIPT`` has printed there after the keyword tpm.
+    """
     for line in lines:
-        if found := re.match(r"libvirt (\d{1,9})\.(\d{1,9})", line):
-            if old := tpm_setup.too_old((int(found[1]), int(found[2]))):
+        if version := re.match(r"libvirt (\d{1,9})\.(\d{1,9})", line):
+            if old := tpm_setup.too_old((int(version[1]), int(version[2]))):
                 return old
     if "missing" in lines:
         return "swtpm is not installed"
@@ -39,9 +42,10 @@ def fault(lines: Sequence[str]) -> str:
 def check(
     call: Call, oids: Iterable[int], faults: Mapping[str, str], homes: Mapping[int, str]
 ) -> Steps[list[str]]:
-    """Return the problems of the hosts in ``faults``, which has "" for a good one.
+    """Return a message for each host that is needed for one of these VMs' TPMs, and cannot run it.
 
-    A VM needs its host in ``homes``. One without a host needs any good one.
+    ``faults`` has each host's reason, or "" for a good one. A VM needs its host in ``homes``, and
+    one without a host needs any good one. The generator yields the cost of each step.
     """
     affected: defaultdict[str, list[int]] = defaultdict(list)
     anywhere = min(faults) if faults and all(faults.values()) else ""

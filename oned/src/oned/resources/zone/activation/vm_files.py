@@ -1,4 +1,8 @@
-"""The survey's comparison of the VMs' disks with their datastores and their files."""
+"""Checks the disks of imported VMs against their files on the hosts, before the zone is activated.
+
+``targets`` maps each disk file that ``SCRIPT`` has found to its link target, or to "" if it is no
+link.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +20,7 @@ from oned.resources.vms.model import Vm
 from oned.resources.vms.storage import disks, volumes
 
 COST = 8192
-"""Of one VM: about the length of its XML."""
+"""The cost of checking one VM, for pacing: about the length of its XML."""
 
 SCRIPT = r"""
 disks() {
@@ -35,27 +39,29 @@ disks() {
 
 
 def check(call: Call, oids: Iterable[int], targets: Mapping[str, str]) -> Steps[list[str]]:
-    """Return why adoptions would fail. ``targets`` has what ``SCRIPT`` has printed."""
-    found: list[str] = []
+    """Return the reasons why these VMs cannot be taken over, yielding the cost of each step."""
+    problems: list[str] = []
     for oid in oids:
         if vm := Vm.load(call.reader, oid):
-            found += _problems(call, vm, targets)
+            problems += _problems(call, vm, targets)
         yield COST
-    return found
+    return problems
 
 
 def escape(vm: Vm) -> str:
+    """Return the advice on how to continue the activation without this VM."""
     return f"To go on without the VM: onevm recover --delete-db {vm.oid}"
 
 
 def _problems(call: Call, vm: Vm, targets: Mapping[str, str]) -> Iterator[str]:
+    """Yield a message for each obstacle to taking over a VM, such as a link in place of a file."""
     if vm.read_only or not hardware.is_legacy(vm):
         return
     way_out = escape(vm)
     for problem, action in imported.obstacles(vm, call.view):
         yield f"VM {vm.oid}: {problem}. In OpenNebula: {action} Then import again. {way_out}"
-    for given in volumes.files(vm.spec.vectors("DISK")):
-        name = disks.file_name(given)
+    for stored_disk in volumes.files(vm.spec.vectors("DISK")):
+        name = disks.file_name(stored_disk)
         target = targets.get(f"{vm.oid}/{name}")
         if target and is_device(target):
             yield (
@@ -63,10 +69,10 @@ def _problems(call: Call, vm: Vm, targets: Mapping[str, str]) -> Iterator[str]:
                 f" down, and replace the link with a copy from qemu-img convert. {way_out}"
             )
             continue
-        if "IMAGE_ID" not in given or target is None:
+        if "IMAGE_ID" not in stored_disk or target is None:
             continue
-        image = call.view(Image, int(given["IMAGE_ID"]))
-        disk = imported_disks.updated(given, image)
+        image = call.view(Image, int(stored_disk["IMAGE_ID"]))
+        disk = imported_disks.updated(stored_disk, image)
         owner = basename(layer_names.disk_of(target))
         if imported_disks.is_plain_cdrom(disk):
             continue

@@ -1,8 +1,11 @@
-"""The methods behind ``onedb``. They take the place of OpenNebula's raw SQL.
+"""The API methods behind ``onedb``. They take the place of OpenNebula's raw SQL.
 
-bodies   shows and replaces the stored XML of an object
-repair   applies what ``oned.fsck`` has worked out
-purging  deletes VMs that are done, old history, and old accounting
+A *body* is an object's stored XML. Begin with ``bodies``.
+
+- ``bodies`` shows and replaces bodies, and ``editing`` validates an edited one
+- ``repair`` applies the fixes that ``oned.fsck`` has computed
+- ``purging`` deletes terminated VMs, old history, and old accounting
+- ``access`` restricts all these methods to oneadmin
 """
 
 from oned.model.calls.registry import Registry

@@ -1,4 +1,4 @@
-"""Who may work on the database, and the token that orders repairs and edits."""
+"""Authorizes the methods of ``onedb``, and renews the token that detects outdated repairs."""
 
 from __future__ import annotations
 
@@ -12,13 +12,16 @@ RIGHTS = ("user oneadmin",)
 
 
 def authorize(call: Call) -> None:
-    """As for OpenNebula's raw SQL, being in oneadmin's group is not enough."""
+    """Raise ``Failure`` unless the caller is the user oneadmin, not restricted to one group.
+
+    As for OpenNebula's raw SQL, being in oneadmin's group is not enough.
+    """
     if call.caller.uid != ONEADMIN or call.caller.restricted:
         raise unauthorized(call.caller.uid, f"Only {RIGHTS[0]} may work on the database")
 
 
 def renew_token(draft: Draft) -> str:
-    """Invalidate the repairs that were worked out before this change."""
+    """Store and return a new token, which invalidates the repairs computed before this change."""
     token = draft.call.fresh[:16]
     draft.put(attributes.ROWS, attributes.Attribute(repairs.TOKEN, token))
     return token

@@ -1,4 +1,4 @@
-"""``one.zone.bodies`` and ``one.zone.setbody``: objects as they are stored."""
+"""Implements ``one.zone.bodies`` and ``one.zone.setbody``, which read and replace stored XML."""
 
 from __future__ import annotations
 
@@ -46,6 +46,7 @@ def register(registry: Registry) -> None:
 
 
 def _model(name: str) -> type[PoolObject]:
+    """Return the class for a type name such as "vm". Raise ``Failure`` if it is unknown."""
     known = {table.removesuffix("_pool"): model for table, model in editing.models().items()}
     known |= {synonym: known.pop(stored) for synonym, stored in _SYNONYMS.items()}
     if model := known.get(name.strip().lower()):
@@ -56,13 +57,18 @@ def _model(name: str) -> type[PoolObject]:
 
 
 def _bodies(call: Call, name: str, start: int, end: int) -> str:
+    """Return the objects of type ``name`` with IDs ``start`` to ``end``, as JSON pairs of ID and
+    XML.
+
+    The page ends early once it has ``PAGE_CHARACTERS``.
+    """
     access.authorize(call)
     sql = f"SELECT oid, body FROM {_model(name).KIND.table} WHERE oid BETWEEN ? AND ? ORDER BY oid"  # noqa: S608
     call.reveal()
     page = []
     size = 0
-    with closing(call.reader.scan(sql, (start, end))) as found:
-        for row in found:
+    with closing(call.reader.scan(sql, (start, end))) as rows:
+        for row in rows:
             page.append(row)
             if (size := size + len(str(row[1]))) >= PAGE_CHARACTERS:
                 break
@@ -70,6 +76,11 @@ def _bodies(call: Call, name: str, start: int, end: int) -> str:
 
 
 def _set_body(call: Call, name: str, oid: int, digest: str, text: str) -> int:
+    """Replace an object's XML with ``text``, and return 1. This invalidates pending fsck repairs.
+
+    If the stored XML no longer has the hash ``digest``, change nothing and return 0. Invalid XML
+    raises ``Failure``.
+    """
     access.authorize(call)
     model = _model(name)
     if (stored := objects.read_body(call.reader, model.KIND, oid)) is None:
@@ -77,25 +88,30 @@ def _set_body(call: Call, name: str, oid: int, digest: str, text: str) -> int:
     if repairs.digest([stored[1]]) != digest:
         return 0
     with editing.checked(f"{model.KIND.word} {oid}"), Draft(call) as draft:
-        found = editing.build(call, model, root := editing.parse(text))
-        if found.oid != oid:
+        edited = editing.build(call, model, root := editing.parse(text))
+        if edited.oid != oid:
             raise action_error("The ID of an object cannot change")
-        if path := editing.first_lost(model.KIND, root, found):
+        if path := editing.first_lost(model.KIND, root, edited):
             raise action_error(f"{path} cannot be stored with this value, or is computed")
-        _check(call, found)
-        draft.update(found)
+        _check(call, edited)
+        draft.update(edited)
         access.renew_token(draft)
     return 1
 
 
-def _check(call: Call, found: PoolObject) -> None:
-    kind = found.KIND
-    if not found.name:
+def _check(call: Call, edited: PoolObject) -> None:
+    """Validate an edited object.
+
+    Raise an error if its name is missing or taken, a VM's capacity cannot be read, or a zone's
+    servers have changed.
+    """
+    kind = edited.KIND
+    if not edited.name:
         raise ValueError("it lacks NAME")
-    taken = objects.named(call.reader, kind, found.name, found.uid) if kind.taken_by else None
-    if taken not in (None, found.oid):
+    taken = objects.named(call.reader, kind, edited.name, edited.uid) if kind.taken_by else None
+    if taken not in (None, edited.oid):
         raise action_error(f"NAME is already taken by {kind.taken_by} {taken}")
-    if isinstance(found, Vm):
-        demand.usage(found)  # Every operation reads these values.
-    if isinstance(found, Zone) and found.servers != call.load(Zone, found.oid).servers:
+    if isinstance(edited, Vm):
+        demand.usage(edited)  # Every operation reads these values.
+    if isinstance(edited, Zone) and edited.servers != call.load(Zone, edited.oid).servers:
         raise action_error("Change the servers of a zone with onezone server-add and server-del")

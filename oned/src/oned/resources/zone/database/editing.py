@@ -26,7 +26,11 @@ def models() -> dict[str, type[PoolObject]]:
 
 @contextmanager
 def checked(subject: str) -> Iterator[None]:
-    """Refuse the call if the block stumbles over a body. Models trust what they have stored."""
+    """Convert the errors that an invalid body causes in the block to a ``Failure`` about
+    ``subject``.
+
+    Models do not validate stored XML, so they raise errors such as ``KeyError``.
+    """
     try:
         yield
     except etree.XMLSyntaxError as error:
@@ -37,6 +41,7 @@ def checked(subject: str) -> Iterator[None]:
 
 
 def parse(body: str) -> etree._Element:
+    """Parse XML and return its root. Raise ``ValueError`` if it has a DOCTYPE."""
     root = etree.fromstring(body.encode(), _PARSER)
     if root.getroottree().docinfo.doctype:  # type: ignore[union-attr]  # The stubs lack it.
         raise ValueError("it has a DOCTYPE")
@@ -44,7 +49,10 @@ def parse(body: str) -> etree._Element:
 
 
 def build(call: Call, model: type[PoolObject], root: etree._Element) -> PoolObject:
-    """Read an edited body. Call it within ``checked``."""
+    """Build an object from edited XML. Call this within ``checked``, which converts its errors.
+
+    The previous state in ``root`` is overwritten with the current one.
+    """
     kind = model.KIND
     if root.tag != kind.root:
         raise ValueError(f"its root must be {kind.root}")
@@ -53,26 +61,32 @@ def build(call: Call, model: type[PoolObject], root: etree._Element) -> PoolObje
             former.text = root.findtext(name)
     if root.xpath("(TEMPLATE | USER_TEMPLATE)//*[contains(text(), ']]>')]"):
         raise ValueError("a value in a template cannot contain ]]>")
-    found = model.parse(etree.tostring(root, encoding="unicode"))
+    edited = model.parse(etree.tostring(root, encoding="unicode"))
     # Stored templates are searched as text, so they need the form in which a server writes them.
-    for attribute in ("spec", "template") if isinstance(found, Vm) else ("template",):
-        setattr(found, attribute, Template.stored(list(getattr(found, attribute))))
-    for relation, members in found.reference_sets().items():
-        members.bind(call.reader, relation, found.oid)
-    if isinstance(found, Host):
-        found.share["RUNNING_VMS"] = len(found.vms)
-    return found
+    for attribute in ("spec", "template") if isinstance(edited, Vm) else ("template",):
+        setattr(edited, attribute, Template.stored(list(getattr(edited, attribute))))
+    for relation, members in edited.reference_sets().items():
+        members.bind(call.reader, relation, edited.oid)
+    if isinstance(edited, Host):
+        edited.share["RUNNING_VMS"] = len(edited.vms)
+    return edited
 
 
 def first_lost(kind: Kind, wanted: etree._Element, stored: PoolObject) -> str | None:
-    """Return the path of a value that the stored object would not have."""
+    """Return the path of the first value in ``wanted`` that ``stored`` does not serialize, or None.
+
+    Computed elements, such as RUNNING_VMS, are ignored.
+    """
     lost = _values(wanted) - _values(parse(stored.body()))
     paths = (path for path, _ in lost if path.rpartition("/")[2] not in _COMPUTED)
     return next((f"/{kind.root}/{path}" for path in paths), None)
 
 
 def _values(root: etree._Element) -> Counter[tuple[str, str]]:
+    """Count each pair of element path and non-empty text below ``root``."""
+
     def leaves(parent: etree._Element, prefix: str) -> Iterator[tuple[str, str]]:
+        """Yield the path and text of each descendant that has text."""
         for child in parent:
             text = child.text or ""
             if text.strip() if len(child) else text:

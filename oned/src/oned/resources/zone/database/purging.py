@@ -1,7 +1,11 @@
-"""``one.zone.purge``: deletes old data, one bounded batch at a time.
+"""Implements ``one.zone.purge``, which deletes old data, one bounded batch at a time.
 
-Accounting has rows of its own, from which showback is computed when it is read. They outlast a
-VM and its history, so that no bill changes, and are deleted only by whole months.
+A batch starts at the ID or key ``first``. The returned ``Batch`` says where to continue, and how
+much was deleted. A *series* is a table of numbered rows for each VM: its history records or log
+lines.
+
+Accounting has rows of its own, from which showback is computed when it is read. They outlast a VM
+and its history, so that no bill changes, and are deleted only by whole months.
 """
 
 # ruff: noqa: S608  # the statements are made of constants
@@ -32,7 +36,7 @@ from oned.resources.zone.database import access
 
 VMS_MAX = 64
 ROWS_MAX = 512
-"""A batch looks at no more VMs than the former, and deletes about as many rows as the latter."""
+"""A batch examines at most ``VMS_MAX`` VMs, and deletes about ``ROWS_MAX`` rows."""
 
 LOG_LINES_KEPT = 20
 END = -1
@@ -72,12 +76,13 @@ class Batch(NamedTuple):
 
 
 class Period(NamedTuple):
-    """In seconds since 1970, without its end."""
+    """A time range in Unix seconds, which includes ``start`` and excludes ``end``."""
 
     start: int
     end: int
 
     def has(self, time: int) -> bool:
+        """Return True if ``start <= time < end``."""
         return self.start <= time < self.end
 
 
@@ -85,22 +90,24 @@ _ALWAYS = Period(-(2**63), 2**63)
 
 
 def _vms(call: Call, first: int, last: int) -> tuple[list[tuple[int, bool]], int]:
-    """Return some VMs, each with whether it is done, and the ID at which to continue."""
-    found = call.reader.rows(*_VMS(first, last, VMS_MAX))
-    vms = [(int(oid or 0), state == State.DONE.value[0]) for oid, state in found]
+    """Return up to ``VMS_MAX`` pairs of VM ID and whether it is DONE, and the next ID or
+    ``END``.
+    """
+    states = call.reader.rows(*_VMS(first, last, VMS_MAX))
+    vms = [(int(oid or 0), state == State.DONE.value[0]) for oid, state in states]
     return vms, vms[-1][0] + 1 if len(vms) == VMS_MAX else END
 
 
 def _oldest(call: Call, of: Series, oid: int, *, kept: int) -> Iterator[tuple[int, str]]:
-    """Yield a VM's rows from the oldest on, without the newest ``kept``."""
+    """Yield the key and body of a VM's rows in a series, oldest first, except the last ``kept``."""
     between = f"FROM {of.table} WHERE oid >= ? AND oid <= ? ORDER BY oid"
     newest = rows.loose(of.table, f"SELECT oid {between} DESC LIMIT 1 OFFSET ?")
     page = rows.loose(of.table, f"SELECT oid, body {between} LIMIT ?")
     first = series.key(oid, 0)
     for (last,) in call.reader.rows(*newest(first, series.key(oid + 1, 0) - 1, kept)):
-        while found := call.reader.rows(*page(first, last, VMS_MAX)):
-            yield from ((int(key or 0), str(body)) for key, body in found)
-            first = int(found[-1][0] or 0) + 1
+        while page_rows := call.reader.rows(*page(first, last, VMS_MAX)):
+            yield from ((int(key or 0), str(body)) for key, body in page_rows)
+            first = int(page_rows[-1][0] or 0) + 1
 
 
 class _Deletions:
@@ -118,7 +125,11 @@ class _Deletions:
         kept: int = 0,
         times: Callable[[str], Sequence[int]] = lambda _body: (0,),
     ) -> bool:
-        """Return whether all rows within the period are gone."""
+        """Delete a VM's rows of a series within ``period``, except the newest ``kept``.
+
+        ``times`` reads the timestamps from a row's body. Returns False if the batch became full
+        before all were deleted.
+        """
         for key, body in _oldest(self._draft.call, of, oid, kept=kept):
             if max(span := times(body)) >= period.end:
                 break
@@ -131,7 +142,10 @@ class _Deletions:
 
 
 def done_vms(draft: Draft, period: Period, first: int, last: int) -> Batch:
-    """Delete the VMs that ended in a period. A VM with many rows loses these first."""
+    """Delete a batch of the VMs that ended in a period, with their history and log.
+
+    A VM with many rows takes several batches. One that the leader still works on is skipped.
+    """
     call = draft.call
     deletions = _Deletions(draft)
     count = 0
@@ -149,23 +163,32 @@ def done_vms(draft: Draft, period: Period, first: int, last: int) -> Batch:
 
 
 def _close_account(draft: Draft, vm: Vm) -> None:
-    """An edit of the VM's state may have left its last record open, which reads the VM."""
+    """Close the accounting row of a VM's last history record, if it has one.
+
+    An edit of the VM's state may have left it open, and an open row needs the VM to exist.
+    """
     if vm.record and draft.get(LEDGER, series.key(vm.oid, vm.record.seq)):
         vm.record.close(vm.etime or draft.call.now)
         ledger.close(draft, vm.record)
 
 
 def _record_times(body: str) -> tuple[int, int]:
+    """Return the start and end time in a history record's XML."""
     record = HistoryRecord.parse(body)
     return record.stime, record.etime
 
 
 def _line_times(body: str) -> list[int]:
+    """Return the time in a log line's XML, as a list of one."""
     return [_TIME.number(body, 0)]
 
 
 def _prune(deletions: _Deletions, oid: int, period: Period) -> bool:
-    # The last record is in the VM's body, so one row makes two.
+    """Delete a VM's history records and log lines in a period, except the newest.
+
+    Returns False if the batch became full first.
+    """
+    # The last record is in the VM's body, so keeping one row keeps two records.
     is_pruned = deletions.delete(HISTORY, oid, period, 1, _record_times)
     return is_pruned and deletions.delete(LOG, oid, period, LOG_LINES_KEPT, _line_times)
 
@@ -179,7 +202,7 @@ def history(draft: Draft, period: Period, first: int, last: int) -> Batch:
 
 
 def history_by_creation(draft: Draft, period: Period, first: int, last: int) -> Batch:
-    """As ``history``, at any age, for the VMs that were created in a period and are not done."""
+    """Delete all but the newest history and log of the live VMs that were created in a period."""
     deletions = _Deletions(draft)
     vms, following = _vms(draft.call, first, last)
     live = (oid for oid, is_done in vms if not is_done)
@@ -189,16 +212,16 @@ def history_by_creation(draft: Draft, period: Period, first: int, last: int) -> 
 
 
 def accounting(draft: Draft, period: Period, first: int, _last: int) -> Batch:
-    """Delete the months that are over at the period's end, and the records that ended in them."""
+    """Delete a batch of the bills and accounting rows of the months that end by ``period.end``."""
     before = showback.forget(draft, min(period.end, draft.call.now))
     if bills := showback.forget_imported(draft, before, ROWS_MAX):
         return Batch(first, bills)
-    found = draft.call.reader.rows(*_ACCOUNTS(first, ROWS_MAX))
+    accounts = draft.call.reader.rows(*_ACCOUNTS(first, ROWS_MAX))
     last_end = Leaps(draft.call).recorded(before)
-    ended = [key for key, etime in found if 0 < int(etime or 0) <= last_end]
+    ended = [key for key, etime in accounts if 0 < int(etime or 0) <= last_end]
     for key in ended:
         draft.clear(LEDGER, key)
-    return Batch(int(found[-1][0] or 0) + 1 if len(found) == ROWS_MAX else END, len(ended))
+    return Batch(int(accounts[-1][0] or 0) + 1 if len(accounts) == ROWS_MAX else END, len(ended))
 
 
 KINDS = {
@@ -210,7 +233,10 @@ KINDS = {
 
 
 def purge(call: Call, kind: str, period: Period, first: int, last: int = counters.OID_MAX) -> Batch:
-    """Decide the batch that begins at the key ``first``. It is harmless to repeat one."""
+    """Delete one batch of the data ``kind``, from the key ``first`` on.
+
+    It is harmless to repeat one.
+    """
     records.require_complete(call)  # That data migration reads the history.
     with Draft(call) as draft:
         return KINDS[kind](draft, period, first, last)
@@ -228,6 +254,10 @@ def register(registry: Registry) -> None:
 
 
 def _purge(call: Call, kind: str, start: str, end: str, cursor: str, vm_id: int) -> str:  # noqa: PLR0917
+    """Validate the API's arguments, purge one batch, and return its cursor and count as XML.
+
+    The cursor is empty after the last batch. A negative ``vm_id`` selects all VMs.
+    """
     access.authorize(call)
     if kind not in KINDS:
         raise wrong_parameter(f"The data to purge must be one of {', '.join(KINDS)}")

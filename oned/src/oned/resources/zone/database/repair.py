@@ -1,4 +1,8 @@
-"""``one.zone.repair``: applies the repairs of ``onedb fsck`` whose guards still hold."""
+"""Implements ``one.zone.repair``, which applies the repairs that ``onedb fsck`` has computed.
+
+A repair is a list of *fixes*, with *guards*: preconditions that certain rows exist or are
+unchanged. A *token* changes with each repair or edit, so that outdated repairs are refused.
+"""
 
 from __future__ import annotations
 
@@ -39,6 +43,14 @@ def register(registry: Registry) -> None:
 
 
 def _repair(call: Call, token: str, text: str) -> str:
+    """Apply those repairs in the JSON ``text`` whose guards hold.
+
+    Returns:
+        JSON with the next token, and for each repair whether it was applied.
+
+    Raises:
+        Failure: the repairs are invalid or too many, or ``token`` is outdated.
+    """
     access.authorize(call)
     try:
         wanted = msgspec.json.decode(text, type=list[Repair])
@@ -49,10 +61,10 @@ def _repair(call: Call, token: str, text: str) -> str:
     if wanted and token != (attributes.read(call.reader, repairs.TOKEN) or ""):
         raise Failure(Code.LOCKED, "The database was repaired or edited since it was checked")
     with editing.checked("a repaired object"):
-        applied = [all(_holds(call, guard) for guard in each.guards) for each in wanted]
+        applied = [all(_holds(call, guard) for guard in candidate.guards) for candidate in wanted]
         change = _Change(call)
-        for each, holds in zip(wanted, applied, strict=True):
-            for fix in each.fixes if holds else ():
+        for repair, holds in zip(wanted, applied, strict=True):
+            for fix in repair.fixes if holds else ():
                 change.add(fix)
         if any(applied):
             token = change.commit()
@@ -60,13 +72,18 @@ def _repair(call: Call, token: str, text: str) -> str:
 
 
 def _holds(call: Call, guard: Guard) -> bool:
-    found: list[Row]
+    """Return True if a guard's rows exist, or have the digest, as the guard requires."""
+    guarded: list[Row]
     if model := editing.models().get(guard.table):
-        found = list(filter(None, [model.KIND.rows.read(call.reader, guard.key[:1])]))
+        guarded = list(filter(None, [model.KIND.rows.read(call.reader, guard.key[:1])]))
     else:
         table = DECLARED[guard.table]
-        found = table.find(call.reader, limit=None, **dict(zip(table.key, guard.key, strict=False)))
-    return bool(found) if guard.digest == repairs.EXISTS else repairs.digest(found) == guard.digest
+        guarded = table.find(
+            call.reader, limit=None, **dict(zip(table.key, guard.key, strict=False))
+        )
+    return (
+        bool(guarded) if guard.digest == repairs.EXISTS else repairs.digest(guarded) == guard.digest
+    )
 
 
 class _Change:
@@ -79,6 +96,7 @@ class _Change:
         self._counters: dict[str, Statement] = {}
 
     def add(self, fix: Fix) -> None:
+        """Stage one fix for ``commit``."""
         draft = self._draft
         match fix:
             case repairs.Put():
@@ -99,7 +117,7 @@ class _Change:
                 assert_never(fix)
 
     def commit(self) -> str:
-        """Return the next token."""
+        """Commit all staged fixes with a new token, and return that token."""
         for (table, _), root in self._bodies.items():
             self._draft.update(editing.build(self._call, editing.models()[table], root))
         token = access.renew_token(self._draft)
@@ -107,6 +125,10 @@ class _Change:
         return token
 
     def _body(self, table: str, oid: int) -> etree._Element:
+        """Return an object's XML tree, cached so that ``commit`` stores its edits.
+
+        Raises ``ValueError`` if the object does not exist.
+        """
         if (table, oid) not in self._bodies:
             stored = objects.read_body(self._call.reader, editing.models()[table].KIND, oid)
             if stored is None:
@@ -116,6 +138,7 @@ class _Change:
         return self._bodies[table, oid]
 
     def _raise(self, name: str, last: int) -> None:
+        """Raise the ID counter ``name`` to at least ``last``, creating it if it is missing."""
         call = self._call
         # The leader gives out IDs from its memory, ahead of the table.
         last = max(last, call.reader.last_id(name) or last, counters.last_oid(call.reader, name))
@@ -125,6 +148,7 @@ class _Change:
 
 
 def _edit(root: etree._Element, fix: repairs.Rewrite) -> None:
+    """Apply a fix to an XML tree in place: set a text, add a number, or list or unlist an ID."""
     match fix:
         case repairs.SetText():
             _element(root, fix.path).text = fix.text
@@ -133,7 +157,7 @@ def _edit(root: etree._Element, fix: repairs.Rewrite) -> None:
             element.text = str(int(element.text or 0) + fix.amount)
         case repairs.SetMember():
             listed = _element(root, fix.path)
-            listed[:] = [each for each in listed if int(each.text or 0) != fix.member]
+            listed[:] = [child for child in listed if int(child.text or 0) != fix.member]
             if fix.is_listed:
                 etree.SubElement(listed, "ID").text = str(fix.member)
         case _:
@@ -141,7 +165,8 @@ def _edit(root: etree._Element, fix: repairs.Rewrite) -> None:
 
 
 def _element(root: etree._Element, path: str) -> etree._Element:
+    """Return the element at ``path``, creating any missing elements on the way."""
     for name in path.split("/"):
-        found = next(root.iterchildren(name), None)
-        root = etree.SubElement(root, name) if found is None else found
+        child = next(root.iterchildren(name), None)
+        root = etree.SubElement(root, name) if child is None else child
     return root

@@ -1,14 +1,19 @@
-"""Takes in the differences that a restored zone has found on its hosts.
+"""Updates a restored database to match the VMs that differ on its hosts.
 
-A VM is reclaimed in one log entry. That releases all that the database's version has booked, and
-books all that the version in its record uses. A preview is the same decision, uncommitted.
+``oned.resources.zone.restores`` finds these *differences*. A VM's *record* is an encrypted copy of
+its definition, stored beside its disks. To *reclaim* a VM is to replace the database's version with
+the record's, in one Raft entry. That releases the leases, images, quotas and host capacity of the
+old version, and *books* (allocates) those of the new one. An *obstacle* is a reason why that is
+impossible for now. A preview runs the same code without committing.
 
-methods      ``one.zone.reclaim``
-decision     reclaims a VM, together with those that it has taken something over from
-evidence     chooses the version to take in, or says why there is none
-intake       finds the zone's objects for those that a record names, and collects notes
-definition   stores the VM with its owner, history, groups and scheduled actions
-disks        books its images
-addresses    books its leases, security groups and router
-places       books its hosts, and ends an interrupted operation
+Begin with ``decision``.
+
+- ``methods`` has ``one.zone.reclaim``
+- ``decision`` reclaims a VM, together with the VMs whose resources it has taken over
+- ``evidence`` chooses the record to use, or says why there is none
+- ``intake`` maps a record's references to this zone's objects, and collects notes and obstacles
+- ``definition`` stores the VM with its owner, history, VM group and scheduled actions
+- ``disks`` books its images
+- ``addresses`` books its leases, security groups and router
+- ``places`` books its hosts, and ends an interrupted operation
 """

@@ -1,4 +1,8 @@
-"""Books the leases of a reclaimed VM's NICs, and finds their networks, groups and router."""
+"""Leases the addresses of a reclaimed VM, and finds its networks, security groups and router.
+
+After a restore, a VM is *reclaimed* from the copy of its definition that its host has. The
+``Intake`` holds that VM, the draft, and the *obstacles* that an administrator must remove first.
+"""
 
 from __future__ import annotations
 
@@ -44,6 +48,11 @@ def book(intake: Intake) -> None:
 
 
 def _find_groups(intake: Intake, nic: dict[str, str], *, are_needed: bool) -> None:
+    """Rewrite a NIC's security groups to this zone's IDs, and drop those that are missing.
+
+    With ``are_needed``, a missing group is an obstacle, unless it had been deleted before the copy
+    was written.
+    """
     new_ids = set()
     for oid in sorted(filtering.group_ids(nic)):
         recorded = intake.reference(SecurityGroup, oid)
@@ -61,6 +70,10 @@ def _find_groups(intake: Intake, nic: dict[str, str], *, are_needed: bool) -> No
 
 
 def _connect(intake: Intake, nic: dict[str, str], router: VirtualRouter | None) -> None:
+    """Point a NIC at its network in this zone and lease its addresses, or add obstacles.
+
+    A virtual router's NIC also gets its port, and is added to ``router``.
+    """
     vm = intake.vm
     former_id = int(nic["NETWORK_ID"])
     network = intake.find(Network, former_id) or intake.namesake(
@@ -93,7 +106,10 @@ def _connect(intake: Intake, nic: dict[str, str], router: VirtualRouter | None) 
 
 
 def _rename(intake: Intake, network: Network, nic: dict[str, str]) -> None:
-    """Set the items that name a NIC's network. Hosts count its versions for each history."""
+    """Set a NIC's network name, IDs and version to those of ``network``, in place.
+
+    The version is replaced because hosts count versions separately after each restore.
+    """
     items = {
         "NETWORK": network.name,
         "NETWORK_ID": str(network.oid),
@@ -109,10 +125,12 @@ def _rename(intake: Intake, network: Network, nic: dict[str, str]) -> None:
 
 
 def _listed(nic: Items, keys: tuple[str, ...], prefix: str = "") -> str:
+    """Format those ``keys`` that a NIC has under ``prefix``, as in ``IP=..., MAC=...``."""
     return ", ".join(f"{key}={nic[prefix + key]}" for key in keys if prefix + key in nic)
 
 
 def _describe_network(intake: Intake, nic: Items) -> str:
+    """Return instructions for creating or reserving a NIC's missing network again."""
     recorded = intake.reference(Network, int(nic["NETWORK_ID"]))
     name = recorded.name or nic.get("NETWORK", "")
     address = _listed(nic, _ADDRESS, _FLOATING if interfaces.takes_no_lease(nic) else "")
@@ -129,6 +147,7 @@ def _describe_network(intake: Intake, nic: Items) -> str:
 
 
 def _check_segment(intake: Intake, network: Network, nic: Items) -> None:
+    """Add an obstacle if a network's driver, bridge, device or VLAN differs from the NIC's."""
     link = links.of(network, int(nic["AR_ID"]))
     keys = ("VLAN_ID",) if "PCI_ID" in nic else _SEGMENT
     if wrong := [key for key in keys if link.get(key, "") != nic.get(key, "")]:
@@ -140,7 +159,10 @@ def _check_segment(intake: Intake, network: Network, nic: Items) -> None:
 
 
 def _locate(intake: Intake, network: Network, nic: Items, prefix: str) -> Lease | None:
-    """Find a NIC's own or floating address in a network, or add an obstacle."""
+    """Return the range and offset of a NIC's address, or add an obstacle and return None.
+
+    ``prefix`` is empty for the NIC's own address, and VROUTER_ for its floating one.
+    """
     address = {key: nic[prefix + key] for key in _ADDRESS if prefix + key in nic}
     key = next(iter(address))
     candidates = [
@@ -161,7 +183,11 @@ def _locate(intake: Intake, network: Network, nic: Items, prefix: str) -> Lease 
 
 
 def _take(intake: Intake, network: Network, lease: Lease, holder: int) -> None:
-    """Lease an address. It may be on hold, but not in use, also in a range that overlaps."""
+    """Lease an address to ``holder``, replacing any hold on it.
+
+    Add an obstacle if something else uses it, also in an overlapping range. Shared ranges have no
+    conflicts.
+    """
     draft = intake.draft
     title = f"{_listed(lease.range.address(lease.offset), _ADDRESS)} in network {network.oid}"
     if lease.range.is_shared:
@@ -192,7 +218,11 @@ def _take(intake: Intake, network: Network, lease: Lease, holder: int) -> None:
 
 
 def _join_router(intake: Intake) -> VirtualRouter | None:
-    """Add the VM to its router. Without one, it keeps the floating addresses until it ends."""
+    """Add the VM to its virtual router and return that. Return None if it has none in this zone.
+
+    If the router is lost, its ID is reserved, and the VM keeps the floating addresses until it
+    ends. Another router with that ID is an obstacle.
+    """
     vm = intake.vm
     if "VROUTER_ID" not in vm.spec:
         return None
@@ -210,7 +240,11 @@ def _join_router(intake: Intake) -> VirtualRouter | None:
 
 
 def _add_to_router(intake: Intake, router: VirtualRouter, nic: Items) -> None:
-    """Give a router a NIC that was attached later, perhaps in place of one with the same ID."""
+    """Add a NIC that was attached after the backup to its router, with its port and quota usage.
+
+    It replaces a different NIC with the same ID. If VMs still use that one, add an obstacle
+    instead.
+    """
     draft = intake.draft
     number = nic[interfaces.ROUTER_NIC_ID]
     prefixes = (_FLOATING, "FLOATING_", filtering.GROUPS)

@@ -1,7 +1,9 @@
-"""Decides the one log entry that reclaims a VM.
+"""Builds the transaction that *reclaims* a VM which differs from a restored database.
 
-An address, port or persistent image may have passed from one differing VM to another, even in a
-circle. Such VMs are reclaimed together: all release first, and then all book.
+It releases the resources of the database's version, and *books* (allocates) those in the VM's
+*record*, the copy of its definition that its host has. An address, port or persistent image may
+have passed from one differing VM to another, even in a circle. Such VMs are reclaimed together: all
+release first, and then all book.
 """
 
 from __future__ import annotations
@@ -43,7 +45,11 @@ class Decision(NamedTuple):
 
 
 def decide(call: Call, difference: Difference, *, is_forced: bool = False) -> Decision:
-    """Work out the change that reclaims a VM. The given call stays without changes."""
+    """Try to reclaim a VM in a copy of ``call``, which itself stays unchanged.
+
+    Returns that copy with a description of the effects, or only the obstacles. ``is_forced``
+    accepts a record that disagrees with the host.
+    """
     group = {difference.vm: difference}
     while True:
         trial = call.again()
@@ -68,7 +74,10 @@ def decide(call: Call, difference: Difference, *, is_forced: bool = False) -> De
 
 
 def _reclaim(draft: Draft, group: Sequence[Difference], *, is_forced: bool) -> list[str]:
-    """Reclaim the first VM of a group, and the others with it. Return what happens to them."""
+    """Reclaim all VMs of ``group`` in ``draft``, and return lines that describe the effects.
+
+    ``is_forced`` applies only to the first. Raises ``Blocked`` if one cannot be reclaimed.
+    """
     records = [
         evidence.choose_record(draft.call, member, is_forced=is_forced and member is group[0])
         for member in group
@@ -92,7 +101,11 @@ def _reclaim(draft: Draft, group: Sequence[Difference], *, is_forced: bool) -> l
 
 
 def _release(draft: Draft, oid: int, *, has_ended: bool) -> Vm | None:
-    """Give back all that the database's version of a VM books, and return it. No host is told."""
+    """Free the quotas, leases, images and hosts of the database's VM, and drop its operation.
+
+    With ``has_ended``, the VM becomes DONE. No host is contacted. Returns the VM, or None if it is
+    missing or was terminated before.
+    """
     stored = draft.call.peek(Vm, oid)
     if stored is None or not stored.lifecycle_state.exists:
         return None
@@ -115,6 +128,7 @@ def _release(draft: Draft, oid: int, *, has_ended: bool) -> Vm | None:
 
 
 def _end(run: Run) -> None:
+    """Mark a VM as DONE in the database, and note that in its log."""
     vm = run.vm
     teardown.set_saving(vm, "NO")  # Its termination has saved the persistent disks.
     vm.state, vm.lcm_state = teardown.end_vm(run).value
@@ -122,6 +136,11 @@ def _end(run: Run) -> None:
 
 
 def _book(intake: Intake, difference: Difference, former: Vm | None) -> list[str]:
+    """Store the record's VM with all its resources, and return lines that describe the result.
+
+    ``former`` is the database's version, already released. Raises ``Blocked`` if there are
+    obstacles.
+    """
     vm = intake.vm
     differences.remove_notice(vm)
     if holds.is_locked(vm):  # The record is from a database that was restored itself.

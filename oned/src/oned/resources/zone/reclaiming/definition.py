@@ -1,4 +1,9 @@
-"""Stores a reclaimed VM with its owner, quota usage, history, VM group and scheduled actions."""
+"""Stores a reclaimed VM with its owner, quota usage, history, VM group and scheduled actions.
+
+After a restore, a VM is *reclaimed* from its *record*, the copy of its definition that its host
+has. The ``Intake`` holds that VM, the draft, notes for the administrator, and the *obstacles* that
+prevent the change.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +29,10 @@ from oned.template import Template, Vector
 
 
 def book(intake: Intake, former: Vm | None) -> None:
-    """Put the record's version into the draft, in place of a ``former`` one that books nothing."""
+    """Adapt the record's VM to this zone, charge its quotas, and put it into the draft.
+
+    It replaces ``former``, whose resources must have been released.
+    """
     draft = intake.draft
     vm = intake.vm
     recorded_owner = vm.uid
@@ -56,6 +64,7 @@ def book(intake: Intake, former: Vm | None) -> None:
 
 
 def _claim_uuid(intake: Intake) -> None:
+    """Register the VM's UUID. Add an obstacle if it is new for this VM, and another VM has it."""
     vm = intake.vm
     uuid = hardware.section(vm, "OS").get("UUID", "").lower()
     if uuid and intake.call.has(uuids.UUIDS.level):
@@ -67,6 +76,7 @@ def _claim_uuid(intake: Intake) -> None:
 
 
 def _join_group(intake: Intake) -> None:
+    """Add the VM to its VM group, or remove its VMGROUP if the group or role is missing."""
     vm = intake.vm
     if (member := group_membership.of(vm)) is None:
         return
@@ -81,7 +91,11 @@ def _join_group(intake: Intake) -> None:
 
 
 def _schedule(intake: Intake, *, keeps_owner: bool) -> None:
-    """Store the scheduled actions, except those that would run with another user's rights."""
+    """Store the record's scheduled actions, and skip their overdue runs.
+
+    Actions whose user or group is unknown are dropped, because they would run with another's
+    rights.
+    """
     vm = intake.vm
     now = intake.call.now
     vm.sched_actions = set()
@@ -101,7 +115,11 @@ def _schedule(intake: Intake, *, keeps_owner: bool) -> None:
 
 
 def _continue_history(intake: Intake, former: Vm | None) -> None:
-    """End the database's history record where the recorded one begins. No time counts twice."""
+    """Merge the VM's current history record with the database's, and update the accounting.
+
+    Unless both describe the same stay on a host, the database's ends where the new one begins. So
+    no time is billed twice.
+    """
     draft = intake.draft
     vm = intake.vm
     old = former.record if former else None

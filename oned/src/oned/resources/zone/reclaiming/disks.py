@@ -1,4 +1,8 @@
-"""Books the images of a reclaimed VM, and registers those that the zone lacks."""
+"""Attaches a reclaimed VM to its images, and registers the images that the zone lacks.
+
+After a restore, a VM is *reclaimed* from its *record*, which is on its host and also describes its
+images. The ``Intake`` holds that VM, the draft, and the *obstacles* that prevent the change.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +27,7 @@ _HOLDERS_MAX = 8
 
 
 def book(intake: Intake) -> None:
-    """Make the VM a user of each of its images."""
+    """Make the VM a user of each recorded image, which is updated or created, or add obstacles."""
     spec = intake.vm.spec
     for disk in (*spec.vectors("DISK"), *spec.vectors(file_images.VECTOR)):
         if "DATASTORE_ID" in disk:
@@ -39,6 +43,11 @@ def book(intake: Intake) -> None:
 
 
 def _update(intake: Intake, recorded: Image) -> Image:
+    """Open the zone's image with the recorded ID for editing, and return it.
+
+    If it is unused or has failed, it gets the recorded source, size and so on. An obstacle is added
+    instead if it is another image, is busy, or is persistent and in use.
+    """
     oid = recorded.oid
     with snapshots.recounted(intake.draft, oid) as image:
         if (image.regtime, image.datastore_id) != (recorded.regtime, recorded.datastore_id):
@@ -62,7 +71,10 @@ def _update(intake: Intake, recorded: Image) -> Image:
 
 
 def _register(intake: Intake, image: Image) -> Image:
-    """Add an image under its former ID, which marks its volumes."""
+    """Insert a recorded image under its former ID, charge its quota, and return it.
+
+    Its volumes carry that ID. An unknown owner is replaced, and so is a name that is taken.
+    """
     draft = intake.draft
     oid = image.oid
     former_owner = image.uid

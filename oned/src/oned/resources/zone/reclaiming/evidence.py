@@ -1,4 +1,9 @@
-"""Chooses the version of a differing VM that is safe to take in, or says what to do instead."""
+"""Chooses the version of a differing VM that a restored database can safely take.
+
+A *record* is the copy of a VM's definition beside its disks. A ``Difference`` has the newest
+record, and what each host has of the VM. A VM's *home* is its main host and datastore. If no
+version is safe, ``Blocked`` tells the administrator what to do.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +24,7 @@ from oned.resources.zone.restores.differences import Difference, Kind
 
 
 def choose_record(call: Call, difference: Difference, *, is_forced: bool) -> VmRecord | None:
-    """Return the record to book; None if the VM has ended.
+    """Return the record that is to replace the database's version, or None if the VM has ended.
 
     ``is_forced`` accepts a record although its host has other disks, snapshots or NICs.
 
@@ -31,6 +36,7 @@ def choose_record(call: Call, difference: Difference, *, is_forced: bool) -> VmR
     stored = call.peek(Vm, difference.vm)
 
     def blocked(text: str) -> Blocked:
+        """Build the exception for this VM, with ``text`` as its one obstacle."""
         return Blocked(oid, Obstacle(text))
 
     if difference.is_managed and not (stored and stored.lifecycle_state.exists):
@@ -68,7 +74,11 @@ def choose_record(call: Call, difference: Difference, *, is_forced: bool) -> VmR
 
 
 def _check_compared(call: Call, difference: Difference, record: VmRecord | None) -> None:
-    """Wait for silent hosts, which may have a newer record, unless the guest runs at its home."""
+    """Raise ``Blocked`` while a host or datastore that may have a newer record has not answered.
+
+    If the guest runs at the record's only placement, just that host and datastore must have
+    answered.
+    """
     awaited = comparison.awaited(call.reader) if comparison.is_open(call.reader) else []
     home = record.home if record and len(record.placements) == 1 else None
     if home and any(seen.domain and seen.is_on(home) for seen in difference.sightings):
@@ -80,7 +90,11 @@ def _check_compared(call: Call, difference: Difference, record: VmRecord | None)
 
 
 def _follow_guest(call: Call, vm: Vm, difference: Difference) -> VmRecord | None:
-    """Build the record of a VM that has none, if its one guest runs unchanged on another host."""
+    """Build a record that places the database's VM on the host where its guest was found.
+
+    Returns None unless the VM has no operation, and exactly one guest, which runs with unchanged
+    disks and NICs.
+    """
     guests = [sighting for sighting in difference.sightings if sighting.domain]
     record = building.of(call, vm, applied=0)
     version = contrast.Version.of(record)
@@ -119,7 +133,10 @@ def _follow_guest(call: Call, vm: Vm, difference: Difference) -> VmRecord | None
 
 
 def _follow_files(call: Call, vm: Vm, difference: Difference) -> VmRecord | None:
-    """Build the record of a VM that was being stored, if no host has a newer one."""
+    """Build a record from the database for a VM whose files a stop or undeploy was moving.
+
+    Returns None if no such move was under way, or the hosts contradict the database.
+    """
     record = building.of(call, vm, applied=0)
     version = contrast.Version.of(record)
     if version.storing_to is None or difference.conflicts:
@@ -129,6 +146,7 @@ def _follow_files(call: Call, vm: Vm, difference: Difference) -> VmRecord | None
 
 
 def _without_record(difference: Difference, *, is_managed: bool) -> str:
+    """Return the advice for a VM without a usable record. ``is_managed``: the database has it."""
     text = "no record describes it as it is."
     if any(sighting.unreadable for sighting in difference.sightings):
         text += " If one_key was replaced after the restored point, give the servers that key too."
@@ -141,4 +159,5 @@ def _without_record(difference: Difference, *, is_managed: bool) -> str:
 
 
 def _dismissal(oid: int) -> str:
+    """Return the advice on how to keep the database's version of a VM."""
     return f"keep the database's version: onezone reclaim --vm {oid} --dismiss"

@@ -1,7 +1,10 @@
-"""The state of one VM's reclaiming, and the zone's objects for those that its record names.
+"""Holds the state of reclaiming one VM, and maps its references to this zone's objects.
 
-After a restore, an ID may belong to another object, and a name to another tenant. So an ID counts
-only if it was given out before the restored point, and a name only together with its owner.
+After a restore, a VM is *reclaimed* from its *record*, the copy of its definition that its host
+has. An *obstacle* is a reason why that is impossible for now.
+
+An ID in the record may now belong to another object, and a name to another tenant. So an ID alone
+counts only if it was assigned before the restored point, and a name only together with its owner.
 """
 
 from __future__ import annotations
@@ -61,11 +64,15 @@ class Intake:
         self._common_ids = former_ids.common_with(self.call.reader, record.stamp.history)
 
     def note(self, text: str) -> None:
+        """Add a note for the administrator, unless it is already there."""
         if text not in self.notes:
             self.notes.append(text)
 
     def block(self, text: str, holders: Collection[int] = ()) -> None:
-        """Add an obstacle and continue, so that the administrator learns of all at once."""
+        """Add an obstacle without raising, so that ``check`` can report all of them together.
+
+        ``holders`` are the IDs of the VMs that have what this one needs.
+        """
         self._obstacles.append(Obstacle(text, tuple(sorted(holders))))
 
     def check(self) -> None:
@@ -78,11 +85,13 @@ class Intake:
         return self.record.reference(model.KIND, oid) or Reference(model.KIND.root, oid, "")
 
     def is_common(self, model: type[PoolObject], oid: int) -> bool:
-        """Whether an ID is known to mean the same here as in the record's history."""
+        """Return True if an ID is known to predate the restored point, and so means the same
+        here.
+        """
         return oid <= self._common_ids.get(model.KIND.table, -1)
 
     def same(self, model: type[T], oid: int) -> T | None:
-        """Return the object with this ID, unless the ID now belongs to another one."""
+        """Return the object with this ID if it is the one that the record means, otherwise None."""
         current = self.call.peek(model, oid)
         recorded = self.reference(model, oid)
         if current is None or self.is_common(model, oid):
@@ -91,13 +100,20 @@ class Intake:
         return current if current.name == recorded.name and has_owner else None
 
     def find(self, model: type[T], oid: int) -> T | None:
-        """Return the same object, or the one that was created again with its name and owner."""
+        """Return the object that the record means, or one recreated with its name and owner, or
+        None.
+
+        A changed ID is noted.
+        """
         if current := self.same(model, oid):
             return current
         return self.namesake(model, oid, self.heir(self.reference(model, oid)))
 
     def namesake(self, model: type[T], oid: int, owner: User) -> T | None:
-        """Return the object of ``owner`` that has the name of a recorded one."""
+        """Return the object of ``owner`` that replaces the recorded ``oid`` by name, or None.
+
+        A changed ID is noted.
+        """
         recorded = self.reference(model, oid)
         new_id = objects.named(self.call.reader, model.KIND, recorded.name, owner.oid)
         if new_id is None:
@@ -114,7 +130,11 @@ class Intake:
         return user if user and user.name == owned.uname else self.call.view(User, ONEADMIN)
 
     def set_owner(self, owned: PoolObject, title: str) -> None:
-        """Replace an unknown owner or group. What was shared with them is not passed on."""
+        """Replace an object's owner or group in place if this zone lacks it, and note that.
+
+        An unknown owner becomes oneadmin, and an unknown group the owner's. Permissions that would
+        pass to other users are removed. ``title`` names the object in the notes.
+        """
         user = self.heir(owned)
         group = self.call.peek(Group, owned.gid)
         if owned.lock:
@@ -136,7 +156,11 @@ class Intake:
         owned.gname = group.name
 
     def require_datastore(self, oid: int) -> Datastore | None:
-        """Return a datastore, or add an obstacle. It needs its former ID, which is in its paths."""
+        """Return a recorded datastore and clear its mark as lost, or add an obstacle and return
+        None.
+
+        It must have its former ID, which is part of its paths.
+        """
         recorded = self.reference(Datastore, oid)
         datastore = self.same(Datastore, oid)
         driver, path = (recorded.facts.get(name, "") for name in ("TM_MAD", "BASE_PATH"))

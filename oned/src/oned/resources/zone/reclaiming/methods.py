@@ -1,4 +1,8 @@
-"""``one.zone.reclaim``."""
+"""Implements ``one.zone.reclaim``, which updates a restored database for one VM.
+
+A *difference* says how the VM, or a chain of its backups, has changed since the restored point. To
+*reclaim* it is to apply it to the database. To *dismiss* it is to keep the database's version.
+"""
 
 from __future__ import annotations
 
@@ -50,7 +54,11 @@ def register(registry: Registry) -> None:
 
 
 def _reclaim(call: Call, oid: int, vm_id: int, check_only: bool, mode: str) -> str:
-    """Take in a VM's own difference, or else the next one of its backups."""
+    """Reclaim a VM's own difference, or else the next one of its backups. Return the result as XML.
+
+    ``check_only`` previews. ``mode`` is empty, "dismiss", or "force" to accept a VM's record
+    although its host differs from it.
+    """
     _check(call, oid, vm_id, mode)
     difference = differences.load(call.reader, vm_id)
     if mode == _DISMISS:
@@ -76,11 +84,13 @@ def _reclaim(call: Call, oid: int, vm_id: int, check_only: bool, mode: str) -> s
             chains.reclaim(draft, backups[0])
         result = Result.PARTLY if difference or backups[1:] else Result.DONE
     name = difference.name if difference else next((chain.vm_name for chain in backups), "")
-    reasons = difference.reasons if difference else ["its backups differ"] * bool(backups)
+    backup_reasons = ["its backups differ"] if backups else []
+    reasons = difference.reasons if difference else backup_reasons
     return _answer(vm_id, name, result, reason=reasons, effect=effects, obstacle=obstacles)
 
 
 def _check(call: Call, oid: int, vm_id: int, mode: str) -> None:
+    """Raise ``Failure`` unless the caller, the arguments and the zone's level allow the call."""
     authorize(call, oid)
     if vm_id < 0:
         raise wrong_parameter("vm_id must be the ID of a VM: see one.zone.differences")
@@ -90,6 +100,10 @@ def _check(call: Call, oid: int, vm_id: int, mode: str) -> None:
 
 
 def _dismiss(call: Call, vm_id: int, difference: Difference | None, *, check_only: bool) -> str:
+    """Delete a VM's difference and unlock the VM, unless ``check_only``. Return the result as XML.
+
+    A pending VM is put on hold, since it may be running already.
+    """
     if difference is None:
         return _answer(vm_id, "", Result.NONE)
     is_stored = difference.is_managed and call.peek(Vm, vm_id) is not None
@@ -107,6 +121,7 @@ def _dismiss(call: Call, vm_id: int, difference: Difference | None, *, check_onl
 
 
 def _answer(vm_id: int, name: str, result: Result, **lines: Iterable[str]) -> str:
+    """Render the XML element RECLAIM. Each text in ``lines`` is a child named after its keyword."""
     fields = [("VM_ID", str(vm_id)), ("NAME", name), ("RESULT", result.value)]
     fields += [(tag.upper(), text) for tag, texts in lines.items() for text in texts]
     return build_element("RECLAIM", fields)

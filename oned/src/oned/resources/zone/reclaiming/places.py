@@ -1,4 +1,9 @@
-"""Books a reclaimed VM on its hosts, and ends the operation that its record was written in."""
+"""Places a reclaimed VM on its hosts, and ends the operation that its record was written in.
+
+After a restore, a VM is *reclaimed* from its *record*, the copy of its definition that its host
+has. A *placement* reserves its capacity on a host. A *sighting* is what one host or datastore has
+of it. The ``Intake`` holds the VM, the draft, and the *obstacles* that prevent the change.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +37,11 @@ _HANDOVER_STEPS = ("send", "recall", "probe")
 
 
 def locate(intake: Intake) -> list[Placement]:
-    """Return the record's placements with this zone's hosts and epochs, and take their ports."""
+    """Return the record's placements with this zone's host IDs and new epoch numbers.
+
+    This also reserves their console ports, and updates the VM's history record. A missing host or
+    datastore is an obstacle, except for a host that the VM has left.
+    """
     placements = []
     for recorded in intake.record.placements:
         epoch = intake.draft.new_id(PLACEMENTS.name)
@@ -61,7 +70,8 @@ def locate(intake: Intake) -> list[Placement]:
             stay.hostname = host.name
             stay.cid = host.cluster_id
         else:
-            stay.hid, stay.cid = -1, _cluster_id(intake, stay.cid)
+            stay.hid = -1
+            stay.cid = _cluster_id(intake, stay.cid)
     return placements
 
 
@@ -72,11 +82,13 @@ def _find_host(intake: Intake, oid: int, name: str) -> Host | None:
 
 
 def _cluster_id(intake: Intake, oid: int) -> int:
+    """Return this zone's ID for a recorded cluster, or the default cluster's if it is missing."""
     cluster = intake.find(Cluster, oid)
     return cluster.oid if cluster else DEFAULT
 
 
 def _take_port(intake: Intake, place: Placement) -> None:
+    """Reserve a placement's console port, if it has one. Add an obstacle if another VM holds it."""
     if not place.port:
         return
     name = vnc_ports.row_name(place.host_id, place.port)
@@ -93,7 +105,11 @@ def _take_port(intake: Intake, place: Placement) -> None:
 
 
 def book(intake: Intake, placements: list[Placement], sightings: Sequence[Sighting]) -> None:
-    """Book the placements, even beyond a host's capacity, and order what brings the VM to rest."""
+    """Store the placements, even beyond a host's capacity, and end the recorded operation.
+
+    The VM is inspected if its state is uncertain. A guest that runs on a host which would be
+    cleaned up is an obstacle.
+    """
     draft = intake.draft
     vm = intake.vm
     running_on = {
@@ -123,7 +139,10 @@ def book(intake: Intake, placements: list[Placement], sightings: Sequence[Sighti
 
 
 def _moved_files(intake: Intake, sightings: Sequence[Sighting]) -> list[str]:
-    """Return the files at the target of a move, if no sighting has them at its origin."""
+    """Return the file names at a move's target if the copy is complete and none is at its origin.
+
+    Otherwise the list is empty.
+    """
     directories = {
         place.role: directory
         for place in intake.record.placements
@@ -137,7 +156,11 @@ def _moved_files(intake: Intake, sightings: Sequence[Sighting]) -> list[str]:
 
 
 def _complete_move(intake: Intake, run: Run, operation: OpenOperation, files: list[str]) -> None:
-    """End a move that has got further than its record. Aborting it would delete the last copy."""
+    """Complete a stop or undeploy whose files have arrived, since aborting would delete the last
+    copy.
+
+    For another operation, or if the origin has not answered, add an obstacle instead.
+    """
     run.open = _renewed(run, operation)
     move = engine.operation_of(run)
     home = run.placement(Role.HOME)
@@ -152,9 +175,11 @@ def _complete_move(intake: Intake, run: Run, operation: OpenOperation, files: li
 
 
 def _recover(intake: Intake, run: Run, operation: OpenOperation, running_on: set[str]) -> None:
-    """End an operation as ``onevm recover --failure`` does: by what its host finds.
+    """End the recorded operation as ``onevm recover`` does, according to what its host finds.
 
-    Repeating its step instead could stop a guest, or revert a disk a second time.
+    It counts as failed, unless a migrating guest already runs on its target. Repeating its step
+    instead could stop a guest, or revert a disk a second time. An unknown operation or an
+    unexpected guest is an obstacle.
     """
     vm = run.vm
     kind = operation.kind
@@ -184,7 +209,11 @@ def _recover(intake: Intake, run: Run, operation: OpenOperation, running_on: set
 
 
 def _renewed(run: Run, operation: OpenOperation) -> OpenOperation:
-    """Give an operation a new ID, and no caller whose ID may be another's by now."""
+    """Return a copy of an operation with a new ID, and with oneadmin as its caller.
+
+    The original caller's ID may be another user's by now. An interrupted operation that records
+    cannot describe is dropped.
+    """
     interrupted = operation.interrupted
     if interrupted and OpenOperation(*json.loads(interrupted)).kind in _NOT_RECORDED:
         interrupted = ""
@@ -197,6 +226,7 @@ def _renewed(run: Run, operation: OpenOperation) -> OpenOperation:
 
 
 def _block_stray(intake: Intake, place: Placement) -> None:
+    """Add the obstacle that a guest runs at ``place``, where reclaiming would destroy it."""
     intake.block(
         f"its guest runs on {place.hostname}, which its record would clean up. If that guest is"
         f" a stale copy, end it there: virsh destroy one-{place.vm}"

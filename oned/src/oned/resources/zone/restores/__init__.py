@@ -1,17 +1,27 @@
 """Keeps a restored zone from harming what its hosts did after the restored point.
 
-precautions   the change with which every new history begins; it opens the comparison
-future        what later copies of the database say
-baseline      which records are newer than the database
-former_ids    which IDs in such records mean the same as in the database
-sources       the hosts and shared datastores to survey
-sightings     what they have of each VM
-judging       collects that evidence for ``verdicts``, which ``contrast`` puts into words
-differences   stores a verdict, with ``reservations`` and ``holds``
-progress      the decisions of ``controller.comparer``
-methods       ``one.zone.differences`` and ``one.zone.giveup``
-copies        keeps the zone inactive while ``original`` finds the zone that it was copied from
-reverts       recognizes volumes that went back in time without a restore
+Each restore begins a new *history* of the database, and opens a *comparison*. The zone *surveys*
+each *source*, which is a host or a shared datastore. What one source has of one VM is a *sighting*.
+It may include the VM's *record*, an encrypted copy of its definition, whose *stamp* says when it
+was written. A VM that disagrees with the database gets a *difference*: it is locked, and its
+addresses and images are *held*, until an administrator reclaims it
+(``oned.resources.zone.reclaiming``).
+
+Begin with ``precautions``, then read ``progress`` and ``judging``.
+
+- ``precautions`` makes the first change of a new history, which opens the comparison
+- ``future`` reads later copies of the database
+- ``baseline`` tells which records are newer than the database
+- ``former_ids`` tells which IDs in such records mean the same as in the database
+- ``sources`` lists what to survey, and ``sightings`` groups the answers by VM
+- ``judging`` collects that evidence, ``verdicts`` evaluates it, and ``contrast`` compares versions
+- ``differences`` stores a verdict, with ``reservations`` and ``holds``
+- ``progress`` has the transactions of ``controller.comparer``
+- ``methods`` has ``one.zone.differences`` and ``one.zone.giveup``
+- ``copies`` keeps the zone inactive while ``original`` finds the zone that it was copied from alive
+- ``takeovers`` handles a host's report that another zone has replaced this one
+- ``reverts`` detects that the servers' volumes were rolled back without a restore
+- ``federated`` explains to administrators what a restore does in a federation
 
 ``oned.model.comparison`` has what other resources must refuse meanwhile.
 """

@@ -1,4 +1,9 @@
-"""Tells the records that a restored database knows from those that were written after it."""
+"""Stores how far a restored database reaches, to recognize VM records that are newer.
+
+A *record* is the copy of a VM's definition on its host. Its *stamp* has the Raft index and the
+*history* at which it was written. A history is the dotted ID of a zone's data, and changes with
+each restore.
+"""
 
 from __future__ import annotations
 
@@ -36,7 +41,7 @@ class Baseline(Struct, frozen=True):
     has_records: bool = True
 
     def knows(self, stamp: Stamp, own_history: str) -> bool:
-        """Whether a record can tell the database nothing new."""
+        """Return True if the database already reflects a record with this stamp."""
         if (index := self.known.get(short_name(stamp.history))) is not None:
             return stamp.applied <= index
         return stamp.history == own_history or (self.floor is not None and stamp <= self.floor)
@@ -51,11 +56,16 @@ def short_name(history: str) -> str:
 
 
 def stamp_of(reader: Reader, applied: int) -> Stamp:
+    """Return the stamp of a database's history at the Raft index ``applied``."""
     return Stamp(zone_history.began(reader), zone_history.read(reader), applied)
 
 
 def begin(draft: Draft, point: Stamp | None, known: Mapping[str, int]) -> Baseline:
-    """Store the baseline of a new history. What earlier restores lost still counts as later."""
+    """Store and return the baseline of a restore to ``point``, merged with any earlier baseline.
+
+    ``known`` has the last known Raft index of each history. Records that earlier restores lost
+    still count as newer.
+    """
     reader = draft.call.reader
     former = ROW.get(reader) or Baseline(0, point, {}, -1, -1)
     indexes = {name: max(index, former.known.get(name, 0)) for name, index in known.items()}

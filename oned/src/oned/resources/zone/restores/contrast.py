@@ -1,4 +1,9 @@
-"""Says in clauses how two versions of a VM differ, and how a host differs from one."""
+"""Describes how two versions of a VM differ, and how a host differs from one of them.
+
+Each difference is a clause such as "it has gained disk 2". ``known`` is the restored database's
+version. ``later`` is from a *record*, the copy of the VM's definition on its host. A VM's *home* is
+its main placement on a host and datastore.
+"""
 
 from __future__ import annotations
 
@@ -35,15 +40,19 @@ class Version(NamedTuple):
 
     @classmethod
     def of(cls, record: VmRecord) -> Self:
+        """Build the version that a record describes."""
         return cls(record.vm(), record.placements, record.operation)
 
     @property
     def home(self) -> Placement | None:
+        """The VM's main placement, or None if it has none."""
         return next((place for place in self.placements if place.role == Role.HOME), None)
 
     @property
     def storing_to(self) -> Placement | None:
-        """The directory to which a stop or undeploy copies its files, if there is one."""
+        """The placement to whose directory a stop or undeploy is copying the VM's files, or
+        None.
+        """
         targets = (place for place in self.placements if place.role == Role.TARGET)
         return next((place for place in targets if place.directory), None)
 
@@ -55,7 +64,7 @@ class Version(NamedTuple):
 
     @property
     def must_have_files(self) -> bool:
-        """Whether a survey of all hosts would find it, even without a record."""
+        """Whether some host or datastore must have files of the VM, even if it has no record."""
         home = self.home
         if home is None or home.vm_mad == DUMMY or self.vm.read_only:
             return False
@@ -66,12 +75,14 @@ class Version(NamedTuple):
 
     @property
     def keeps_files_when_undeployed(self) -> bool:
+        """Whether the VM's directory is shared or holds a disk, and so outlasts an undeploy."""
         backend = BY_TM_MAD[self.home.tm_mad] if self.home else None
         is_shared = backend is not None and backend.shares_directories
         return is_shared or any(map(volumes.is_in_directory, _hard_disks(self.vm)))
 
 
 def leased_nics(vm: Vm) -> list[Vector]:
+    """Return the VM's NICs, aliases and PCI devices that have a network ID and a MAC address."""
     devices = (device for name in ("NIC", "NIC_ALIAS", "PCI") for device in vm.spec.vectors(name))
     return [nic for nic in devices if nic.get("NETWORK_ID", "").isdecimal() and nic.get("MAC")]
 
@@ -90,6 +101,7 @@ def of_place(known: Version, later: Version) -> Iterator[str]:
 
 
 def _site(place: Placement | None) -> tuple[int, int, str] | None:
+    """Return a placement's host ID (-1 if it is on no host), datastore ID and directory."""
     return place and (max(place.host_id, -1), place.ds_id, place.directory)
 
 
@@ -113,6 +125,9 @@ def of_content(known: Version, later: Version) -> Iterator[str]:
 
 
 def _parts(vm: Vm) -> dict[str, object]:
+    """Map the name of each disk, NIC, PCI device, snapshot and saved memory to a value to
+    compare.
+    """
     parts: dict[str, object] = {}
     for disk in vm.spec.vectors("DISK"):
         parts[f"disk {disk['DISK_ID']}"] = [disk.get(key) for key in _DISK_KEYS]
@@ -132,7 +147,10 @@ def _parts(vm: Vm) -> dict[str, object]:
 
 
 def of_operation(known: Version, later: Version) -> Iterator[str]:
-    """Yield an operation that has gone on since the restored point, or that began after it."""
+    """Yield a clause if an operation has progressed since the restored point, or began after it.
+
+    Harmless cases, such as a first boot or a new poweroff, yield nothing.
+    """
     if known.activity and _progress(known) == _progress(later):
         return
     is_booted = later.activity == "deploy" or later.vm.lifecycle_state is State.RUNNING
@@ -145,6 +163,7 @@ def of_operation(known: Version, later: Version) -> Iterator[str]:
 
 
 def _progress(version: Version) -> tuple[int, str, str] | None:
+    """Return the ID, kind and step of the open operation, or None if there is none."""
     operation = version.operation
     return operation and (operation.id, operation.kind, operation.step)
 
@@ -189,8 +208,10 @@ def of_directory(expected: Version, directory: Directory, *, is_imported: bool) 
 
 
 def _drives(vm: Vm) -> list[Mapping[str, str]]:
+    """Return the VM's DISK and CONTEXT vectors."""
     return [*vm.spec.vectors("DISK"), *vm.spec.vectors("CONTEXT")]
 
 
 def _hard_disks(vm: Vm) -> list[Mapping[str, str]]:
+    """Return the VM's disks, except CD-ROMs."""
     return [disk for disk in vm.spec.vectors("DISK") if not disks.is_cdrom(disk)]

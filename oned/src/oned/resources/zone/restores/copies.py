@@ -1,8 +1,9 @@
-"""A copy of a zone leaves the hosts to its original for as long as that may be alive.
+"""Keeps a restored zone, a *copy*, away from the hosts while its *original* may be alive.
 
-The copy asks once, and becomes active by itself if it finds no sign of the original. Otherwise it
-stays inactive until an administrator activates it: a later outage of the original is no consent.
-A host that could not be asked then is asked before its first connection.
+The copy asks the original's servers and the hosts once, and becomes active by itself if it finds no
+*sign* of the original. Otherwise it stays inactive until an administrator activates it: a later
+outage of the original is no consent. A host that did not answer is marked as *unasked*, and is
+asked before the zone first connects to it.
 """
 
 from __future__ import annotations
@@ -24,9 +25,11 @@ KEPT_INACTIVE = "it was restored with the option 'inactive'"
 
 
 def marked(reader: Reader, *, inactive: bool = False) -> tuple[Statement, ...]:
-    """Return what makes a copy of this content, while it still lists the original's servers.
+    """Return the statements that mark a database as a copy, and save the original's endpoints.
 
-    This is written at every zone level: a server that does not know the row ignores it.
+    ``reader`` must still list the original's servers. With ``inactive``, the copy never activates
+    itself. An inactive import needs no statements. The row is written at every zone level: older
+    servers ignore it.
     """
     zone = Zone.load(reader, membership.zone_id(reader))
     if zone is None or activation.is_inactive_import(reader):
@@ -46,35 +49,38 @@ def endpoints_of(zone: Zone) -> tuple[str, ...]:
 
 
 def settle(call: Call) -> None:
-    """Decide whether a copy that is asking becomes active."""
+    """If the copy is still undecided, look for its original, and store it as active or inactive."""
     if (copy := activation.inactive_copy(call.reader)) and copy.phase is Phase.ASKING:
         with Draft(call) as draft:
-            found = original.search(call, copy.endpoints)
-            if found.signs:
-                _keep_inactive(draft, copy, found.signs)
+            findings = original.search(call, copy.endpoints)
+            if findings.signs:
+                _keep_inactive(draft, copy, findings.signs)
             else:
-                put_active(draft, copy, found.unasked)
+                put_active(draft, copy, findings.unasked)
 
 
 def activate(call: Call, copy: Copy, *, check_only: bool, force: bool) -> original.Findings:
-    """Ask again, and activate the copy. ``force`` asks nobody, now or later.
+    """Look for the original again, activate the copy unless ``check_only``, and return the
+    findings.
+
+    With ``force``, no server or host is asked, now or later.
 
     Raises:
-        Failure: the original is alive, or the copy is a standby.
+        Failure: the copy is a standby, or it is to be activated while the original is alive.
     """
     if standby.read(call.reader) is not None:
         raise activation.refusal(call.reader)
-    found = original.Findings() if force else original.search(call, copy.endpoints)
+    findings = original.Findings() if force else original.search(call, copy.endpoints)
     if check_only:
-        return found
-    if found.signs:
+        return findings
+    if findings.signs:
         raise action_error(
-            f"Nothing was changed: {summary(found.signs)}. Stop the original zone first. To take"
+            f"Nothing was changed: {summary(findings.signs)}. Stop the original zone first. To take"
             f" its hosts for good while it runs: onezone activate {call.zone_id} --force"
         )
     with Draft(call) as draft:
-        put_active(draft, copy, found.unasked)
-    return found
+        put_active(draft, copy, findings.unasked)
+    return findings
 
 
 def is_unasked(call: Call, host: str) -> bool:
@@ -83,16 +89,20 @@ def is_unasked(call: Call, host: str) -> bool:
 
 
 def ask_first(draft: Draft, host: str) -> None:
-    """Have a host asked whether the original is connected to it, before the zone connects."""
+    """Mark a host as unasked in ``draft``, so that it is asked before the zone connects to it."""
     draft.put(attributes.ROWS, attributes.Attribute(_unasked(host), host))
 
 
 def is_unasked_row(name: str) -> bool:
+    """Return True if the system attribute ``name`` marks a host as unasked."""
     return name.startswith(_unasked(""))
 
 
 def note_answer(call: Call, host: str, signs: list[str]) -> None:
-    """Record a host's late answer. If the original has that host, the copy is inactive again."""
+    """Make the zone inactive if a host reports ``signs``.
+
+    Otherwise clear the host's unasked mark.
+    """
     with Draft(call) as draft:
         if signs:
             _keep_inactive(draft, activation.read_copy(call.reader) or Copy(), signs)
@@ -113,13 +123,16 @@ def put_active(draft: Draft, copy: Copy, unasked: list[str]) -> None:
 
 
 def _keep_inactive(draft: Draft, copy: Copy, signs: list[str]) -> None:
+    """Store the copy as inactive because of ``signs``, and delete any report of a takeover."""
     draft.delete(attributes.ROWS, takeover.NAME)
     draft.put(attributes.ROWS, replace(copy, phase=Phase.INACTIVE, reason=summary(signs)).row())
 
 
 def summary(signs: list[str]) -> str:
+    """Return the first sign, followed by the number of further ones."""
     return signs[0] + (f" (and {len(signs) - 1} more)" if signs[1:] else "")
 
 
 def _unasked(host: str) -> str:
+    """Return the name of the system attribute that marks a host as unasked."""
     return f"COPY_UNASKED_{host}"

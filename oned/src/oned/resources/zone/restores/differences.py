@@ -1,4 +1,9 @@
-"""Stores how a VM differs from the restored database, with its lock and what is held for it."""
+"""Stores how a VM on the hosts differs from the restored database.
+
+While a VM has such a *difference*, it is locked, and the addresses, ports and images that it uses
+are *held*, so that no other VM gets them. A *sighting* is what one host or datastore has of a VM. A
+*record* is the copy of a VM's definition beside its disks.
+"""
 
 from __future__ import annotations
 
@@ -84,10 +89,12 @@ class Difference(Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     @property
     def traces(self) -> tuple[Sighting, ...]:
+        """All sightings under this ID: those of the VM, and those of other VMs that had the ID."""
         return self.sightings + self.strangers
 
     @property
     def running_on(self) -> list[str]:
+        """The names of the hosts that have an active guest with this ID."""
         return [sighting.source.name for sighting in self.traces if sighting.domain]
 
 
@@ -128,7 +135,10 @@ def save(draft: Draft, difference: Difference) -> None:
 
 
 def _mark(draft: Draft, vm: Vm, difference: Difference, own_lock: Lock | None) -> None:
-    """Lock a VM, and say why. One that has ended stays unlocked, so that it can be terminated."""
+    """Lock a VM, and show the reasons in its template. A pending VM that has moved is put on hold.
+
+    A VM that has ended gets only the user's ``own_lock``, so that it can be terminated.
+    """
     if difference.kind is Kind.ENDED:
         vm.lock = own_lock
         verb = "Listed"
@@ -143,11 +153,12 @@ def _mark(draft: Draft, vm: Vm, difference: Difference, own_lock: Lock | None) -
 
 
 def remove_notice(vm: Vm) -> None:
+    """Remove the message about a restore's difference from a VM's template."""
     notices.remove(vm, _MARKER)
 
 
 def release(draft: Draft, vm_id: int, *, keeps_holds: bool = False) -> None:
-    """Remove a difference with its lock and holds, for a caller that books the VM as it is.
+    """Delete the difference of a VM that is being reclaimed, and free its lock, holds and orders.
 
     ``keeps_holds`` leaves all addresses on hold, and the images that its record does not name.
     """
@@ -162,12 +173,19 @@ def release(draft: Draft, vm_id: int, *, keeps_holds: bool = False) -> None:
 
 
 def dismiss(draft: Draft, vm_id: int) -> None:
-    """Keep the database's version of a VM. Addresses and images stay held, and old orders too."""
+    """Delete a VM's difference and unlock it, keeping the database's version.
+
+    Addresses and images stay held, and so do the orders to hosts from before the restore.
+    """
     withdraw(draft, vm_id, keeps_holds=True)
 
 
 def withdraw(draft: Draft, vm_id: int, *, keeps_holds: bool = False) -> Difference | None:
-    """Remove and return a difference, if there is one. Its VM then counts as confirmed."""
+    """Delete and return a VM's difference, or return None if it has none.
+
+    The VM gets its former lock back, and counts as confirmed. Its holds are released, except for
+    addresses and images if ``keeps_holds`` is set.
+    """
     difference = ROWS.drafted(draft, vm_id)
     if difference is None:
         return None
@@ -186,6 +204,7 @@ def withdraw(draft: Draft, vm_id: int, *, keeps_holds: bool = False) -> Differen
 
 @UNLOCKED.of(Vm)
 def _dismiss_unlocked(draft: Draft, vm: Vm) -> None:
+    """Dismiss the difference of a VM that a user unlocks, and warn that this is final."""
     if comparison.standing(draft.call.reader, vm.oid) is Standing.DIFFERS:
         dismiss(draft, vm.oid)
         draft.call.warn(

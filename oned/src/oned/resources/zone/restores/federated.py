@@ -1,4 +1,8 @@
-"""Says what a restore or a rebuild does in a federation."""
+"""Builds the messages that tell an administrator what a restore or rebuild does in a federation.
+
+``own`` is the restored zone's membership, and ``later`` that of the newer database which it
+replaces.
+"""
 
 from __future__ import annotations
 
@@ -33,21 +37,21 @@ def why_no_rollback(own: Membership, later: Membership) -> str:
 
 
 def notes(own: Membership, later: Membership, *, is_held: bool = False) -> list[str]:
-    """Return nothing for a zone that has never been in a federation.
+    """Return notes on a restore's effects in the federation; none for an unfederated zone.
 
     Args:
         own: of the restored zone.
         later: of the database that it replaces, or of the end of its archive.
         is_held: the accounts are to be rolled back.
     """
-    found = []
+    warnings = []
     if later.epoch and (own.epoch is None or own.epoch.federation != later.epoch.federation):
-        found += _dropped_out(own, later)
+        warnings += _dropped_out(own, later)
     if own.epoch is None:
-        return found
+        return warnings
     if is_held:
         return [
-            *found,
+            *warnings,
             (
                 "The zone is the master of a federation, in which no zone can change shared objects"
                 " until you run 'onezone federation resume --roll-back' here. That shows what all"
@@ -55,26 +59,27 @@ def notes(own: Membership, later: Membership, *, is_held: bool = False) -> list[
             ),
         ]
     if own.is_slave or _is_deposed(own, later):
-        said = (
+        role_note = (
             "The zone is a slave in a federation. Once it is active, it copies users and other"
             " shared objects from its master again, and rewinds no other zone."
         )
         if later.role is Role.MASTER and later.zone_id == own.zone_id:
-            said = (
+            role_note = (
                 "The zone has become the master of its federation since the backup. Once it is"
                 " active, its slaves tell it so, and it takes their newer users and other shared"
                 " objects. See 'onezone federation status'."
             )
     else:
-        said = (
+        role_note = (
             "The zone is the master of a federation, and rewinds no other zone. Once it is active,"
             " it takes newer users and other shared objects from its slaves; no zone can change"
             " them meanwhile. 'onezone federation status' says if it waits for you."
         )
-    return [*found, said, _ONE_AUTH, _QUOTAS]
+    return [*warnings, role_note, _ONE_AUTH, _QUOTAS]
 
 
 def _dropped_out(own: Membership, later: Membership) -> list[str]:
+    """Return the warning and the advice for a backup from outside the zone's present federation."""
     assert later.epoch is not None
     first = "" if later.is_slave else "run 'onezone federation promote --force' in a slave, then "
     return [

@@ -1,4 +1,7 @@
-"""Remembers which IDs mean the same in a restored database as in the history that it has left."""
+"""Stores which IDs were assigned before a restored point, and so mean the same on both sides of it.
+
+A *history* is the ID of a zone's data, and changes with each restore.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,10 @@ _LAST_IDS = JsonRows(f"{comparison.PREFIX}LAST_IDS_", dict[str, int])
 
 
 def remember(draft: Draft) -> None:
-    """Store the counters at the restored point. A federation may renumber shared objects."""
+    """Store the last assigned ID of each pool, under the history that is being restored.
+
+    Pools that a federation shares are left out, because their objects may be renumbered.
+    """
     reader = draft.call.reader
     tables = sorted(model.KIND.table for model in MODELS.values() if not model.KIND.shared)
     last_ids = {table: counters.last_oid(reader, table) for table in tables}
@@ -24,7 +30,7 @@ def remember(draft: Draft) -> None:
 
 
 def keep_for_datastore(draft: Draft, recorded: Reference) -> None:
-    """Let a datastore that the database lacks get its ID back when it is created again."""
+    """If the database lacks a datastore, store its former ID for when it is created again."""
     current = draft.call.peek(Datastore, recorded.oid)
     if current is None or current.name != recorded.name:
         comparison.LOST_DATASTORES.put(draft, comparison.host_key(recorded.name), recorded.oid)

@@ -1,4 +1,7 @@
-"""What happened to VMs after the restored point, as far as later copies of the zone tell."""
+"""Collects what happened after a restored point, from later copies of the zone's database.
+
+A *record* is a VM's complete definition at one moment. A *stamp* orders such moments.
+"""
 
 from __future__ import annotations
 
@@ -49,23 +52,26 @@ class Footprint(NamedTuple):
 
     @classmethod
     def of(cls, vm: Vm) -> Self:
+        """Summarize a VM's state, host, console port, addresses and images."""
         addresses = tuple(
             Address(int(nic["NETWORK_ID"]), nic["MAC"], nic.get("IP") or nic.get("IP6", ""))
             for name in ("NIC", "NIC_ALIAS", "PCI")
             for nic in vm.spec.vectors(name)
             if nic.get("NETWORK_ID", "").isdecimal() and nic.get("MAC")
         )
-        given = (disk.get("IMAGE_ID", "") for disk in vm.spec.vectors("DISK"))
-        used = addresses, tuple(int(each) for each in given if each.isdecimal())
+        image_ids = (disk.get("IMAGE_ID", "") for disk in vm.spec.vectors("DISK"))
+        used = addresses, tuple(int(oid) for oid in image_ids if oid.isdecimal())
         state = vm.lifecycle_state
-        if not (state.is_on_host and (at := vm.record)):
+        if not (state.is_on_host and (history := vm.record)):
             return cls(vm.oid, vm.name, state.name, -1, "", -1, 0, *used)
         port = vnc_ports.port_of(vm) or 0
-        return cls(vm.oid, vm.name, state.name, at.hid, at.hostname, at.ds_id, port, *used)
+        return cls(
+            vm.oid, vm.name, state.name, history.hid, history.hostname, history.ds_id, port, *used
+        )
 
     def has_left(self, before: Footprint) -> bool:
         """Whether it is on a host or datastore where it was not ``before``."""
-        here, there = ((each.host_id, each.datastore) for each in (self, before))
+        here, there = ((footprint.host_id, footprint.datastore) for footprint in (self, before))
         return self.host_id >= 0 and here != there
 
 
@@ -98,12 +104,18 @@ class Future:
 
     @classmethod
     def after(cls, restored: Reader, applied: int) -> Self:
-        """Begin with a restored database, and the index of its last entry."""
+        """Return an empty ``Future`` for a restored database whose last Raft index is
+        ``applied``.
+        """
         point = baseline.stamp_of(restored, applied)
         return cls(point=point, known={baseline.short_name(point.history): applied})
 
     def add(self, reader: Reader, applied: int = _END) -> None:
-        """Read a copy of the zone whose last entry is ``applied``, unless it is an earlier one."""
+        """Merge in the counters, membership, VMs and hosts of a copy whose last index is
+        ``applied``.
+
+        A copy that is not newer than the restored point contributes at most its counters.
+        """
         stamp = baseline.stamp_of(reader, applied)
         if self.point and zone_history.is_older(stamp.history, self.point.history):
             return
@@ -153,7 +165,11 @@ class Future:
                 )
 
     def _offer(self, new: Difference, vm: Vm | None = None) -> None:
-        """Keep the newer evidence about a VM. ``vm`` is that of the new record."""
+        """Keep ``new`` as the evidence about its VM, unless the present evidence is newer or
+        better.
+
+        ``vms`` and ``ended`` are updated to match. ``vm`` is the VM in the new record.
+        """
         old = self.evidence.get(new.vm)
         if old and old.newest and (new.newest is None or new.newest < old.newest):
             return

@@ -1,4 +1,8 @@
-"""Orders that a restored zone does not send, because the hosts have moved on since."""
+"""Holds back orders, and locks VMs and images, in a zone that was restored from a backup.
+
+An *order* is a stored action for a host. One from the backup may be harmful, because the hosts have
+changed since.
+"""
 
 from __future__ import annotations
 
@@ -33,7 +37,11 @@ def last_restored_id(reader: Reader) -> int | None:
 
 
 def hold_order(draft: Draft, row: OpenOrder) -> None:
-    """Keep an order back until its VM's record vouches for it, or ``onevm recover`` replaces it."""
+    """Mark an order as held, so that it is not sent.
+
+    That lasts until the VM's record on its host confirms the order, or ``onevm recover`` replaces
+    it.
+    """
     draft.put(attributes.ROWS, attributes.Attribute(_name(row), str(row.oid)))
 
 
@@ -42,6 +50,7 @@ def is_held(draft: Draft, row: OpenOrder) -> bool:
 
 
 def release_orders(draft: Draft, vm: Vm) -> None:
+    """Remove the holds from all open orders of a VM."""
     for row in store.load(draft, vm).orders.values():
         draft.delete(attributes.ROWS, _name(row))
 
@@ -63,7 +72,7 @@ def hold_vm(draft: Draft, vm: Vm) -> None:
 
 
 def hold_image(draft: Draft, image: Image) -> None:
-    """Keep an image from being deleted or changed, and a persistent one from being used."""
+    """Lock an image against deletion and changes, and a persistent one also against use."""
     if image.lock is None or image.persistent or image.lock.level > _MANAGE:
         image.lock = Lock(_USE if image.persistent else _MANAGE, ONEADMIN, draft.call.now)
 
@@ -90,4 +99,5 @@ def reason(call: Call, row: OpenOrder) -> str:
 
 
 def _name(row: OpenOrder) -> str:
+    """Return the name of the system attribute that marks an order as held."""
     return f"RESTORE_HELD_ORDER_{row.order['id']}"

@@ -1,4 +1,9 @@
-"""Decides whether a VM agrees with the database, each time that something is learned about it.
+"""Decides whether a VM agrees with a restored database, each time that new evidence arrives.
+
+A *sighting* is what one host or shared datastore has of the VM. It may include a *record*, the copy
+of the VM's definition beside its disks. A *case* is all evidence about one VM, which is stored as a
+*difference* if the VM disagrees. ``known`` is the database's version, and its *home* is its main
+placement. A VM's *standing* says how certain it is that the VM agrees.
 
 Hosts answer in any order, and again after a failover. So each verdict is made from all the evidence
 that is stored for the VM, and replaces the former one.
@@ -58,11 +63,17 @@ class Judge:
 
     @cached_property
     def _cipher(self) -> AttributeCipher | None:
-        """The zone's keys, or else this server's: it may have been adopted after the backup."""
+        """The cipher for records: the zone's keys, or else this server's key file, or None.
+
+        The zone may have switched to that file's key after the backup.
+        """
         return sealing.find_key(self._call) or self._call.reader.observed.key_file()
 
     def add_later_data(self, later: Difference) -> None:
-        """Take in the record, termination or sightings that a later copy of the database has."""
+        """Merge a later database's evidence into a VM's case, and store the new verdict.
+
+        Evidence about another VM with the same ID is ignored.
+        """
         known = self._version(later.vm)
         if known and later.record and later.record.subject != subject_of(known.vm):
             return
@@ -75,7 +86,10 @@ class Judge:
         self._decide(replace(case, sightings=sightings, strangers=strangers), known)
 
     def add_sighting(self, oid: int, sighting: Sighting) -> None:
-        """Take in what a host or shared datastore has of a VM, which may be nothing."""
+        """Merge a sighting, which may be empty, into a VM's case, and store the new verdict.
+
+        If a record confirms the VM's open operation, its held orders are released.
+        """
         known = self._version(oid)
         case = self._case(oid)
         foreign = Sighting(sighting.source)
@@ -106,9 +120,10 @@ class Judge:
             holds.release_orders(self._draft, known.vm)  # A further step would have left a record.
 
     def conclude(self, oid: int, *, is_complete: bool) -> None:
-        """Judge a VM by where it was not found, now that no host is awaited.
+        """Store a VM's verdict once no host is awaited, taking into account where it was not found.
 
-        ``is_complete`` says that no host was fenced or given up either.
+        A VM that has vanished is listed as ended or missing. ``is_complete`` says that all hosts
+        have answered: none was fenced or given up.
         """
         known = self._version(oid)
         case = self._case(oid)
@@ -127,6 +142,7 @@ class Judge:
             AGREED.put(self._draft, oid, None)
 
     def _explain_absence(self, known: Version, *, is_complete: bool) -> tuple[Kind, str]:
+        """Return ENDED or MISSING, and the reason, for a VM that no host has reported."""
         if not is_complete:
             return Kind.MISSING, "no host that has answered has it"
         if not (self._baseline.has_records or known.keeps_files_when_undeployed):
@@ -134,6 +150,11 @@ class Judge:
         return Kind.ENDED, "no host has it: it was terminated, unless the zone lacks its host"
 
     def _is_gone(self, case: Difference, expected: Version, *, is_known: bool) -> bool:
+        """Return True if a VM should have been found where its hosts have answered, but was not.
+
+        ``is_known`` says that the database has the VM. One that is known to be terminated gives
+        False.
+        """
         is_unseen = case.standing is Standing.UNSEEN or not is_known
         if case.is_terminated or not is_unseen:
             return False
@@ -145,7 +166,10 @@ class Judge:
         return all(sources.has_compared(self._call, place) for place in expected.placements)
 
     def _was_succeeded(self, case: Difference, expected: Version) -> bool:
-        """Whether a VM without a trace has left its address or persistent image to another."""
+        """Return True if a VM has no record or sighting, and has evidently ended.
+
+        Either it is listed as ended, or another VM has its address or persistent image.
+        """
         if case.record or case.sightings:
             return False
         return case.kind is Kind.ENDED or bool(restore_guard.passed_on(self._call, expected.vm))
@@ -172,7 +196,11 @@ class Judge:
         )
 
     def _standing(self, known: Version, before: Standing, sighting: Sighting) -> Standing:
-        """Return how far a sighting rules out that a silent host runs the VM, if all agrees."""
+        """Return a VM's standing after a sighting, assuming that the sighting agrees with the
+        database.
+
+        It is CONFIRMED once no unanswered host can be running the VM.
+        """
         home = known.home
         reader = self._call.reader
         if home is None or before is Standing.CONFIRMED:
@@ -205,7 +233,12 @@ class Judge:
         return is_local and not (backend.shares_volumes or is_recreated)
 
     def _decide(self, case: Difference, known: Version | None) -> bool:
-        """Store the verdict on the evidence, and return whether the VM itself agrees."""
+        """Store or withdraw a VM's difference, and update its standing.
+
+        Return True if the VM agrees.
+
+        Another VM with the same ID is stored as a difference even then.
+        """
         was_managed = case.is_managed
         case = self._verdicts.of_known(case, known) if known else self._verdicts.of_unknown(case)
         others = tuple(f"{seen.source.name} has another VM with its ID" for seen in case.strangers)
@@ -227,6 +260,12 @@ class Judge:
         return True
 
     def _save(self, case: Difference, known: Version | None) -> None:
+        """Store a case as a difference, and reserve the IDs of the VM and the objects in its
+        record.
+
+        Unknown hosts in the record are awaited too. If the VM has ended, an operation that ends it
+        may continue.
+        """
         name = f"one-{case.vm}"
         if known and case.is_managed:
             name = known.vm.name
@@ -253,11 +292,15 @@ class Judge:
 
 
 def _shortened(clauses: tuple[str, ...]) -> tuple[str, ...]:
+    """Return at most ``REASONS_MAX`` clauses, each truncated and made printable."""
     return tuple(xml.printable(clause[:REASON_LENGTH]) for clause in islice(clauses, REASONS_MAX))
 
 
 def _runs_at_home(known: Version, case: Difference) -> bool:
-    """Whether a guest runs at its home. The database tells that only of a VM that agrees."""
+    """Return True if the database has the VM as active on its home host.
+
+    For a VM that differs, a sighting must also show a running guest there.
+    """
     if not (case.reasons and case.is_managed and (home := known.home)):
         return known.vm.lcm_state != 0
     domains = (sighting.domain for sighting in case.sightings if sighting.is_on(home))

@@ -1,4 +1,8 @@
-"""``one.zone.differences`` and ``one.zone.giveup``."""
+"""Implements ``one.zone.differences`` and ``one.zone.giveup``.
+
+A restored zone compares its database with each *source*: a host, or a shared or backup datastore.
+These methods show the result, and end the wait for a source.
+"""
 
 from __future__ import annotations
 
@@ -52,11 +56,16 @@ def authorize(call: Call, oid: int) -> None:
 
 
 def _list(call: Call, oid: int) -> str:
+    """Handle ``one.zone.differences``: authorize the caller, and return the report as XML."""
     authorize(call, oid)
     return call.sliced("differences", _render)
 
 
 def _render(call: Call) -> Steps[str]:
+    """Return XML with the comparison's state, the open sources, and the differing VMs and backups.
+
+    The generator yields the cost of each step, so that the server can pause.
+    """
     surveys = [survey for survey in chains.awaited(call.reader) if not survey.is_given_up]
     state = "WAITING" if surveys or comparison.is_open(call.reader) else "COMPARED"
     if not comparison.is_at_rest(call.reader) or not all(survey.error for survey in surveys):
@@ -75,6 +84,7 @@ def _render(call: Call) -> Steps[str]:
 
 
 def _sources(call: Call) -> Iterator[str]:
+    """Yield a SOURCE element for each source that has not been compared yet."""
     labelled = partial(zip, ("NAME", "KIND", "STATUS", "ERROR"), strict=True)
     for source in comparison.sources(call.reader):
         kind = "shared datastore" if source.is_shared else "host"
@@ -85,6 +95,7 @@ def _sources(call: Call) -> Iterator[str]:
 
 
 def _backup_datastores(call: Call) -> dict[str, chains.Awaited]:
+    """Return the backup datastores that have not been compared yet, by name."""
     surveys = chains.awaited(call.reader) if call.has(Level.VMS) else []
     return {call.view(Datastore, survey.datastore).name: survey for survey in surveys}
 
@@ -101,7 +112,10 @@ def build_element(
 
 
 def _give_up(call: Call, oid: int, name: str) -> int:
-    """Give up a source by its name, or a host by its ID. It is still compared if it answers."""
+    """Stop waiting for the source with this name or host ID, and return the zone's ID.
+
+    It is still compared if it answers. Raises ``Failure`` if no such source is open.
+    """
     authorize(call, oid)
     hosts = comparison.sources(call.reader)
     backups = _backup_datastores(call)

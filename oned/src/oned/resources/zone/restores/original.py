@@ -1,4 +1,9 @@
-"""Looks for signs that the original of a copied zone is alive, and changes nothing."""
+"""Looks for signs that the zone from which this one was restored, its *original*, is still alive.
+
+A *sign* is a sentence about one of its servers that answers, or a host that is connected to a
+leader. A *history* is the ID of a zone's data, whose first part survives a restore. Nothing is
+changed here.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
@@ -72,35 +77,41 @@ def hosts(call: Call) -> list[str]:
     """Return the hypervisors and storage hosts that the zone logs in to."""
     targets = (Host.parse(str(body)).target for (body,) in call.reader.rows(*_HOSTS()))
     stores = (Datastore.parse(str(body)) for (body,) in call.reader.rows(*_DATASTORES()))
-    names = {it.host for it in targets if it and it.driver == SSH}
-    return sorted(names.union(*(it.bridges for it in stores if not it.is_dummy)))
+    names = {target.host for target in targets if target and target.driver == SSH}
+    return sorted(names.union(*(store.bridges for store in stores if not store.is_dummy)))
 
 
 def ask(
     call: Call, scripts: dict[str, str], endpoints: Sequence[str]
 ) -> tuple[dict[str, str], dict[str, Answer]]:
-    """Return the output of the script on each host, and the answer at each endpoint, if any."""
+    """Run each host's script over SSH, and query the servers at ``endpoints``.
+
+    Returns the outputs by host and the answers by URL, as far as there are any.
+    """
     query = {"query": SURVEY, "scripts": scripts, "endpoints": list(endpoints)}
     details = call.reader.ask(Target(SSH, ""), cast("Query", query))["details"]
     return details["outputs"], details["servers"]
 
 
 def search(call: Call, endpoints: Sequence[str]) -> Findings:
-    """Ask the original's servers and all hosts at once."""
+    """Ask the original's servers and all hosts concurrently, and return the signs and answers."""
     scripts = dict.fromkeys(hosts(call), SCRIPT)
     outputs, servers = ask(call, scripts, endpoints)
-    found = Findings(_signs_of_servers(call, endpoints, servers), answers=[*servers.values()])
+    findings = Findings(_signs_of_servers(call, endpoints, servers), answers=[*servers.values()])
     for host in scripts:
         signs = signs_of_host(host, outputs.get(host, ""))
         if signs is None:
-            found.unasked.append(host)
+            findings.unasked.append(host)
         else:
-            found.signs += signs
-    return found
+            findings.signs += signs
+    return findings
 
 
 def signs_of_host(host: str, output: str) -> list[str] | None:
-    """Read the output of ``SCRIPT``; None if it has not run to its end."""
+    """Return one sign if the output of ``SCRIPT`` shows a connected leader, and else an empty list.
+
+    The result is None if the script did not run to its end.
+    """
     if not output.endswith("end\n"):
         return None
     lines = (line.partition(" ") for line in output.splitlines())
@@ -111,6 +122,7 @@ def signs_of_host(host: str, output: str) -> list[str] | None:
 def _signs_of_servers(
     call: Call, endpoints: Sequence[str], answers: dict[str, Answer]
 ) -> list[str]:
+    """Return a sign for each answer that comes from a live server of the original."""
     own = zone_history.read(call.reader)
     status = call.servers.status()
     members = status.configuration.members
@@ -118,6 +130,11 @@ def _signs_of_servers(
     is_in_place = any(it.endpoint in endpoints for it in members)
 
     def is_original(url: str, history: str | None, has_leader: bool) -> bool:
+        """Return True if the server at ``url`` counts as a live server of the original.
+
+        It must have a related history, and also a leader if this zone was restored in place. One
+        that reports no history counts unless it is another member of this zone.
+        """
         if history is None:
             return url not in others
         is_related = history.partition(".")[0] == own.partition(".")[0]

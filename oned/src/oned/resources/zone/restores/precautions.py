@@ -1,4 +1,9 @@
-"""The change that makes a restored zone safe to start, and what it has found."""
+"""Makes the first change after a restore, so that the zone can start without harming its VMs.
+
+It holds back the backup's *orders* (stored actions for hosts), and opens the *comparison* of the
+database with the hosts. A ``Future`` has what later copies of the database show. A *difference*
+says how a VM has changed since.
+"""
 
 from __future__ import annotations
 
@@ -74,33 +79,35 @@ class Findings:
 
 
 def take(draft: Draft, future: Future, *, hold: bool = False) -> Findings:
-    """Begin a new history: open the comparison with the hosts, and commit ``draft``.
+    """Apply all precautions of a restore, commit ``draft``, and return what they have found.
 
-    For ``hold``, see ``after_restore``.
+    This skips overdue scheduled actions, invalidates fences, holds orders, opens the comparison,
+    raises the ID counters, and makes a federated zone resynchronize. With ``hold``, a federation's
+    master waits for an administrator.
     """
     reader = draft.call.reader
-    found = Findings()
+    findings = Findings()
     last_ids = dict(future.counters)
     # An imported zone has done nothing on its hosts yet.
     imported = activation.read(reader)
     if draft.call.has(Level.VMS) and (not imported or imported.phase is activation.Phase.ACTIVE):
         chains.begin(draft)
-        _skip_overdue(draft, found)
-        _doubt_fences(draft)
+        _skip_overdue(draft, findings)
+        _invalidate_fences(draft)
         has_evidence = bool(future.vms or future.hosts or comparison.was_restored(reader))
-        found.has_hosts = has_evidence or bool(_ids(reader, Host.KIND.table))
-    if found.has_hosts:
+        findings.has_hosts = has_evidence or bool(_ids(reader, Host.KIND.table))
+    if findings.has_hosts:
         former_ids.remember(draft)
         held = _hold_orders(draft)
         _open_comparison(draft, future)
-        _take_later_data(draft, future, found)
-        found.held = sorted({row.oid for row in held if holds.is_held(draft, row)})
+        _take_later_data(draft, future, findings)
+        findings.held = sorted({row.oid for row in held if holds.is_held(draft, row)})
         for table in (Vm.KIND.table, Image.KIND.table):
             known = max(last_ids.get(table, -1), counters.last_oid(reader, table))
             last_ids[table] = min(known + SKIPPED_IDS, counters.OID_MAX)
         marker = attributes.Attribute(holds.RESTORED, str(last_ids[Vm.KIND.table]))
         draft.put(attributes.ROWS, marker)
-    raised: list[Statement] = [counters.raise_to(*each) for each in sorted(last_ids.items())]
+    raised: list[Statement] = [counters.raise_to(*counter) for counter in sorted(last_ids.items())]
     for table, oid in last_ids.items():  # A running leader counts in memory.
         if (allocated := draft.call.ids.get(table, reader.last_id(table))) is not None:
             draft.call.ids[table] = max(allocated, oid)
@@ -115,11 +122,14 @@ def take(draft: Draft, future: Future, *, hold: bool = False) -> Findings:
         own=keys.drafted(draft),
     )
     draft.commit(*raised, *federation)
-    return found
+    return findings
 
 
 def _open_comparison(draft: Draft, future: Future) -> None:
-    """Await all hosts, and doubt every VM that a real one could have."""
+    """Store the restored point, await all hosts, and mark the live VMs as not seen yet.
+
+    VMs on dummy hosts, and those that already differ, are not marked.
+    """
     reader = draft.call.reader
     baseline.begin(draft, future.point, future.known)
     if sources.begin(draft, future.hosts):
@@ -132,8 +142,8 @@ def _open_comparison(draft: Draft, future: Future) -> None:
             comparison.set_standing(draft, oid, Standing.UNSEEN)
 
 
-def _take_later_data(draft: Draft, future: Future, found: Findings) -> None:
-    """Store the differences that later copies show, and report all that are stored."""
+def _take_later_data(draft: Draft, future: Future, findings: Findings) -> None:
+    """Store the differences that later copies show, and add all stored ones to ``findings``."""
     call = draft.call
     judge = Judge(draft)
     stored = set(differences.ids(call.reader))
@@ -143,32 +153,36 @@ def _take_later_data(draft: Draft, future: Future, found: Findings) -> None:
     images: set[int] = set()
     for oid in sorted(oids | stored):
         if difference := differences.ROWS.drafted(draft, oid):
-            _report(call, difference, found)
+            _report(call, difference, findings)
             images.update(difference.held.images)
             for host_id, port in difference.held.ports:
                 reservations.hold_port(draft, host_id, port, oid, future.ended)
-    found.images = sorted(images)
+    findings.images = sorted(images)
 
 
-def _report(call: Call, difference: Difference, found: Findings) -> None:
+def _report(call: Call, difference: Difference, findings: Findings) -> None:
+    """Add a difference to the list in ``findings`` that matches its kind."""
     kind = difference.kind
     record = difference.record
     if record and kind in (Kind.LATER, Kind.MOVED):
-        (found.unknown if kind is Kind.LATER else found.moved).append(Footprint.of(record.vm()))
+        (findings.unknown if kind is Kind.LATER else findings.moved).append(
+            Footprint.of(record.vm())
+        )
     elif kind is Kind.ENDED and (vm := call.peek(Vm, difference.vm)):
-        found.ended.append(Footprint.of(vm))
+        findings.ended.append(Footprint.of(vm))
     else:
-        found.changed.append(difference)
+        findings.changed.append(difference)
 
 
 def _hold_orders(draft: Draft) -> list[OpenOrder]:
-    """The next step of an operation that ended long ago could stop a guest or delete its disks.
+    """Hold back the open orders of VM operations that could do harm, and return them.
 
-    Other orders are safe: an image's operation has one step, whose result the host's journal
-    repeats, an order to power a host off expires, and a clean-up waits for its VM's comparison.
+    The next step of an operation that ended long ago could stop a guest or delete its disks. Other
+    orders are safe: an image's operation has one step, whose result the host's journal repeats, an
+    order to power a host off expires, and a clean-up waits for its VM's comparison.
     """
     held = []
-    for row in (OpenOrder.parse(each.body) for each in draft.find(orders.ROWS)):
+    for row in (OpenOrder.parse(stored.body) for stored in draft.find(orders.ROWS)):
         is_step = row.kind == Vm.KIND.root and row.purpose != RETIRE
         if is_step and (row.purpose == INTERPOSED or not _is_harmless(draft, row.oid)):
             holds.hold_order(draft, row)
@@ -177,23 +191,29 @@ def _hold_orders(draft: Draft) -> list[OpenOrder]:
 
 
 def _is_harmless(draft: Draft, oid: int) -> bool:
-    """A first boot destroys nothing. Nor does a hidden operation, such as an inspection."""
+    """Return True if a VM has no operation, a first boot, or a hidden one such as an inspection.
+
+    None of these destroys anything.
+    """
     run = store.load(draft, draft.call.view(Vm, oid))
     return is_idle(run) or run.current.kind == "deploy"
 
 
-def _skip_overdue(draft: Draft, found: Findings) -> None:
-    """Skip overdue scheduled actions: they may have run or been withdrawn since the backup."""
+def _skip_overdue(draft: Draft, findings: Findings) -> None:
+    """Skip overdue scheduled actions, and list their VMs in ``findings``.
+
+    They may have run or been withdrawn since the backup.
+    """
     now = draft.call.now
     overdue = [it for it in SCHEDULES.find(draft.call.reader) if it.is_pending and it.time <= now]
     for action in overdue:
         skipped = recurrence.after_run(action, now)
         draft.put(SCHEDULES, skipped._replace(message="Skipped: it was due before a restore"))
-    found.skipped = sorted({action.vm for action in overdue})
+    findings.skipped = sorted({action.vm for action in overdue})
 
 
-def _doubt_fences(draft: Draft) -> None:
-    """A host that was off may run guests again."""
+def _invalidate_fences(draft: Draft) -> None:
+    """Mark each fenced host as returning: it was off at the backup, but may run guests again."""
     for row in fences.FENCES.find(draft.call.reader):
         fence = fences.parse(row.body)
         phases.begin_return(draft, draft.call.view(Host, fence.host_id), fence)
@@ -201,10 +221,12 @@ def _doubt_fences(draft: Draft) -> None:
 
 
 def _ids(reader: Reader, table: str) -> set[int]:
+    """Return the IDs of all rows in a pool's table."""
     query = rows.loose(table, f"SELECT oid FROM {table}")  # noqa: S608
     return {int(oid or 0) for (oid,) in reader.rows(*query())}
 
 
 def _live(reader: Reader) -> set[int]:
-    found = reader.rows(*_LIVE(State.DONE.value[0]))
-    return {int(oid or 0) for (oid,) in found}
+    """Return the IDs of all VMs that are not DONE."""
+    vm_rows = reader.rows(*_LIVE(State.DONE.value[0]))
+    return {int(oid or 0) for (oid,) in vm_rows}

@@ -1,4 +1,9 @@
-"""The leader's decisions in a comparison. Each may be repeated, by any leader."""
+"""The steps by which the leader compares a restored database with its hosts.
+
+It *surveys* each *source*, a host or shared datastore. A *sighting* is what one source has of one
+VM. To *judge* a VM is to store whether and how it differs from the database. Any leader may repeat
+each step.
+"""
 
 from __future__ import annotations
 
@@ -43,7 +48,10 @@ def residents(call: Call, source: Source) -> list[int]:
 
 
 def take_in(call: Call, batch: Mapping[int, Sighting], completed: Source | None) -> None:
-    """Judge some VMs of a source's first survey. The last batch names it as ``completed``."""
+    """Judge a batch of VMs from a source's first survey, and mark ``completed`` as compared.
+
+    Only the last batch names its source as ``completed``.
+    """
     with Draft(call) as draft:
         judge = Judge(draft)
         for oid, sighting in batch.items():
@@ -84,7 +92,7 @@ def hold_again(call: Call, oids: Iterable[int]) -> None:
 
 
 def unsettled(call: Call) -> list[int]:
-    """Return the VMs to ``conclude``."""
+    """Return the sorted IDs of the VMs that differ, or whose agreement is not final yet."""
     oids = {oid for oid, _ in comparison.unconfirmed(call.reader)}
     return sorted(oids.union(differences.ids(call.reader), map(int, AGREED.keys(call.reader))))
 
@@ -100,7 +108,7 @@ def conclude(call: Call, oids: Iterable[int]) -> None:
 
 
 def close(call: Call) -> None:
-    """End the wait, after all ``unsettled`` VMs were concluded."""
+    """End the comparison, unless a source is awaited. First ``conclude`` all ``unsettled`` VMs."""
     if not comparison.awaited(call.reader):
         with Draft(call) as draft:
             comparison.OPEN.put(draft, "", None)

@@ -1,4 +1,8 @@
-"""Keeps other VMs from the addresses, console ports and images of the VMs that differ."""
+"""Reserves ("holds") the addresses, console ports and images of VMs that differ after a restore.
+
+The restored database may list them as free, although a guest uses them. A *record* is the copy of a
+VM's definition on its host. A *sighting* is what one host has of the VM.
+"""
 
 from __future__ import annotations
 
@@ -59,7 +63,10 @@ _IMAGES = JsonRows(comparison.IMAGE_HOLD, _ImageHold)
 def needed(
     call: Call, record: VmRecord | None, sightings: Sequence[Sighting], booked: Vm | None
 ) -> Held:
-    """Return what a VM uses by its record and its domains, beyond what it has ``booked``."""
+    """Return the addresses, ports and images to hold for a VM's record and running guests.
+
+    Addresses and images that the database's version ``booked`` already has are left out.
+    """
     nics: list[Mapping[str, str]] = [*contrast.leased_nics(record.vm())] if record else []
     # Once a host has answered, only a running guest keeps its port.
     places = record.placements if record and not sightings else ()
@@ -87,6 +94,7 @@ def needed(
 
 
 def _recorded_images(call: Call, record: VmRecord) -> Iterator[int]:
+    """Yield the IDs of the record's images that this zone has, with the same creation time."""
     for oid in record.images:
         image = call.peek(Image, oid)
         reference = record.reference(Image.KIND, oid)
@@ -95,12 +103,16 @@ def _recorded_images(call: Call, record: VmRecord) -> Iterator[int]:
 
 
 def _image_of_volume(call: Call, volume: str) -> Iterator[int]:
+    """Yield the ID of the image that a volume belongs to or was cloned from, if there is one."""
     image = (match := _VOLUME.fullmatch(volume)) and call.peek(Image, int(match[1]))
     if image and image.source and volume.startswith(image.source):
         yield image.oid
 
 
 def _addresses(call: Call, nic: Mapping[str, str]) -> Iterator[tuple[int, int, int]]:
+    """Yield the network ID, range ID and index of each of a NIC's addresses in an unshared
+    range.
+    """
     for network in _networks(call, nic):
         for key in ("MAC", "IP", "IP6"):
             with suppress(Failure):  # A host may report anything as a MAC.
@@ -128,7 +140,9 @@ def _networks(call: Call, nic: Mapping[str, str]) -> list[Network]:
 def change(
     draft: Draft, vm_id: int, before: Held, after: Held, *, keeps_holds: bool = False
 ) -> None:
-    """Take and release holds. What several VMs use stays held until the last one releases it.
+    """Change a VM's holds from ``before`` to ``after``.
+
+    What several VMs use stays held until the last one releases it.
 
     With ``keeps_holds``, released addresses and images stay as if an administrator had held them.
     """
@@ -174,6 +188,7 @@ def hold_port(draft: Draft, host: int, port: int, vm: int, ended: Collection[int
 
 
 def _hold_image(draft: Draft, oid: int) -> None:
+    """Count one more VM that holds an image. The first one locks it, and saves its former lock."""
     hold = _IMAGES.drafted(draft, oid)
     if hold is None:
         image = draft.edit(Image, oid)
@@ -185,6 +200,10 @@ def _hold_image(draft: Draft, oid: int) -> None:
 
 
 def _release_image(draft: Draft, oid: int, *, keeps_lock: bool) -> None:
+    """Count one VM fewer that holds an image. The last one restores the image's former lock.
+
+    With ``keeps_lock``, the hold's lock stays for good.
+    """
     if (hold := _IMAGES.drafted(draft, oid)) is None:
         return
     hold.vms -= 1

@@ -1,10 +1,11 @@
-"""Recognizes a zone whose volumes all went back in time, and treats it as a restored one.
+"""Detects that the volumes of all servers were rolled back, and treats the zone as a restored one.
 
-Its servers cannot tell by themselves, so leaders leave a ``Mark`` on hosts and on the
-EndpointSlice. A leader's log has every committed entry. After a cold start, in which all servers
-were down, a mark beyond that log therefore proves a loss. ``oned.server.reverts`` does the I/O.
+The servers cannot tell by themselves, so leaders leave a ``Mark`` with a committed Raft index on
+hosts and on the EndpointSlice. A leader's log has every committed entry. After a *cold start*, in
+which all servers were down, a mark beyond that log is therefore *evidence* of a loss. The zone then
+begins a new *history*, which is the ID of its data. ``oned.server.reverts`` does the I/O.
 
-A host is heard once after each cold start, so it cannot disturb a running zone.
+A host's mark is read only once after each cold start, so it cannot disturb a running zone.
 """
 
 from __future__ import annotations
@@ -47,6 +48,7 @@ class Mark(NamedTuple):
 
     @classmethod
     def parse(cls, text: str) -> Self | None:
+        """Parse ``history:applied:start``. Return None if the text has another form."""
         parts = _MARK.fullmatch(text)
         return cls(parts[1], int(parts[2]), parts[3]) if parts else None
 
@@ -76,9 +78,11 @@ class ColdStart(msgspec.Struct, frozen=True):
 
     @property
     def holds_zone(self) -> bool:
+        """Whether the zone must wait, because hosts are still being asked or a loss was found."""
         return self.is_asking or bool(self.evidence)
 
     def has_lost(self, mark: Mark) -> bool:
+        """Return True if a mark from before this cold start shows an entry that the zone lacked."""
         return mark.history == self.history and mark.start != self.id and mark.applied > self.kept
 
 
@@ -92,7 +96,10 @@ _ROW = JsonRows(NAME, ColdStart)
 
 
 def read(reader: Reader) -> ColdStart:
-    """Return the check of the current history. A row from a backup or a primary is ignored."""
+    """Return the state of the check after the last cold start, or an empty one if none is stored.
+
+    A row of another history, as from a backup or a primary, is ignored.
+    """
     stored = _ROW.get(reader)
     history = zone_history.read(reader)
     return stored if stored and stored.history == history else ColdStart(history)
@@ -104,7 +111,11 @@ def note_account(call: Call, account: str) -> None:
 
 
 def open_check(call: Call, kept: int, account: str) -> None:
-    """Record a cold start, with all hosts still to be asked."""
+    """Store a cold start at the Raft index ``kept``, with all hosts still to be asked.
+
+    A changed ServiceAccount UID (``account``) counts as evidence. Nothing changes if there is
+    evidence already.
+    """
     before = read(call.reader)
     hosts = tuple(original.hosts(call))
     if before.evidence:
@@ -116,7 +127,10 @@ def open_check(call: Call, kept: int, account: str) -> None:
 
 
 def note_slice(call: Call, text: str) -> None:
-    """Judge the mark that the EndpointSlice had before this server wrote to it."""
+    """Store evidence of a loss if the mark ``text`` shows a lost entry or a newer history.
+
+    It must be the mark that the EndpointSlice had before this server wrote to it.
+    """
     start = read(call.reader)
     mark = Mark.parse(text)
     if mark and (start.has_lost(mark) or zone_history.is_older(start.history, than=mark.history)):
@@ -124,7 +138,7 @@ def note_slice(call: Call, text: str) -> None:
 
 
 def note_hosts(call: Call, outputs: Mapping[str, str], term: int) -> None:
-    """Judge the output of ``SCRIPT`` by host, and stop waiting for the other hosts.
+    """Store any evidence in the hosts' outputs of ``SCRIPT``, and stop waiting for other hosts.
 
     A deposed leader also meets terms above its ``term``, but cannot commit this change.
     """
@@ -141,6 +155,7 @@ def note_hosts(call: Call, outputs: Mapping[str, str], term: int) -> None:
 
 
 def _find_loss(start: ColdStart, output: str, term: int) -> str:
+    """Return what a host's output shows the zone to have lost, such as "entry 42", or else ""."""
     # The login shell may print something first.
     line = output.removesuffix("end\n").rstrip().rpartition("\n")[2]
     try:
@@ -155,7 +170,7 @@ def _find_loss(start: ColdStart, output: str, term: int) -> str:
 
 
 def begin_history(call: Call, future: Future) -> None:
-    """Give a reverted zone a new history and a restore's precautions, in one entry."""
+    """If there is evidence of a loss, begin a new history with a restore's precautions."""
     if not read(call.reader).evidence:
         return
     draft = Draft(call)
@@ -177,5 +192,6 @@ def begin_history(call: Call, future: Future) -> None:
 
 
 def _store(call: Call, start: ColdStart) -> None:
+    """Store the state of the cold start check."""
     with Draft(call) as draft:
         _ROW.put(draft, "", start)

@@ -1,4 +1,8 @@
-"""Groups the answer to a survey by VM."""
+"""Groups by VM the directories and guests that a host or datastore reports to a restored zone.
+
+A *sighting* is what one such *source* has of one VM. A directory may hold a *record*, the encrypted
+("sealed") copy of the VM's definition. A *placement* is where a VM is expected.
+"""
 
 from __future__ import annotations
 
@@ -41,6 +45,7 @@ class Sighting(Struct, omit_defaults=True):
 
     @property
     def is_empty(self) -> bool:
+        """Whether the source has neither a directory nor a guest of the VM."""
         return not (self.directories or self.domain)
 
     def is_on(self, place: Placement) -> bool:
@@ -59,7 +64,10 @@ class Sighting(Struct, omit_defaults=True):
         return None
 
     def opened(self, oid: int, cipher: AttributeCipher | None) -> tuple[Sighting, VmRecord | None]:
-        """Return a copy without its sealed records, and the newest of them."""
+        """Decrypt the records of VM ``oid``. Return a copy without them, and the newest or None.
+
+        The copy notes whether a record was found, or why one was unreadable.
+        """
         records = []
         unreadable = ""
         for directory in self.directories:
@@ -82,7 +90,9 @@ class Sighting(Struct, omit_defaults=True):
         return opened, newest
 
     def split(self, vm: Vm) -> tuple[Sighting, Sighting]:
-        """Separate what belongs to a VM from what belongs to another one with the same ID."""
+        """Return two sightings: what belongs to ``vm``, and what belongs to another VM with its
+        ID.
+        """
         own = Sighting(self.source)
         foreign = Sighting(self.source)
         for directory in self.directories:
@@ -102,7 +112,7 @@ class Sighting(Struct, omit_defaults=True):
 
 
 def is_detached(directory: Directory) -> bool:
-    """Whether it holds only a record, and so does not tell where the VM is."""
+    """Return True if a directory holds only a record, and so does not show where the VM is."""
     return _parent(directory) == DETACHED
 
 
@@ -119,9 +129,11 @@ def add_page(by_vm: dict[int, Sighting], source: Source, page: Page) -> None:
 
 
 def _parent(directory: Directory) -> str:
+    """Return the name of a directory's parent, without its path."""
     return directory["path"].rpartition("/")[0].rpartition("/")[2]
 
 
 def _vm_id(pattern: re.Pattern[str], name: str) -> Iterable[int]:
+    """Return a list with the VM ID that ``pattern`` finds in ``name``, or an empty list."""
     match = pattern.fullmatch(name)
     return [int(match[1])] if match and int(match[1]) <= counters.OID_MAX else []

@@ -1,4 +1,9 @@
-"""The hosts and shared datastores that a restored zone surveys, and what it asks of each."""
+"""Tracks the *sources*, hosts and shared datastores, that a restored zone compares itself with.
+
+The zone *surveys* each source for VMs. A source is stored as *awaited* until it has answered, and
+then as *compared*. An *unregistered* one is missing from the restored database. A *record* is the
+copy of a VM's definition beside its disks.
+"""
 
 from __future__ import annotations
 
@@ -33,6 +38,7 @@ _DATASTORES = rows.loose("datastore_pool", "SELECT body FROM datastore_pool ORDE
 
 
 def host_outlines(reader: Reader) -> dict[int, outlines.Outline]:
+    """Return a summary of each host, with its name, driver, cluster and VMs, by ID."""
     return {int(oid or 0): outlines.parse(str(body)) for oid, body in reader.rows(*_HOSTS())}
 
 
@@ -58,6 +64,10 @@ class Sites:
             self._add(Datastore.parse(str(body)), hypervisors)
 
     def _add(self, datastore: Datastore, hypervisors: list[Source]) -> None:
+        """Classify a datastore's directory as shared, local or skipped, and add its sources.
+
+        A shared datastore is a source itself. A local one adds its storage hosts.
+        """
         path = datastore.base_path
         if datastore.is_dummy or datastore.is_backup or datastore.read_only:
             self._skipped.append(path)
@@ -86,7 +96,10 @@ class Sites:
 
 
 def begin(draft: Draft, later_hosts: Iterable[Source]) -> bool:
-    """Await every source again, and return whether there is any."""
+    """Store every source as awaited, discarding earlier progress. Return True if there is any.
+
+    ``later_hosts`` are the hosts that a later copy of the database has.
+    """
     reader = draft.call.reader
     for source in (*comparison.sources(reader), *COMPARED.values(reader)):
         COMPARED.put(draft, host_key(source.name), None)
@@ -107,6 +120,7 @@ def unregistered(reader: Reader) -> list[Source]:
 
 
 def _await(draft: Draft, source: Source) -> None:
+    """Store a source as awaited, and open the comparison if it is not open."""
     comparison.put_source(draft, replace(source, status=Status.AWAITED, error=""))
     if comparison.OPEN.drafted(draft) is None:
         last_image = counters.last_oid(draft.call.reader, Image.KIND.table)
@@ -171,11 +185,13 @@ def follow_zone(call: Call, sites: Sites) -> None:
 
 
 def note_error(call: Call, name: str, error: str) -> None:
+    """Store why the survey of the source ``name`` failed, if it is not compared yet."""
     if source := comparison.source(call.reader, name):
         with Draft(call) as draft:
             comparison.put_source(draft, replace(source, error=xml.printable(error[:ERROR_LENGTH])))
 
 
 def note_compared(draft: Draft, source: Source) -> None:
+    """Store a source as compared, so that it is no longer awaited."""
     comparison.SOURCES.put(draft, host_key(source.name), None)
     COMPARED.put(draft, host_key(source.name), source)

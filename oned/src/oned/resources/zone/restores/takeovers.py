@@ -1,4 +1,8 @@
-"""Decides what follows from a host's word that another zone has taken over."""
+"""Handles a host's report that another zone, the *successor*, has replaced this one.
+
+The host says so when it refuses this zone's leader. One host may be wrong, so its report is only
+stored until it is confirmed. An inactive zone sends no orders to its hosts.
+"""
 
 from __future__ import annotations
 
@@ -19,9 +23,10 @@ _SUCCESSOR = re.compile(r", history ([0-9a-f.]+) at (\S+)")
 
 
 def note_refusal(call: Call, host: str, successor: str) -> None:
-    """Store a host's word. A second host's, or the only one's, makes the zone inactive.
+    """Store a host's report, or make the zone inactive if the report counts as confirmed.
 
-    ``successor`` is the rest of the refusal, with that zone's history and URL.
+    It does if it comes from a second host or the only one, or if the zone's level is too low to
+    store it. ``successor`` is the rest of the host's message, with that zone's history and URL.
     """
     text = xml.printable(f"host {host} {activation.SUCCESSOR}{successor[:_TEXT_MAX]}")
     known = takeover.read(call.reader)
@@ -29,31 +34,35 @@ def note_refusal(call: Call, host: str, successor: str) -> None:
     if is_alone or (known and known.host != host) or not call.has(takeover.LEVEL):
         copies.note_answer(call, host, [text])
     elif not known or known.text != text:
-        word = Word(host, text)
-        if found := _SUCCESSOR.fullmatch(successor[:_TEXT_MAX]):
+        report = Word(host, text)
+        if match := _SUCCESSOR.fullmatch(successor[:_TEXT_MAX]):
             with suppress(ValueError):
-                word = Word(host, text, found[1], Endpoint().parse(found[2]))
+                report = Word(host, text, match[1], Endpoint().parse(match[2]))
         with Draft(call) as draft:
-            draft.put(attributes.ROWS, word.row())
+            draft.put(attributes.ROWS, report.row())
 
 
 def ask_successor(call: Call) -> None:
     """Make the zone inactive if the zone that the host has named is active at that URL."""
-    word = takeover.read(call.reader)
+    report = takeover.read(call.reader)
     own = zone_history.read(call.reader)
-    if word is None or not word.endpoint or word.history == own:
+    if report is None or not report.endpoint or report.history == own:
         return
-    _, answers = original.ask(call, {}, [word.endpoint])
-    if any(it["history"] == word.history for it in answers.values()):
-        copies.note_answer(call, word.host, [word.text])
+    _, answers = original.ask(call, {}, [report.endpoint])
+    if any(it["history"] == report.history for it in answers.values()):
+        copies.note_answer(call, report.host, [report.text])
 
 
 def has_refused(call: Call, host: str) -> bool:
+    """Return True if the stored report of a takeover comes from this host."""
     return (word := takeover.read(call.reader)) is not None and word.host == host
 
 
 def withdraw(call: Call, host: str) -> None:
-    """Drop the word of a host that obeys this zone again, or that an administrator overrules."""
+    """Delete the stored report if it comes from ``host``.
+
+    This is for a host that accepts this zone again, or that an administrator overrules.
+    """
     if has_refused(call, host):
         with Draft(call) as draft:
             draft.delete(attributes.ROWS, takeover.NAME)

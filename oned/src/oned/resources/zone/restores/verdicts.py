@@ -1,4 +1,9 @@
-"""Derives the kind and the reasons of a difference from the evidence about a VM."""
+"""Derives how and why a VM differs from a restored database, without storing anything.
+
+A *case* is the evidence about one VM: its *sightings*, which are what each host or datastore has of
+it, and its newest *record*, the copy of its definition beside its disks. A case without reasons
+means that the VM agrees. A VM's *home* is its main placement.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +33,10 @@ class Verdicts:
         self._is_imported = activation.read(draft.call.reader) is not None
 
     def of_known(self, case: Difference, known: Version) -> Difference:
-        """Compare the database with the newest record, and the newer of them with the hosts."""
+        """Return the case with its kind and reasons, for a VM that the database has as ``known``.
+
+        The database is compared with the newest record, and the newer of them with the sightings.
+        """
         if case.is_terminated:
             runs = tuple(f"a guest still runs on {name}" for name in case.running_on)
             reasons = ("it was terminated", *runs)
@@ -66,7 +74,11 @@ class Verdicts:
         )
 
     def of_unknown(self, case: Difference) -> Difference:
-        """Judge a VM that the database lacks, or has as ended. An ended VM stays ended."""
+        """Return the case with its kind and reasons, for a VM that the database lacks or has as
+        ended.
+
+        A record does not bring an ended VM back.
+        """
         ended = self._call.peek(Vm, case.vm)
         if case.record and ended is None:
             expected = Version.of(case.record)
@@ -88,7 +100,10 @@ class Verdicts:
         return replace(case, kind=Kind.UNKNOWN, reasons=tuple(clauses), conflicts=(), record=None)
 
     def _strays(self, case: Difference, expected: Version, *, is_found: bool) -> Iterator[str]:
-        """Yield the guests in other places, and the files there unless the VM's own were found."""
+        """Yield a reason for each source that unexpectedly has a guest or files of the VM.
+
+        Files count only if the VM was not found in its own place, now or before (``is_found``).
+        """
         places = expected.placements
         is_found |= any(seen.directory_of(place) for seen in case.sightings for place in places)
         for sighting in case.sightings:
@@ -113,9 +128,14 @@ class Verdicts:
                 yield from contrast.of_directory(expected, directory, is_imported=self._is_imported)
 
     def _is_leftover(self, oid: int, sighting: Sighting) -> bool:
-        """Whether the zone is going to clean this host up, after it has fenced it."""
+        """Return True if the zone already plans to remove VM ``oid`` from this host, which it
+        fenced.
+        """
         return LEFTOVERS.get(self._call.reader, sighting.source.host_id, oid) is not None
 
     def runs_astray(self, expected: Version, sighting: Sighting) -> bool:
+        """Return True if a guest runs on a host where it is neither expected nor due to be
+        removed.
+        """
         is_expected = sighting.domain is None or any(map(sighting.is_on, expected.placements))
         return not (is_expected or self._is_leftover(expected.vm.oid, sighting))

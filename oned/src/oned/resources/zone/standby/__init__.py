@@ -1,10 +1,15 @@
-"""A standby zone, which replays its primary's archive. ``oned.model.standby`` has its rows.
+"""Implements a standby zone. ``oned.model.standby`` has its rows.
 
-following   turns the primary's entries into changes of the standby
-methods     ``one.zone.handover`` on the primary, and ``one.zone.promote`` on the standby
-queries     what these ask their server about the archive
-staleness   compares a standby with its primary, for a drill
-succession  what a promotion does in a federation
+A *standby* is a read-only zone that replays the *archive* (backups and later Raft entries) of
+another zone, its *primary*. In a *handover*, the primary stops its writes. A *promotion* makes the
+standby take the primary's place, and a *drill* is a dry run of that. Begin with ``following``, then
+read ``methods``.
+
+- ``following`` turns the primary's entries into changes of the standby
+- ``methods`` has ``one.zone.handover`` for the primary, and ``one.zone.promote`` for the standby
+- ``queries`` asks the server for the state of the archive
+- ``staleness`` measures the standby's lag, for a drill
+- ``succession`` handles a promotion in a federation
 """
 
 from oned.resources.zone.standby.methods import register

@@ -1,4 +1,4 @@
-"""Turns entries of the primary's log into a change of the standby.
+"""Replays the Raft entries of a primary zone in its standby, a read-only copy of that zone.
 
 The change also stores the position, and is valid only for the position that it read. So each entry
 is applied exactly once, whichever of the standby's leaders proposes it.
@@ -62,7 +62,7 @@ class Archived(NamedTuple):
 
 
 def begun(primary: Reader, position: Standby) -> Standby:
-    """Complete the first position of a standby, whose tables are still the primary's."""
+    """Return a new standby's position, with the primary's oneadmin and ENDPOINT saved in it."""
     admin = User.load(primary, ONEADMIN)
     zone = Zone.load(primary, membership.zone_id(primary))
     assert admin is not None
@@ -83,7 +83,9 @@ def advanced(after: Standby, entries: Sequence[Archived]) -> Standby:
 def apply_archived(
     call: Call, after: Standby, entries: Sequence[Archived], history: str = ""
 ) -> None:
-    """Apply the entries that follow the position ``after``, or that lead to another ``history``.
+    """Apply the entries that follow the position ``after``, and store the new position.
+
+    If the entries lead to another history of the primary, ``history`` names it.
 
     Raises:
         Failure: the zone is no longer at that position, or cannot apply one of the entries.
@@ -94,13 +96,15 @@ def apply_archived(
     call.replicates = True
     position = replace(position, history=history or position.history)
     replay = _Replay(Draft(call), advanced(position, entries))
-    statements = [it for each in entries for it in replay.adapted(each.statements)]
+    statements = [statement for entry in entries for statement in replay.adapted(entry.statements)]
     replay.draft.put(attributes.ROWS, replay.position.row())
     replay.draft.commit(*statements)
 
 
 class _Replay:
-    """Keeps the standby's own servers, role and administrator, and notes the primary's."""
+    """Rewrites the primary's statements so that the standby keeps its servers, role and
+    password.
+    """
 
     def __init__(self, draft: Draft, position: Standby) -> None:
         self.draft = draft
@@ -109,7 +113,11 @@ class _Replay:
         self._zone_id = draft.call.zone_id
 
     def adapted(self, statements: Sequence[Statement]) -> list[Statement]:
-        """Return what the standby runs for one entry of the primary."""
+        """Return one entry's statements, filtered and rewritten for the standby.
+
+        The primary's own values are saved in ``position`` and ``draft``, and its zone level is
+        followed.
+        """
         for statement in statements:  # A join gives the zone's row another ID in the same entry.
             if _row_of(statement) == (attributes.TABLE, membership.NAME):
                 body = next((it for it in statement.parameters if it != membership.NAME), "{}")
@@ -117,6 +125,11 @@ class _Replay:
         return list(filter(None, map(self._adapt, statements)))
 
     def _adapt(self, statement: Statement) -> Statement | None:
+        """Return a statement as the standby runs it, or None if its row is the standby's own.
+
+        The zone's and oneadmin's rows keep the standby's values, and the primary's are saved. A new
+        zone level raises ``Failure`` unless all servers support it.
+        """
         table, key = row = _row_of(statement)
         if table == "db_versioning" or row == ("pool_control", counters.ZONE_SERVER):
             return None
@@ -128,12 +141,20 @@ class _Replay:
         if row == (attributes.TABLE, LEVEL) and len(values) > 1:
             _follow_level(self._call, int(values[1] or 0))
         elif row == (Zone.KIND.table, self._zone_id):
-            values = tuple(self._own_zone(it) if _is_body(it, "ZONE") else it for it in values)
+            values = tuple(
+                self._own_zone(value) if _is_body(value, "ZONE") else value for value in values
+            )
         elif row == (User.KIND.table, ONEADMIN):
-            values = tuple(self._own_admin(it) if _is_body(it, "USER") else it for it in values)
+            values = tuple(
+                self._own_admin(value) if _is_body(value, "USER") else value for value in values
+            )
         return rows.foreign(table, statement.sql)(*values)
 
     def _own_zone(self, body: Value) -> Value:
+        """Return the primary's zone XML with the standby's servers, state and ENDPOINT.
+
+        The primary's endpoints are saved in ``draft`` and ``position``.
+        """
         call = self._call
         zone = Zone.parse(str(body))
         copy = activation.inactive_copy(call.reader)
@@ -147,7 +168,10 @@ class _Replay:
         return zone.row()[2]
 
     def _own_admin(self, body: Value) -> Value:
-        """The standby's servers and its operator log in with the password of their own one_auth."""
+        """Save the primary's oneadmin XML in ``position``, and return it with the standby's login.
+
+        The standby's servers and its operator log in with the password of their own one_auth.
+        """
         self.position = replace(self.position, admin=str(body))
         user = User.parse(str(body))
         own = self._call.view(User, ONEADMIN)
@@ -165,10 +189,16 @@ def _row_of(statement: Statement) -> tuple[str, Value]:
 
 
 def _is_body(value: Value, root: str) -> bool:
+    """Return True if a statement's parameter is XML with the root element ``root``."""
     return isinstance(value, str) and markup.has_root(value, root)
 
 
 def _follow_level(call: Call, level: int) -> None:
+    """Put the primary's new zone level (its format version) into the call's Raft configuration.
+
+    Raises:
+        Failure: a server of the standby is not known to support that level.
+    """
     if lagging := call.servers.lagging(level):
         raise action_error(
             f"the primary has reached zone level {level}: start or upgrade {', '.join(lagging)}"

@@ -1,4 +1,9 @@
-"""``one.zone.handover`` and ``one.zone.promote``. Both may be repeated."""
+"""Implements ``one.zone.handover`` and ``one.zone.promote``. Both may be repeated.
+
+A *standby* zone replays the *archive* of its *primary*. In a *handover*, the primary stops its
+writes. A *promotion* makes the standby take over the hosts. Unless it is planned, it takes the
+*precautions* of a restore, because the last writes may be lost.
+"""
 
 from __future__ import annotations
 
@@ -62,6 +67,10 @@ def register(registry: Registry) -> None:
 
 
 def _own_zone(call: Call, oid: int) -> Zone:
+    """Load this zone.
+
+    Raise ``Failure`` unless ``oid`` is its ID and the caller an administrator.
+    """
     zone = call.load_authorized(Zone, oid, Right.ADMIN)
     if not call.caller.is_admin:
         raise unauthorized(call.caller.uid, "Only the group oneadmin may change a zone's role")
@@ -74,6 +83,10 @@ def _own_zone(call: Call, oid: int) -> Zone:
 
 
 def _hand_over(call: Call, oid: int) -> int:
+    """Make this zone inactive and read-only. Return 1 once all writes are archived, and else 0.
+
+    The first call always returns 0. Raises ``Failure`` if there is no working archive.
+    """
     zone = _own_zone(call, oid)
     if standby.has_handed_over(call.reader):
         archive = ask_archive(call)
@@ -93,15 +106,22 @@ def _hand_over(call: Call, oid: int) -> int:
     draft.put(attributes.ROWS, Copy(phase=Phase.INACTIVE, reason="it has handed over").row())
     history = zone_history.read(call.reader)
     draft.put(attributes.ROWS, attributes.Attribute(standby.HANDOVER, history))
-    # Every decision depends on the zone's row, so none can follow this entry unawares.
+    # Every transaction depends on the zone's row, so rewriting it makes those in flight run again
+    # and see the handover.
     draft.commit(zone.update())
     return 0
 
 
-def _promote(call: Call, oid: int, given: str) -> str:
+def _promote(call: Call, oid: int, mode_name: str) -> str:
+    """Make this standby an active zone, or only run a drill, and return a report as XML.
+
+    Raises:
+        Failure: the zone is not a complete standby, or the conditions of the named ``Mode`` are not
+            met.
+    """
     _own_zone(call, oid)
     try:
-        mode = Mode(given)
+        mode = Mode(mode_name)
     except ValueError:
         raise action_error(f"The mode must be one of {', '.join(Mode)}") from None
     if standby.read(call.reader) is None:
@@ -122,21 +142,21 @@ def _promote(call: Call, oid: int, given: str) -> str:
     if mode is Mode.DRILL:
         return _drill(call, position, copy, archive)
     is_complete = standby.has_handover(call.reader) and not archive["is_behind"]
-    found = original.Findings()
+    findings = original.Findings()
     if mode is not Mode.FORCE:
         _require_entries(oid, mode, archive, is_complete=is_complete)
-        found = original.search(call, copy.endpoints)
-    if found.signs:
+        findings = original.search(call, copy.endpoints)
+    if findings.signs:
         raise action_error(
-            f"Nothing was changed: {copies.summary(found.signs)}. Run 'onezone handover {oid}' on"
-            " the primary, or stop it. To take its hosts while it runs, use --force"
+            f"Nothing was changed: {copies.summary(findings.signs)}. Run 'onezone handover {oid}'"
+            " on the primary, or stop it. To take its hosts while it runs, use --force"
         )
     draft = Draft(call)
     notes = [_position(call, position), *_key_problems(call)]
     draft.put(attributes.ROWS, replace(position, is_promoted=True, admin=None).row())
-    copies.put_active(draft, copy, found.unasked)
-    if found.unasked:
-        notes.append(f"These hosts are asked again before use: {_listed(found.unasked)}")
+    copies.put_active(draft, copy, findings.unasked)
+    if findings.unasked:
+        notes.append(f"These hosts are asked again before use: {_listed(findings.unasked)}")
     if archive["error"]:
         notes.append(f"The archive was not read to its end: {archive['error']}")
     # Unless it has read the archive's end, the standby cannot know that the handover still holds.
@@ -155,12 +175,16 @@ def _promote(call: Call, oid: int, given: str) -> str:
 
 
 def _future(position: Standby) -> Future:
-    """Say how much of the primary's history the standby has. Its name is that in the archive."""
+    """Return the input for the precautions, which has only the primary's last applied entry.
+
+    The history's name is taken from its name in the archive.
+    """
     rebuilds = position.history.partition(".")[0].split("-")[2:]
     return Future(known=dict.fromkeys(rebuilds, position.index))
 
 
 def _replace_key(draft: Draft) -> list[str]:
+    """Replace a federated zone's key in ``draft`` if possible, and return notes on the outcome."""
     if reason := keys.replace(draft):
         return [f"Keep the primary down: other zones still accept its key, because {reason}"]
     note = "A promotion replaces the zone's federation key, so the other zones refuse the primary"
@@ -168,6 +192,11 @@ def _replace_key(draft: Draft) -> list[str]:
 
 
 def _require_entries(oid: int, mode: Mode, archive: ArchiveState, *, is_complete: bool) -> None:
+    """Raise ``Failure`` if the standby lags behind the archive, or a planned handover is unproven.
+
+    ``is_complete`` says that the standby has applied the handover, and the archive has nothing
+    more.
+    """
     if archive["is_behind"]:
         raise action_error(
             "Nothing was changed: the archive has changes that this standby lacks:"
@@ -182,14 +211,15 @@ def _require_entries(oid: int, mode: Mode, archive: ArchiveState, *, is_complete
 
 
 def _drill(call: Call, position: Standby, copy: Copy, archive: ArchiveState) -> str:
-    found = original.search(call, copy.endpoints)
-    lag, stale = staleness.measure(call, found, archive)
+    """Return as XML what a promotion after a disaster would find and do. Nothing is changed."""
+    findings = original.search(call, copy.endpoints)
+    lag, stale = staleness.measure(call, findings, archive)
     problems = [*filter(None, [archive["error"] or stale]), *_key_problems(call)]
     if archive["is_behind"] and not archive["error"]:
         problems.append("The standby is still catching up")
-    if found.unasked:
-        problems.append(f"These hosts cannot be reached over SSH: {_listed(found.unasked)}")
-    alive = f"The primary is alive: {copies.summary(found.signs)}" if found.signs else ""
+    if findings.unasked:
+        problems.append(f"These hosts cannot be reached over SSH: {_listed(findings.unasked)}")
+    alive = f"The primary is alive: {copies.summary(findings.signs)}" if findings.signs else ""
     notes = [_position(call, position), f"Its lag is {lag} s"]
     notes += [alive or "There is no sign of the primary"]
     trial = Draft(call.again())
@@ -200,6 +230,7 @@ def _drill(call: Call, position: Standby, copy: Copy, archive: ArchiveState) -> 
 
 
 def _position(call: Call, position: Standby) -> str:
+    """Return a sentence about the standby's last applied entry and its age."""
     return (
         f"The standby has applied history {position.history} to entry {position.index}; its last"
         f" change is {max(call.now - position.time_us // 1_000_000, 0)} s old"
@@ -207,27 +238,31 @@ def _position(call: Call, position: Standby) -> str:
 
 
 def _key_problems(call: Call) -> Iterator[str]:
+    """Yield a message if this server lacks the primary's encryption key, ``one_key``."""
     if not sealing.is_zones_key(call.reader, call.reader.cipher):
         yield "This server lacks the primary's one_key, so encrypted attributes cannot be used"
 
 
-def _precautions(found: precautions.Findings) -> Iterator[str]:
+def _precautions(findings: precautions.Findings) -> Iterator[str]:
+    """Yield notes on the held operations, skipped actions, and the comparison with the hosts."""
     for heading, ids in (
-        ("After a disaster, the operations of these VMs wait for 'onevm recover'", found.held),
-        ("Overdue scheduled actions of these VMs get skipped", found.skipped),
+        ("After a disaster, the operations of these VMs wait for 'onevm recover'", findings.held),
+        ("Overdue scheduled actions of these VMs get skipped", findings.skipped),
     ):
         if ids:
             yield f"{heading}: {_listed(ids)}"
-    if found.has_hosts:
+    if findings.has_hosts:
         yield "After a disaster, the zone compares itself with its hosts: see 'onezone reclaim'"
 
 
 def _listed(names: list[str] | list[int]) -> str:
+    """Join the first ``LISTED_MAX`` names with commas, and count the rest."""
     more = len(names) - LISTED_MAX
     return ", ".join(map(str, names[:LISTED_MAX])) + (f" and {more} more" if more > 0 else "")
 
 
 def _answer(notes: Iterable[str], problems: Iterable[str] = ()) -> str:
+    """Render notes and problems as the XML element PROMOTION."""
     fields = [*(("NOTE", it) for it in notes), *(("PROBLEM", it) for it in problems)]
     inner = "".join(f"<{tag}>{xml.escape(text)}</{tag}>" for tag, text in fields)
     return f"<PROMOTION>{inner}</PROMOTION>"

@@ -1,4 +1,4 @@
-"""What a decision asks its server about the archive: ``standby.ARCHIVE_QUERY``."""
+"""Asks this server about the archive through which a standby zone follows its primary."""
 
 from typing import NotRequired, TypedDict, Unpack, cast
 
@@ -30,6 +30,11 @@ class ArchiveState(TypedDict):
 
 
 def ask_archive(call: Call, **awaited: Unpack[Awaited]) -> ArchiveState:
+    """Return whether the archive works, and whether this zone is in step with it.
+
+    A standby first waits up to ``seconds`` for the entry ``index``, if these are given. A failed
+    query is reported in ``error``.
+    """
     query = cast("Query", {"query": standby.ARCHIVE_QUERY, **awaited})
     result = call.reader.ask(Target(SSH, ""), query)
     if result["outcome"] != "done":

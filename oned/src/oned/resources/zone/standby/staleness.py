@@ -1,4 +1,4 @@
-"""Whether a primary that is alive still brings its changes to the standby."""
+"""Checks whether the changes of a live primary zone still reach its standby."""
 
 from __future__ import annotations
 
@@ -20,20 +20,24 @@ _ADVICE = "Check ARCHIVE in the primary, and the clocks of both zones"
 
 
 def measure(call: Call, primary: Findings, archive: ArchiveState) -> tuple[int, str]:
-    """Return the lag in seconds, and why the standby is stale; empty if it is not."""
+    """Return the standby's lag in seconds, and the reason why it is stale, or "" if it is not.
+
+    This may wait up to ``WAIT_SECONDS_MAX`` for the primary's last entry to arrive.
+    """
     position = standby.read(call.reader)
     assert position is not None
     # A folder's name ends with the last part of its history, and perhaps a branch.
     rebuild = position.history.partition(".")[0].rpartition("-")[2]
-    told = [
-        (it.get("applied", 0), it.get("archive_seconds", 0))
-        for it in primary.answers
-        if (it["history"] or "").endswith(rebuild)
+    reported = [
+        (answer.get("applied", 0), answer.get("archive_seconds", 0))
+        for answer in primary.answers
+        if (answer["history"] or "").endswith(rebuild)
     ]
-    applied, interval = max(told, default=(0, 0))
+    applied, interval = max(reported, default=(0, 0))
     allowed = max(interval, 0) + UPLOAD_SECONDS
     waited = 0
-    if applied and not archive["error"]:  # also once it has arrived: this decision is repeated
+    # Ask even if the entry has arrived, because this function runs again after the wait.
+    if applied and not archive["error"]:
         waited = min(allowed, WAIT_SECONDS_MAX)
         archive = ask_archive(call, index=applied, seconds=waited)
     lag = round(archive.get("lag_seconds", 0))

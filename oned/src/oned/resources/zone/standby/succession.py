@@ -22,7 +22,11 @@ from oned.model.zones import Zone
 
 
 def take_place(draft: Draft, position: Standby) -> list[Statement]:
-    """Return the statements that end a promotion's entry. Only a federated zone has any."""
+    """Return the statements that restore the primary's oneadmin and ENDPOINT, if federated.
+
+    They must come last in the promotion's entry. If the standby's own ENDPOINT differs, it is saved
+    in ``draft``, to be announced later.
+    """
     call = draft.call
     statements = []
     if call.membership.epoch is None:
@@ -43,7 +47,9 @@ def take_place(draft: Draft, position: Standby) -> list[Statement]:
 
 
 def notes(call: Call, position: Standby, *, is_planned: bool) -> Iterator[str]:
-    """Say what a promotion does in the federation."""
+    """Yield sentences that tell the administrator what a promotion does in the federation, if
+    any.
+    """
     if (epoch := call.membership.epoch) is None:
         return
     place = f"A promotion makes this zone the federation's {call.membership.role} {call.zone_id}"
@@ -63,7 +69,10 @@ def notes(call: Call, position: Standby, *, is_planned: bool) -> Iterator[str]:
 
 
 def password_warning(reader: Reader, position: Standby) -> str:
-    """Warn if a promotion would invalidate the standby's one_auth."""
+    """Return a warning if a promotion may change oneadmin's password, and otherwise "".
+
+    That would invalidate the standby's one_auth.
+    """
     own = User.load(reader, ONEADMIN)
     if own is None or membership.read(reader).epoch is None:
         return ""
@@ -82,10 +91,11 @@ def password_warning(reader: Reader, position: Standby) -> str:
 
 
 def unannounced(call: Call) -> str | None:
-    """Return the ENDPOINT that the federation has yet to get."""
+    """Return the zone's new ENDPOINT if the federation has yet to get it, and otherwise None."""
     return attributes.read(call.reader, standby.ENDPOINT)
 
 
 def note_announced(call: Call) -> None:
+    """Delete the saved ENDPOINT, now that the federation has it."""
     with Draft(call) as draft:
         draft.delete(attributes.ROWS, standby.ENDPOINT)
