@@ -8,7 +8,8 @@ a ``Draft``, which becomes one Raft log entry. To *refuse* a call is to raise ``
 is stored then. A function that returns ``Steps[T]`` is a generator: it yields the cost of each
 step, so that the server can pause it, and returns a ``T``. An *order* is a stored action that the
 leader sends to a host. The *zone level* numbers the stored formats that all servers support.
-Each entry imports only those above it:
+
+Each of these modules and packages imports only those above it:
 
 settings    attribute types that several resources share
 documents   free-form templates, for OneFlow and other clients

@@ -130,6 +130,7 @@ def register(registry: Registry) -> None:
 
 
 def _allocate(call: Call, name: str) -> int:
+    """Create an empty cluster, and return its ID."""
     call.authorize(create(Cluster.KIND))
     with verbs.creating(Cluster.KIND):
         verbs.check_free_name(call, RESOURCE, name)
@@ -156,6 +157,7 @@ def join(draft: Draft, member: Member, cluster_id: int) -> None:
 
 
 def _leave(draft: Draft, member: Member, cluster_id: int) -> None:
+    """Remove a datastore or network from a cluster. Both objects are updated."""
     draft.edit(Cluster, cluster_id).members(member.KIND).discard(member.oid)
     member.clusters.discard(cluster_id)
 

@@ -110,6 +110,7 @@ def _add_rule(call: Call, user: str, resource: str, rights: str, zone: str) -> i
 
 
 def _delete_rule(call: Call, oid: int) -> int:
+    """Delete the rule with the ID ``oid``, and return that ID. Refuse if there is none."""
     call.authorize(MANAGE)
     rule = call.rules.numbered(oid)
     if rule is None:

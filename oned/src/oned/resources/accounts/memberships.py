@@ -48,6 +48,7 @@ def check_room(call: Call, group: Group) -> None:
 
 
 def _chgrp(call: Call, oid: int, gid: int) -> int:
+    """Make ``gid`` the primary group of user ``oid``, and return ``oid``."""
     with Draft(call) as draft:
         change_primary(draft, oid, gid)
     return oid

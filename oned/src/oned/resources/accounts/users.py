@@ -49,6 +49,7 @@ def _delete_blocker(_call: Call, user: User) -> str | None:
 
 
 def _leave_groups(draft: Draft, user: User) -> None:
+    """Remove a deleted user from all its groups."""
     for gid in sorted(user.groups):
         if group := Group.load(draft.call.reader, gid):
             draft.update(group).remove_user(user.oid)
@@ -189,6 +190,7 @@ def _note_login(user: User) -> None:
 
 
 def _passwd(call: Call, oid: int, password: str) -> int:
+    """Change a user's password, and return ``oid``. With some drivers, only admins may."""
     user = call.load_authorized(User, oid, Right.MANAGE)
     if user.driver not in PASSWORD_CHANGE and not call.caller.is_admin:
         raise action_error(f"Password for driver {user.driver} cannot be changed.")
@@ -198,6 +200,7 @@ def _passwd(call: Call, oid: int, password: str) -> int:
 
 
 def _set_password(user: User, password: str) -> None:
+    """Validate a password, and set it in ``user``, which is not saved here."""
     fault = names.check_password(password)
     if fault:
         raise action_error(fault, attribute="PASSWORD")

@@ -252,6 +252,7 @@ def _enable(call: Call, oid: int, enable: bool) -> int:
 
 
 def _chown(call: Call, oid: int, uid: int, gid: int) -> int:
+    """Change an app's owner and group, and return ``oid``. Refuse in a public marketplace."""
     with Draft(call) as draft:
         app = ownership.set_owner(draft, APPS, oid, uid, gid)
         market = Marketplace.load(call.reader, app.market_id)

@@ -114,6 +114,7 @@ def register(registry: Registry) -> None:
 
 
 def _allocate(call: Call, given: TemplateArgument) -> int:
+    """Create a job with the VMs and scheduled actions of a template, and return its ID."""
     call.authorize(create(KIND))
     new = given.accept()
     job = call.own(BackupJob(name=new.get("NAME"), template=new))

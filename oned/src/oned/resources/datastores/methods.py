@@ -214,6 +214,7 @@ def register(registry: Registry) -> None:
 
 
 def _allocate(call: Call, given: TemplateArgument, cluster_id: int) -> int:
+    """Create a datastore in a cluster (the default one if negative), and return its ID."""
     template = given.accept()
     cluster_id = clusters.authorize_creation(call, Datastore.KIND, cluster_id)
     verbs.check_restricted(call, RESOURCE, template)
@@ -245,6 +246,7 @@ def _insert(draft: Draft, new: Datastore) -> Datastore:
 
 
 def _enable(call: Call, oid: int, enable: bool) -> int:
+    """Enable or disable a system datastore, and return ``oid``. Refuse other types."""
     datastore = call.load_authorized(Datastore, oid, Right.MANAGE)
     if not datastore.is_system:
         raise internal_error("Only SYSTEM_DS can be disabled or enabled")

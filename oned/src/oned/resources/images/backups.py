@@ -16,7 +16,7 @@ from oned.resources.images.model import Image, State
 from oned.template import types
 
 STORE, DISCARD, MERGE, PRUNE = PURPOSES = ("store", "discard", "merge", "prune")
-"""Of the orders that a running backup writes for its image."""
+"""The purposes of the orders that a running backup writes for its image."""
 
 _RESTORING = rows.search(
     "operations",

@@ -167,6 +167,7 @@ def _check_unused(image: Image, *, force: bool) -> None:
 
 
 def _check_unlocked(image: Image, *, force: bool) -> None:
+    """Refuse to delete an image in a LOCKED state, unless ``force`` is set."""
     if image.is_locked and not force:
         raise internal_error("Image locked, use --force flag to remove the image.")
 

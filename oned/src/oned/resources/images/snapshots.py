@@ -26,7 +26,7 @@ from oned.resources.images.model import Image, State
 from oned.resources.images.snapshot_tree import NONE
 
 _DELETE, _REVERT, _FLATTEN, _PURGE = PURPOSES = ("delete", "revert", "flatten", "purge")
-"""Of their orders. To flatten is to revert, and then to purge all snapshots."""
+"""The purposes of the orders. To flatten is to revert, and then to purge all snapshots."""
 
 
 def register(registry: Registry) -> None:

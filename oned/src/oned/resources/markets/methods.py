@@ -133,6 +133,7 @@ def _rename_in_apps(draft: Draft, market: Marketplace) -> Steps[None]:
 
 
 def _allocate(call: Call, given: TemplateArgument) -> int:
+    """Create a marketplace from a template, and return its ID."""
     call.authorize(create(Marketplace.KIND))
     new = given.accept()
     verbs.check_restricted(call, RESOURCE, new)

@@ -1,4 +1,19 @@
-"""Virtual networks: a bridge on the hosts, and the addresses that VMs lease."""
+"""Virtual networks: a bridge on the hosts, and the addresses that VMs lease.
+
+A network has *address ranges* (AR). A *lease* is an address in use, identified by its *index* in
+the range. Its *holder* is a VM, a virtual router, a manual *hold*, or a *reservation*: a network
+whose addresses are leased from a parent. A *link* is the set of attributes by which hosts connect a
+NIC: driver, bridge, VLAN and so on. A *tenant* is a user outside group oneadmin.
+
+- ``model``, ``methods``, ``attributes``, ``views``: the object, its API and its XML. Begin here.
+- ``ranges``, ``stored_ranges``, ``ipv6``: address ranges, and their arithmetic.
+- ``addresses``, ``definitions``, ``reservations``: the methods that change and reserve ranges.
+- ``leases``, ``gateways``: choose free addresses.
+- ``lease_rows``, ``shared_leases``, ``holders``, ``router_ports``: store who uses a network.
+- ``links``, ``drivers``, ``vlan_ids``, ``filtering``, ``bandwidth``: validate and complete links.
+- ``overlaps``, ``bridges``: keep tenants out of each other's addresses.
+- ``updates``: tracks which VMs lack a network's latest settings.
+"""
 
 from oned.resources.networks.methods import RESOURCE, register
 from oned.resources.networks.model import Network

@@ -37,7 +37,13 @@ def register(registry: Registry) -> None:
     def declare(
         verb: str, handler: Callable[..., None], right: Right, summary: str, *more: Parameter
     ) -> None:
+        """Register ``one.vn.<verb>``, which runs ``handler`` on a network and needs ``right``."""
+
         def change(call: Call, oid: int, *arguments: object) -> int:
+            """Authorize the call, run the handler, validate changed ranges, and return ``oid``.
+
+            For a network from a template, MANAGE is enough, except to remove a range by force.
+            """
             network = call.load(Network, oid)
             is_forced = verb == "rm_ar" and arguments[-1]
             is_delegated = network.template_id >= 0 and not is_forced
@@ -69,6 +75,7 @@ def register(registry: Registry) -> None:
 
 
 def _vectors(call: Call, network: Network, given: TemplateArgument) -> list[Vector]:
+    """Return the AR attributes of ``given``. Refuse if it has none, and warn of ignored others."""
     text = given.accept()
     vectors = definitions.vectors_of(text, call)
     if not vectors:
@@ -80,13 +87,15 @@ def _vectors(call: Call, network: Network, given: TemplateArgument) -> list[Vect
 
 
 def _find(network: Network, range_id: int) -> Range:
-    found = network.find_range(range_id)
-    if found is None:
+    """Return a network's address range by ID. Refuse if it does not exist."""
+    address_range = network.find_range(range_id)
+    if address_range is None:
         raise internal_error("Address Range does not exist", attribute="AR_ID")
-    return found
+    return address_range
 
 
 def _add(draft: Draft, network: Network, given: TemplateArgument) -> None:
+    """Add the address ranges in ``given`` to a network. Refuse if it is a reservation."""
     if network.is_reservation:
         raise internal_error(
             "A reservation gets its addresses from its parent. Use onevnet reserve"
@@ -97,38 +106,43 @@ def _add(draft: Draft, network: Network, given: TemplateArgument) -> None:
 
 
 def _update(draft: Draft, network: Network, given: TemplateArgument) -> None:
+    """Change the ranges that ``given`` names by AR_ID. Refuse a SIZE that cuts off leases."""
     changed: set[int] = set()
     for vector in _vectors(draft.call, network, given):
-        found = _find(network, checks.required(vector, "AR_ID", attributes.RANGE_ID))
-        if found.id in changed:
-            draft.call.warn(f"Address range {found.id} is given twice: the first one counts.")
+        target = _find(network, checks.required(vector, "AR_ID", attributes.RANGE_ID))
+        if target.id in changed:
+            draft.call.warn(f"Address range {target.id} is given twice: the first one counts.")
             continue
-        changed.add(found.id)
-        kept = reservations.link_attributes(found.attributes) if network.is_reservation else {}
-        definitions.update(draft.call, network, found, Vector({**kept, **vector}))
-        editor = LeaseEditor.of(draft, network.oid, found)
-        if found.size <= editor.highest():
+        changed.add(target.id)
+        kept = reservations.link_attributes(target.attributes) if network.is_reservation else {}
+        definitions.update(draft.call, network, target, Vector({**kept, **vector}))
+        editor = LeaseEditor.of(draft, network.oid, target)
+        if target.size <= editor.highest():
             raise internal_error(
                 "New SIZE cannot be applied. There are used leases that would fall outside the"
                 " range.",
                 attribute="AR/SIZE",
             )
-        if editor.cursor() >= found.size:
+        if editor.cursor() >= target.size:
             editor.move_cursor(0)
 
 
 def _remove(draft: Draft, network: Network, range_id: int, force: bool = False) -> None:
-    found = _find(network, range_id)
-    editor = LeaseEditor.of(draft, network.oid, found)
+    """Remove a range with its leases. Refuse one that is in use, unless ``force`` is set.
+
+    A reservation's addresses go back to its parent network.
+    """
+    address_range = _find(network, range_id)
+    editor = LeaseEditor.of(draft, network.oid, address_range)
     if not force and editor.highest() >= 0:
         raise internal_error("Address Range has leases in use", attribute="AR_ID")
     editor.clear()
-    reservations.give_back(draft, network, found)
-    network.ranges.remove(found)
+    reservations.give_back(draft, network, address_range)
+    network.ranges.remove(address_range)
 
 
 def _named(call: Call, network: Network, given: TemplateArgument) -> list[Lease]:
-    """The addresses that a LEASES attribute means."""
+    """Return the address in the LEASES attribute of ``given``, once for each range that has it."""
     text = given.accept()
     wanted = checks.given(text.vector("LEASES"))
     if not wanted:
@@ -141,15 +155,19 @@ def _named(call: Call, network: Network, given: TemplateArgument) -> list[Lease]
     if not ranges.names_address(wanted):
         raise internal_error("Missing MAC, IP or IP6.")
     if "AR_ID" in wanted:
-        found = _find(network, checks.required(wanted, "AR_ID", attributes.RANGE_ID))
-        return ranges.matching([found], wanted)
+        address_range = _find(network, checks.required(wanted, "AR_ID", attributes.RANGE_ID))
+        return ranges.matching([address_range], wanted)
     return ranges.matching(network.ranges, wanted)
 
 
 def _hold(draft: Draft, network: Network, given: TemplateArgument) -> None:
+    """Put the address in ``given`` on hold, so that no VM gets it. Refuse one that is not free."""
     leases.hold(draft, network, _named(draft.call, network, given))
 
 
 def _release(draft: Draft, network: Network, given: TemplateArgument) -> None:
-    """A VM keeps its lease, and that is no error: Cluster API releases addresses blindly."""
+    """Free the address in ``given`` if it is on hold.
+
+    A VM's lease stays, and that is no error, because Cluster API releases addresses blindly.
+    """
     leases.free(draft, network, _named(draft.call, network, given), HELD)

@@ -21,6 +21,7 @@ class _NetworkAddress(types.Type[IPv4Interface]):
             raise types.BadValue("an IPv4 address such as 192.0.2.0 or 192.0.2.0/24") from None
 
     def format(self, value: IPv4Interface) -> str:
+        """Return the address without its prefix length."""
         return str(value.ip)
 
 
@@ -31,9 +32,11 @@ class _OrOff(types.Type[str]):
         self._kind = kind
 
     def parse(self, text: str) -> str:
+        """Return ``text`` in the wrapped type's canonical form, or "" if it means "off"."""
         return "" if self.is_empty(text) else self._kind.format(self._kind.parse(text))
 
     def is_empty(self, text: str) -> bool:
+        """Return True if ``text`` means "off", such as NO or 0."""
         return types.is_off(text)
 
 
@@ -41,6 +44,7 @@ class _OfNetwork(types.Type[str]):
     """An attribute that an address range cannot override."""
 
     def parse(self, _text: str, /) -> str:
+        """Always raise ``BadValue``: the attribute can be set only on the network."""
         raise types.BadValue("set on the whole network")
 
 
@@ -50,6 +54,9 @@ class _Routes(types.Type[str]):
     MOST = 128
 
     def parse(self, text: str) -> str:
+        """Validate comma-separated routes of the form "NETWORK via GATEWAY", and return the
+        text.
+        """
         routes = [part for part in types.bare(text).split(",", self.MOST) if part.strip()]
         if len(routes) > self.MOST or not all(map(self._is_route, routes)):
             raise types.BadValue(
@@ -166,5 +173,5 @@ LEASES = Schema({"LEASES": _LEASE}, closed=True)
 
 
 def closes(text: str) -> bool:
-    """Read EXPLICIT_ACCESS. A doubtful value closes the network."""
+    """Return True if this value of EXPLICIT_ACCESS turns it on. An invalid value counts as on."""
     return bool(text) and NETWORK.canonical({EXPLICIT_ACCESS: text})[EXPLICIT_ACCESS] == "YES"

@@ -16,16 +16,17 @@ _ITEMS = {
 
 def limits(nic: Mapping[str, str]) -> dict[str, dict[str, int]]:
     """Return the limits that are set, by libvirt's names for directions and rates."""
-    found: dict[str, dict[str, int]] = {}
+    by_direction: dict[str, dict[str, int]] = {}
     for key in filter(nic.keys().__contains__, _ITEMS):
         # A NIC stored at level 3 may have any word for "off".
         if (text := nic[key]).isdecimal() and int(text):
             direction, rate = _ITEMS[key]
-            found.setdefault(direction, {})[rate] = int(text)
-    return found
+            by_direction.setdefault(direction, {})[rate] = int(text)
+    return by_direction
 
 
 def check(nic: Mapping[str, str]) -> None:
+    """Refuse a peak or burst limit in a direction that has no average limit."""
     for direction, rates in limits(nic).items():
         if "average" not in rates:
             name = direction.upper()

@@ -18,27 +18,33 @@ _OF_RANGES = BodyPath(Network.KIND, "AR_POOL/AR/BRIDGE")
 
 
 def of(network: Network, part: Range) -> str:
+    """Return the name of an address range's bridge: its BRIDGE, or else the network's."""
     return part.attributes.get("BRIDGE") or network.bridge
 
 
 def networks(call: Call) -> dict[str, tuple[int, ...]]:
-    """Return the stored networks by their bridges. No tenant adds any before this call's change."""
+    """Return the IDs of all stored networks, by the names of the bridges that they use.
+
+    Calls that use this are serialized, so no tenant can add a network before this call's change.
+    """
     call.reader.rows(*_ANY())  # waits for the networks that are being written
     return call.sliced("bridges", _search, is_exclusive=True)
 
 
 def _search(call: Call) -> Steps[dict[str, tuple[int, ...]]]:
-    found: dict[str, list[int]] = {}
+    """Scan all networks, yielding each step's cost, and return their IDs by bridge name."""
+    by_bridge: dict[str, list[int]] = {}
     for oid, body in _bodies(call):
         yield QUERY + len(body) // UNPARSED
         if names := set(_OF_RANGES.texts(body)):
             yield len(body)
         for name in names | {_BRIDGE.text(body)}:
-            found.setdefault(name, []).append(oid)
-    return {name: tuple(oids) for name, oids in found.items()}
+            by_bridge.setdefault(name, []).append(oid)
+    return {name: tuple(oids) for name, oids in by_bridge.items()}
 
 
 def _bodies(call: Call) -> Iterator[tuple[int, str]]:
+    """Yield the ID and XML body of every network, reading a few at a time."""
     last = -1
     query = rows.loose(Network.KIND.table, _NEXT)
     while page := call.reader.rows(*query(last)):

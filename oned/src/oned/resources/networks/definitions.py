@@ -31,24 +31,28 @@ _DEFINITION = Schema(
 
 
 def next_id(network: Network) -> int:
-    """Return the ID for another range, if the network has room for it."""
+    """Return the ID for a new range. Refuse if the network has ``RANGES_MAX`` already."""
     if len(network.ranges) >= RANGES_MAX:
         raise internal_error(f"A virtual network has {RANGES_MAX} address ranges at most")
     return network.ranges[-1].id + 1 if network.ranges else 0
 
 
 def random_mac(call: Call, salt: object) -> int:
-    """Return an address with MAC_PREFIX that stays the same when the call is decided again."""
+    """Return a random MAC address with MAC_PREFIX, as an integer.
+
+    It depends only on the call and ``salt``, so it stays the same when the handler is retried.
+    """
     return _mac_prefix(call) + int.from_bytes(sha256(f"{call.fresh} {salt}".encode()).digest()[:4])
 
 
 def _mac_prefix(call: Call) -> int:
+    """Return the lowest MAC address with oned.conf's MAC_PREFIX, as an integer."""
     return ranges.parse_mac(f"{call.config.mac_prefix}:00:00:00:00")
 
 
 @checks.inside("AR")
 def add(call: Call, network: Network, vector: Vector) -> None:
-    """Add the range that an AR attribute describes."""
+    """Validate an AR attribute, and append the range that it describes to ``network.ranges``."""
     kind = attributes.RANGE_TYPE.read(vector.get("TYPE", ""), "")
     if not kind:
         raise internal_error("Unknown or missing address range TYPE.", attribute="TYPE")
@@ -72,7 +76,10 @@ def add(call: Call, network: Network, vector: Vector) -> None:
 
 @checks.inside("AR")
 def update(call: Call, network: Network, found: Range, vector: Vector) -> None:
-    """Replace the attributes and the size of a range. The caller checks its leases."""
+    """Replace the attributes and size of the range ``found``. The caller checks its leases.
+
+    A change of type or first address is ignored with a warning, or refused for a reservation.
+    """
     fixed = (*_FIXED, *attributes.ADDRESSING, PARENT) if network.is_reservation else _FIXED
     wanted = _DEFINITION.canonical({key: vector[key] for key in fixed if key in vector})
     present = _canonical(found, wanted)
@@ -83,11 +90,13 @@ def update(call: Call, network: Network, found: Range, vector: Vector) -> None:
                 raise internal_error(text, attribute=key)
             call.warn(text)
     old = found.attributes
-    given = {key: it for key, it in vector.items() if key not in fixed}
-    new = _attributes(_suited(call, found.type, given), old)
+    changeable = {key: value for key, value in vector.items() if key not in fixed}
+    new = _attributes(_suited(call, found.type, changeable), old)
     check_restricted(call, new, old)
     restricted = verbs.restricted(call, Network.KIND)
-    found.attributes = new | {it: old[it] for it in old if it in fixed or f"AR/{it}" in restricted}
+    found.attributes = new | {
+        name: old[name] for name in old if name in fixed or f"AR/{name}" in restricted
+    }
     if found.ip6 is not None:
         found.attributes.setdefault("PREFIX_LENGTH", old["PREFIX_LENGTH"])
     _check_type(call, found)
@@ -119,8 +128,8 @@ def check_repeated(call: Call, network: Network, template: Template) -> None:
     named = set[str]().union(*vectors)
     present = [_canonical(each, named).items() for each in network.ranges]
     for number, vector in enumerate(vectors):
-        given = checks.given(vector, without=("NEXT_INDEX", "ALLOCATED", *ranges.COMPUTED))
-        wanted = _DEFINITION.canonical(given).items()
+        stated = checks.given(vector, without=("NEXT_INDEX", "ALLOCATED", *ranges.COMPUTED))
+        wanted = _DEFINITION.canonical(stated).items()
         if not any(map(wanted.__le__, present)):
             call.warn(
                 f"AR {number} is ignored: it differs from the ranges of this network. Change them"
@@ -129,7 +138,10 @@ def check_repeated(call: Call, network: Network, template: Template) -> None:
 
 
 def vectors_of(template: Template, call: Call | None = None) -> list[Vector]:
-    """The AR attributes that are not empty, within a network's limits. ``call`` gets warnings."""
+    """Return a template's non-empty AR attributes. Refuse too many or too large ones.
+
+    With ``call``, also checks their form, and adds any warnings to the call.
+    """
     vectors = [vector for vector in template.vectors("AR") if any(vector.values())]
     if len(vectors) > RANGES_MAX:
         raise internal_error(f"A virtual network has {RANGES_MAX} address ranges at most")
@@ -144,6 +156,10 @@ def vectors_of(template: Template, call: Call | None = None) -> list[Vector]:
 
 
 def _attributes(vector: Mapping[str, str], stored: Mapping[str, str]) -> dict[str, str]:
+    """Validate and return the items of an AR attribute that a range stores as attributes.
+
+    Derived items are dropped. Values that equal the ``stored`` ones are kept as they are.
+    """
     schema = attributes.RANGE
     values = {
         key: text if text == stored.get(key) else schema.tidied(key, text)
@@ -156,18 +172,20 @@ def _attributes(vector: Mapping[str, str], stored: Mapping[str, str]) -> dict[st
 
 
 def _canonical(of: Range, keys: Container[str]) -> dict[str, str]:
+    """Return a range's values for ``keys`` in canonical form, for comparison."""
     values = {"SHARED": "NO"} | of.values()
     return _DEFINITION.canonical({key: it for key, it in values.items() if key in keys})
 
 
 def _first_mac(call: Call, added: Range, vector: Vector) -> int:
+    """Return a new range's first MAC: as given, or derived from its IPv4 address, or random."""
     if vector.get("MAC"):
         return ranges.parse_mac(vector["MAC"])
     return random_mac(call, added.id) if added.ip is None else _mac_prefix(call) + added.ip
 
 
 def _suited(call: Call, kind: str, vector: Mapping[str, str]) -> Mapping[str, str]:
-    """The vector without the addresses that only ranges of another type have."""
+    """Return ``vector`` without the addresses that TYPE ``kind`` lacks, and warn of each."""
     alien = {
         key: other
         for other, keys in reversed(ranges.TYPES.items())
@@ -200,7 +218,10 @@ def _check_type(call: Call, changed: Range) -> None:
 
 
 def _rest_of_prefix(added: Range) -> str:
-    """Return the default SIZE, which only IP6_STATIC has. Clients read it as 64 bits."""
+    """Return the default SIZE of an IP6_STATIC range, the rest of its prefix; "" for others.
+
+    It is capped, because clients read it as a 64-bit number.
+    """
     if added.ip6 is None or added.ip is not None:
         return ""
     bits = min(64, 128 - checks.required(added.attributes, "PREFIX_LENGTH", types.Integer()))
@@ -208,6 +229,7 @@ def _rest_of_prefix(added: Range) -> str:
 
 
 def _size(of: Range, text: str) -> int:
+    """Parse a range's SIZE. Refuse one that does not fit in its address space."""
     is_ip6_only = of.type in ("IP6", "IP6_STATIC")
     most = ipv6.INTERFACE_BITS if is_ip6_only else min(types.INT_MAX, 2**32 - (of.ip or 0))
     allowed = types.Integer(1, min(most, 2**128 - (of.ip6 or 0)))
@@ -222,6 +244,7 @@ def _size(of: Range, text: str) -> int:
 
 
 def _check_extent(changed: Range) -> None:
+    """Refuse a range that includes multicast MAC addresses, or ports above 65535."""
     if (changed.mac | changed.mac + changed.capacity - 1) & _MULTICAST:
         raise internal_error(
             "The range has multicast MAC addresses: the first byte of MAC must be even",
@@ -236,12 +259,12 @@ def _check_extent(changed: Range) -> None:
 
 def check_shared(network: Network) -> None:
     """Refuse an overlap of a SHARED range with one that is not, after ranges have changed."""
-    if shared := [each for each in network.ranges if each.is_shared]:
-        others = ranges.Overlaps(each for each in network.ranges if not each.is_shared)
-        for each in shared:
-            for other, _ in others.of(each):
+    if shared := [part for part in network.ranges if part.is_shared]:
+        others = ranges.Overlaps(part for part in network.ranges if not part.is_shared)
+        for part in shared:
+            for other, _ in others.of(part):
                 raise internal_error(
-                    f"The range overlaps address range {min(each.id, other.id)}, and only one of"
+                    f"The range overlaps address range {min(part.id, other.id)}, and only one of"
                     " them is SHARED",
                     attribute="AR/IP",
                 )

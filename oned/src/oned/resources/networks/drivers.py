@@ -33,11 +33,11 @@ class Driver(NamedTuple):
 
     @property
     def ids(self) -> dict[str, int]:
-        """The attributes with an ID that it uses, each with its highest value."""
-        found = {"VLAN_ID": VLAN_MAX} if self.bridge_type == OPEN_VSWITCH else {}
+        """The VLAN or VXLAN ID attributes that the driver uses, each with its highest value."""
+        limits = {"VLAN_ID": VLAN_MAX} if self.bridge_type == OPEN_VSWITCH else {}
         if self.uplink:
-            found[self.uplink_id] = VNI_MAX if self.uplink == "vxlan" else VLAN_MAX
-        return found
+            limits[self.uplink_id] = VNI_MAX if self.uplink == "vxlan" else VLAN_MAX
+        return limits
 
 
 DRIVERS = {
@@ -55,9 +55,11 @@ class _Optional(types.Integer):
     """A number that is left out with 0 or NO."""
 
     def parse(self, text: str) -> int:
+        """Parse an integer within the bounds, or return 0 if ``text`` means "off"."""
         return 0 if self.is_empty(text) else super().parse(text)
 
     def is_empty(self, text: str) -> bool:
+        """Return True if ``text`` means "off", such as NO or 0."""
         return types.is_off(text)
 
 
@@ -65,6 +67,7 @@ class _VlanList(types.Type[tuple[range, ...]]):
     _WORDS = types.ListOf(types.Pattern(r"\d{1,4}(-\d{1,4})?", "an ID or FIRST-LAST"), most=64)
 
     def parse(self, text: str) -> tuple[range, ...]:
+        """Parse a list such as ``100,110-120`` into ranges of VLAN IDs; none if it means "off"."""
         if self.is_empty(text):
             return ()
         bounds = [sorted(map(int, word.split("-"))) for word in self._WORDS.parse(text)]
@@ -73,14 +76,17 @@ class _VlanList(types.Type[tuple[range, ...]]):
         return tuple(range(each[0], each[-1] + 1) for each in bounds)
 
     def format(self, value: tuple[range, ...]) -> str:
+        """Format ranges of VLAN IDs as a list such as ``100,110-120``."""
         return ",".join(f"{it[0]}-{it[-1]}" if len(it) > 1 else str(it[0]) for it in value)
 
     def is_empty(self, text: str) -> bool:
+        """Return True if ``text`` means "off", such as NO or 0."""
         return types.is_off(text)
 
 
 class _Multicast(types.Type[IPv4Address]):
     def parse(self, text: str) -> IPv4Address:
+        """Parse an IPv4 multicast address, or raise ``BadValue``."""
         if not (address := IPv4Address(int(types.IP4.parse(text)))).is_multicast:
             raise types.BadValue("a multicast address such as 239.0.0.0")
         return address
@@ -97,24 +103,27 @@ class _Options(types.Type[dict[str, str]]):
         self._known = known
 
     def parse(self, text: str) -> dict[str, str]:
+        """Parse comma-separated ``name=value`` pairs, and validate and normalize the values."""
         if self.is_empty(text):
             return {}
-        found = {}
+        options = {}
         for word in self._WORDS.parse(re.sub(" ?= ?", "=", text)):
             name, _, value = word.partition("=")
             if self._known and name not in self._known:
                 raise types.BadValue(f"a list of the options {', '.join(self._known)}")
             kind = self._known.get(name, types.TEXT)
             try:
-                found[name] = kind.format(kind.parse(value))
+                options[name] = kind.format(kind.parse(value))
             except types.BadValue as error:
                 raise types.BadValue(f"a list in which {name} is {error}") from None
-        return found
+        return options
 
     def format(self, value: dict[str, str]) -> str:
+        """Format options as comma-separated ``name=value`` pairs."""
         return ",".join(f"{name}={text}" for name, text in value.items())
 
     def is_empty(self, text: str) -> bool:
+        """Return True if ``text`` means "off", such as NO or 0."""
         return types.is_off(text)
 
 

@@ -1,4 +1,4 @@
-"""The attributes with which a network, an address range or a NIC asks for filters."""
+"""Reads the security groups and spoofing filters of a network, an address range or a NIC."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from oned.template import types
 
 GROUPS = "SECURITY_GROUPS"
 GROUPS_MAX = 32
-"""In one attribute, and on all NICs of a VM together."""
+"""The most security groups in one attribute, and on all NICs of a VM together."""
 IP_FILTER, MAC_FILTER = FILTERS = ("FILTER_IP_SPOOFING", "FILTER_MAC_SPOOFING")
 
 _IDS = types.ListOf(types.Integer(), most=GROUPS_MAX)
@@ -19,25 +19,27 @@ FIELDS: Mapping[str, types.Type[Any]] = {GROUPS: _IDS, **dict.fromkeys(FILTERS, 
 
 
 def group_ids(values: checks.Values) -> set[int]:
+    """Return the IDs in SECURITY_GROUPS; none if it is missing or invalid."""
     text = values.get(GROUPS, "")
     return {0} if text == "0" else set(_IDS.read(text, ()))
 
 
 def listed(ids: Iterable[int]) -> str:
-    """Write a value of SECURITY_GROUPS, or fail the call if it is too long."""
+    """Return IDs as a sorted SECURITY_GROUPS value. Refuse more than ``GROUPS_MAX``."""
     text = ",".join(map(str, sorted(ids)))
     checks.required({GROUPS: text}, GROUPS, _IDS)
     return text
 
 
 def is_filtered(nic: Mapping[str, str]) -> bool:
-    """Whether groups and filters apply to a NIC, or to a network's link."""
+    """Return True if the driver of a NIC or network enforces security groups and filters."""
     if is_on_switch(nic):
         return checks.is_yes(nic, OVS_FILTERING)
     return DRIVERS.get(nic.get("VN_MAD", ""), Driver()).is_filtered
 
 
 def is_on_switch(nic: Mapping[str, str]) -> bool:
+    """Return True if the driver of a NIC or network uses Open vSwitch."""
     return DRIVERS.get(nic.get("VN_MAD", ""), Driver()).bridge_type == OPEN_VSWITCH
 
 
@@ -47,5 +49,5 @@ def driver_of(nic: Mapping[str, str]) -> str:
 
 
 def is_wanted(values: checks.Values) -> bool:
-    """Whether they ask for more than the default group."""
+    """Return True if ``values`` ask for a spoofing filter, or a non-default security group."""
     return bool(group_ids(values) - {0}) or any(checks.is_yes(values, key) for key in FILTERS)

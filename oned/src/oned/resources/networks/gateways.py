@@ -18,12 +18,13 @@ class Gateways:
     """The gateways that a network or any of its ranges names, and those of one NIC."""
 
     def __init__(self, network: Network, nic: Mapping[str, str] | None = None) -> None:
+        """Collect GATEWAY and GATEWAY6 from the network, its ranges and ``nic``."""
         parts: list[checks.Values] = [network.template, nic or {}]
         parts += [each.attributes for each in network.ranges]
         texts = {text for part in parts for name in _NAMES if (text := part.get(name, ""))}
-        found = [address for text in texts if (address := types.IP.read(text, None))]
-        self._ip = sorted(int(it) for it in found if it.version == types.IP4.version)
-        self._ip6 = sorted(int(it) for it in found if it.version == types.IP6.version)
+        addresses = [address for text in texts if (address := types.IP.read(text, None))]
+        self._ip = sorted(int(it) for it in addresses if it.version == types.IP4.version)
+        self._ip6 = sorted(int(it) for it in addresses if it.version == types.IP6.version)
         self._macs: dict[int, list[int]] = {}
         """By prefix, the MAC addresses from which SLAAC would derive a gateway's address."""
         for ip6 in self._ip6:
@@ -33,18 +34,19 @@ class Gateways:
                 insort(self._macs.setdefault(prefix, []), mac)
 
     def __bool__(self) -> bool:
+        """Return True if there is any gateway address."""
         return bool(self._ip or self._ip6)
 
     def indexes(self, within: Range) -> set[int]:
         """Return the indexes of a range whose lease includes a gateway's address."""
         runs = [(within.ip, self._ip), (within.ip6, self._ip6)]
         runs += [(within.mac, self._macs.get(it, [])) for it in within.prefixes().values()]
-        found: set[int] = set()
+        offsets: set[int] = set()
         for first, known in runs:
             if first is not None:
                 start, end = (bisect_left(known, it) for it in (first, first + within.capacity))
-                found.update(it - first for it in known[start:end])
-        return found
+                offsets.update(it - first for it in known[start:end])
+        return offsets
 
     def between(self, within: Range) -> Iterator[range]:
         """Yield the spans of a range's indexes that have no gateway."""
@@ -56,7 +58,7 @@ class Gateways:
 
 
 def unasked(network: Network, nic: Mapping[str, str], lease: Lease) -> str:
-    """Return a warning if a NIC has got a gateway's address without naming that address."""
+    """Return a warning if a NIC has got a gateway's address without naming it, or else ""."""
     if not nic.keys().isdisjoint(IP_KEYS):
         return ""
     if lease.offset not in Gateways(network, nic).indexes(lease.range):

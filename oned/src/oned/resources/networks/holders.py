@@ -14,6 +14,7 @@ TAGS = {ObjectType.VM: "VM", ObjectType.NET: "VNET", ObjectType.VROUTER: "VROUTE
 
 
 def of(kind: ObjectType, oid: int) -> int:
+    """Encode an object's type and ID as a holder number."""
     return oid if kind is ObjectType.VM else -(kind.value | oid)
 
 

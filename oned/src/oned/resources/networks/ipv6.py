@@ -19,7 +19,10 @@ _ZEROS = [":0" * count + ":" for count in range(8, 1, -1)]
 
 @lru_cache(2048)
 def _parse_prefix(text: str) -> int:
-    """Cached, because a call reads each prefix of a network several times."""
+    """Parse an IPv6 address, and return it with its last 64 bits cleared.
+
+    This is cached, because a call reads each prefix of a network several times.
+    """
     return int(types.IP6.parse(text)) & ~INTERFACE_BITS
 
 
@@ -27,6 +30,7 @@ class _Prefix(types.Type[int]):
     """The first 64 bits of an address."""
 
     def parse(self, text: str) -> int:
+        """Parse a prefix, with or without "/64", into a 128-bit integer."""
         try:
             return _parse_prefix(types.bare(text).removesuffix("/64"))
         except types.BadValue:
@@ -56,10 +60,12 @@ def written(address: int) -> str:
 
 
 def from_mac(prefix: int, mac: int) -> int:
+    """Return the IPv6 address that SLAAC derives from a /64 prefix and a MAC address."""
     return prefix | (mac >> 24 << 40 | 0xFFFE << 24 | mac & _HALF) ^ _UNIVERSAL
 
 
 def to_mac(address: int) -> int:
+    """Return the MAC address in a SLAAC address: the inverse of ``from_mac``."""
     interface = address & INTERFACE_BITS ^ _UNIVERSAL
     return interface >> 40 << 24 | interface & _HALF
 
@@ -70,7 +76,10 @@ def has_link_local(start: int, end: int) -> bool:
 
 
 def derived_within(start: int, end: int) -> Iterator[tuple[int, int, int]]:
-    """Yield the prefix, and the span of MAC addresses, that derive any of up to 2**40 addresses."""
+    """Yield (prefix, first MAC, end MAC) for the SLAAC addresses from ``start`` to ``end``.
+
+    Both ends are exclusive upper bounds. The span may have at most 2**40 addresses.
+    """
     for block in sorted({address >> 40 << 40 | 0xFFFE << 24 for address in (start, end - 1)}):
         first = max(start, block)
         last = min(end - 1, block | _HALF)

@@ -1,7 +1,11 @@
 """Stores the leases of one address range, so that taking one costs the same however many exist.
 
-Zones below level 4 keep leases and the cursor in the network's body (``Range``). Those leases stay
-valid until a data migration has moved them to rows.
+An *index* is an address's position in its range, and a *holder* is the number of the VM or other
+object that has it. A *gap* row marks the first free index after a run of leases. The *cursor* is
+where the search for a free address begins.
+
+Zones below level 4 keep leases and the cursor in the network's body (``Range.inline``). Those
+leases stay valid until a data migration has moved them to rows.
 """
 
 from __future__ import annotations
@@ -88,17 +92,17 @@ class StoredLeases:
         self._key = network_id, of.id
 
     def all(self) -> list[tuple[int, int]]:
-        """Return the index and holder of each lease, in that order."""
+        """Return (index, holder) for each lease, sorted by index."""
         table = shared_leases.ROWS if self.range.is_shared else LEASES
-        found = table.find(self._call.reader, network_id=self._key[0], range_id=self._key[1])
-        leases = [(each[2], each[3]) for each in found]
+        stored = table.find(self._call.reader, network_id=self._key[0], range_id=self._key[1])
+        leases = [(row[2], row[3]) for row in stored]
         return sorted((self.range.inline | dict(leases)).items() if self.range.inline else leases)
 
     def pages(self) -> Iterator[list[tuple[int, int]]]:
-        """Yield ``all()`` in parts, between which the caller may pause."""
+        """Yield the sorted (index, holder) pairs in pages, between which the caller may pause."""
         if self.range.inline:
-            found = self.all()
-            yield from (found[at : at + PAGE] for at in range(0, len(found), PAGE))
+            leases = self.all()
+            yield from (leases[at : at + PAGE] for at in range(0, len(leases), PAGE))
             return
         query = _SHARED_AFTER if self.range.is_shared else _AFTER
         last = (-1, 0)
@@ -112,13 +116,14 @@ class StoredLeases:
                 return
 
     def part(self, start: int, end: int) -> list[tuple[int, int]]:
-        """Return ``all()[start:end]``, without reading the others where that is possible."""
+        """Return a slice of the sorted (index, holder) pairs, if possible without reading all."""
         if self.range.is_shared or self.range.inline:
             return self.all()[start:end]
-        found = self._call.reader.rows(*_PAGE(*self._key, end - start, start))
-        return [(int(index or 0), int(holder or 0)) for index, holder in found]
+        page = self._call.reader.rows(*_PAGE(*self._key, end - start, start))
+        return [(int(index or 0), int(holder or 0)) for index, holder in page]
 
     def count(self) -> int:
+        """Return the number of leases. In a shared range, each holder of an address counts."""
         if self.range.is_shared:
             return shared_leases.ROWS.count(self._call.reader, *self._key)
         # A list may have read the body before a data migration's batch, so both may have a lease.
@@ -139,8 +144,8 @@ class StoredLeases:
 
     def holder(self, index: int) -> int | None:
         """Return the holder of an index; None if it is free, or the range is shared."""
-        found = LEASES.get(self._call.reader, *self._key, index)
-        return self.range.inline.get(index, found.vm_id if found else None)
+        row = LEASES.get(self._call.reader, *self._key, index)
+        return self.range.inline.get(index, row.vm_id if row else None)
 
     def next_used(self, start: int) -> int | None:
         """Return the first index in use from ``start`` on."""
@@ -149,8 +154,9 @@ class StoredLeases:
         return min(inline if index is None else [int(index), *inline], default=None)
 
     def next_index(self) -> int:
-        found = self._call.reader.rows(*_CURSOR(*self._key))
-        return int(found[0][0] or 0) if found else self.range.next_index
+        """Return the stored cursor."""
+        stored = self._call.reader.rows(*_CURSOR(*self._key))
+        return int(stored[0][0] or 0) if stored else self.range.next_index
 
 
 class LeaseEditor(StoredLeases):
@@ -170,18 +176,23 @@ class LeaseEditor(StoredLeases):
         return draft.row((cls, network_id, of.id), lambda: cls(draft, network_id, of), cls._write)
 
     def read_span(self, start: int, end: int) -> None:
-        """Read the leases from ``start`` up to and including ``end`` with one query."""
+        """Prefetch the leases from ``start`` to ``end`` inclusive with one query, and cache
+        them.
+        """
         if self._has_rows:
             self._read |= dict.fromkeys(range(start, end + 1))
-            found = self._call.reader.rows(*_SPAN(*self._key, start, end))
-            self._read.update(cast("list[tuple[int, int]]", found))
+            leases = self._call.reader.rows(*_SPAN(*self._key, start, end))
+            self._read.update(cast("list[tuple[int, int]]", leases))
 
     def holder(self, index: int) -> int | None:
         """Return the holder of an index; None if it is free."""
         return self.range.inline[index] if index in self.range.inline else self._in_rows(index)
 
     def skip_run(self, index: int) -> int:
-        """Return ``index`` if it is free, else a later index with no free one before it."""
+        """Return ``index`` if it is free, or else a later one, skipping only leased indexes.
+
+        The later index is not necessarily free.
+        """
         start = index
         while index in self.range.inline or self._changed.get(index) is not None:
             index += 1
@@ -192,9 +203,11 @@ class LeaseEditor(StoredLeases):
         return min([int(gap or index + 1), *freed])
 
     def take(self, index: int, holder: int) -> None:
+        """Lease an index to ``holder``, without checking that it is free."""
         (self._changed if self._has_rows else self.range.inline)[index] = holder
 
     def free(self, index: int) -> None:
+        """Release the lease at an index, whatever its holder."""
         if self.range.inline.pop(index, None) is None:
             self._changed[index] = None
 
@@ -208,6 +221,7 @@ class LeaseEditor(StoredLeases):
         return self.next_index() if index is None else index
 
     def move_cursor(self, index: int) -> None:
+        """Store ``index`` as the start of the next search for a free address."""
         if not self._has_rows:
             self.range.next_index = index
             return
@@ -224,15 +238,21 @@ class LeaseEditor(StoredLeases):
                 self._draft.clear(table, *self._key)
 
     def _stored(self, index: int) -> int | None:
+        """Return the holder in an index's stored row, or None. The result is cached."""
         if index not in self._read:
-            found = LEASES.get(self._call.reader, *self._key, index)
-            self._read[index] = found.vm_id if found else None
+            row = LEASES.get(self._call.reader, *self._key, index)
+            self._read[index] = row.vm_id if row else None
         return self._read[index]
 
     def _in_rows(self, index: int) -> int | None:
+        """Return an index's holder after this editor's changes, or None.
+
+        Inline leases are ignored.
+        """
         return self._changed[index] if index in self._changed else self._stored(index)
 
     def _write(self) -> None:
+        """Put the changed lease rows into the draft, and update the gap rows around them."""
         changed = self._changed
         draft = self._draft
         for index, holder in changed.items():
@@ -247,7 +267,10 @@ class LeaseEditor(StoredLeases):
                 self._write_gap(index)
 
     def _write_gap(self, index: int) -> None:
-        """Update one gap, without reading the lease before a new one: that may be in flight."""
+        """Add or delete the gap row at ``index``, to match the changed leases.
+
+        The lease before a new one is not read, since it may have an uncommitted change to wait for.
+        """
         if self._in_rows(index) is None and self._in_rows(index - 1) is not None:
             self._draft.put(GAPS, Gap(*self._key, index))
         elif index - 1 in self._changed:

@@ -1,7 +1,9 @@
 """Finds free addresses, and takes and releases leases.
 
-The ranges of a network may overlap: an address is free when no lease of any range has its IP or its
-MAC. Every network given to these functions must be in the draft.
+A ``Lease`` is a range and an index in it. A *holder* is the number of the VM, router or reservation
+that has the address, or ``HELD``. The ranges of a network may overlap: an address is free when no
+lease of any range has its IP or its MAC. Every network given to these functions must be in the
+draft.
 """
 
 from __future__ import annotations
@@ -25,7 +27,7 @@ LEASES_MAX = 2**16
 """A network with this many leases takes no further holds or reservations."""
 
 RANGES_MAX, ATTRIBUTES_MAX = 512, 4096
-"""Of all networks in which one call takes leases."""
+"""Limits for the sum of all networks in which one call takes leases."""
 
 PROBES_MAX = 2048
 """Lookups in one call. Only overlapping ranges with interleaved leases need more than a few."""
@@ -58,12 +60,13 @@ def take(
 
 
 def _require_known(draft: Draft, network: Network) -> None:
-    """Refuse new leases after a restore, while a host that reaches the network is silent."""
+    """Refuse new leases after a restore, until the network's hosts have reported their VMs."""
     risk = f"Unknown VMs may use the free addresses of virtual network {network.oid}"
     comparison.require_compared(draft.call, network.clusters, risk)
 
 
 def _no_lease(network: Network, nic: Mapping[str, str]) -> Failure:
+    """Return the failure for a NIC whose address is unavailable, or whose network is full."""
     text = f"Cannot get IP/MAC lease from virtual network {network.oid}."
     if asked := next((key for key in ranges.ADDRESSES if nic.get(key)), ""):
         reason = f"This address is in use, or not part of the network “{network.name}”"
@@ -77,10 +80,10 @@ def release(draft: Draft, holder: int, nic: Mapping[str, str]) -> None:
     oid = int(nic["NETWORK_ID"])
     if objects.exists(draft.call.reader, Network.KIND, oid):
         network = draft.edit(Network, oid)
-        if found := network.find_range(int(nic["AR_ID"])):
-            key = next(iter(found.firsts()))
+        if address_range := network.find_range(int(nic["AR_ID"])):
+            key = next(iter(address_range.firsts()))
             if key in nic:
-                free(draft, network, ranges.matching([found], {key: nic[key]}), holder)
+                free(draft, network, ranges.matching([address_range], {key: nic[key]}), holder)
 
 
 def hold(draft: Draft, network: Network, among: Iterable[Lease]) -> None:
@@ -93,23 +96,26 @@ def hold(draft: Draft, network: Network, among: Iterable[Lease]) -> None:
 def reserve(
     draft: Draft, network: Network, holder: int, size: int, windows: Iterable[tuple[Range, range]]
 ) -> Lease | None:
-    """Lease consecutive addresses within one of these spans of indexes, and return the first."""
+    """Lease ``size`` consecutive addresses within one of the ``windows`` of indexes.
+
+    Returns the first lease, or None if no window has enough free addresses.
+    """
     _require_known(draft, network)
     _check_count(draft, network, size)
     search = _Search.of(draft, network)
-    for each, window in windows:
-        if each.is_shared:
+    for address_range, window in windows:
+        if address_range.is_shared:
             continue
-        first = search.find_block(each, window, size)
+        first = search.find_block(address_range, window, size)
         is_named = len(window) == size and draft.call.author.is_admin
-        if first is None and is_named and search.is_lost_block(each, window):
+        if first is None and is_named and search.is_lost_block(address_range, window):
             first = window.start
         if first is not None:
-            editor = LeaseEditor.of(draft, network.oid, each)
+            editor = LeaseEditor.of(draft, network.oid, address_range)
             editor.read_span(first, first + size)
             for index in range(first, first + size):
                 editor.take(index, holder)
-            return Lease(each, first)
+            return Lease(address_range, first)
     return None
 
 
@@ -120,25 +126,26 @@ def free(draft: Draft, network: Network, among: Iterable[Lease], holder: int) ->
     """
     may_be_claimed = holder != HELD and comparison.was_restored(draft.call.reader)
     _Spent.of(draft).filled.pop(network.oid, None)
-    for each, index in among:
-        editor = LeaseEditor.of(draft, network.oid, each)
-        if each.is_shared:
-            shared_leases.free(draft, network.oid, Lease(each, index), holder)
+    for address_range, index in among:
+        editor = LeaseEditor.of(draft, network.oid, address_range)
+        if address_range.is_shared:
+            shared_leases.free(draft, network.oid, Lease(address_range, index), holder)
         elif editor.holder(index) == holder:
             editor.free(index)
-            key = comparison.address_key(network.oid, each.id, index)
+            key = comparison.address_key(network.oid, address_range.id, index)
             if may_be_claimed and comparison.CLAIMS.drafted(draft, key):
                 editor.take(index, HELD)
 
 
 def free_span(draft: Draft, network: Network, first: Lease, size: int, holder: int) -> None:
-    """Like ``free``, for so many consecutive addresses."""
+    """Free those of the ``size`` addresses from ``first`` on that ``holder`` has."""
     span = range(first.offset, first.offset + size)
     LeaseEditor.of(draft, network.oid, first.range).read_span(span.start, span.stop)
     free(draft, network, [Lease(first.range, index) for index in span], holder)
 
 
 def _check_count(draft: Draft, network: Network, added: int = 1) -> None:
+    """Refuse ``added`` more leases if the network would then exceed ``LEASES_MAX``."""
     if sum(each.size for each in network.ranges) > LEASES_MAX:
         used = sum(StoredLeases(draft.call, network.oid, each).count() for each in network.ranges)
         if used + added > LEASES_MAX:
@@ -159,6 +166,7 @@ class _Spent:
 
     @classmethod
     def of(cls, draft: Draft) -> _Spent:
+        """Return the draft's counters of search work, creating them on first use."""
         return draft.row("searches", cls, lambda _: None)
 
 
@@ -166,6 +174,7 @@ class _Search:
     """The search for free addresses of one network in one draft."""
 
     def __init__(self, draft: Draft, network: Network) -> None:
+        """Count the network's size against the draft's search limits, and refuse if exceeded."""
         self._draft = draft
         self._network = network
         self._spent = spent = _Spent.of(draft)
@@ -180,40 +189,51 @@ class _Search:
 
     @classmethod
     def of(cls, draft: Draft, network: Network) -> _Search:
+        """Return the draft's search for this network, creating it on first use."""
         return draft.row((cls, network.oid), lambda: cls(draft, network), lambda _: None)
 
     def _editor(self, of: Range) -> LeaseEditor:
+        """Return the draft's lease editor for one of the network's ranges."""
         return LeaseEditor.of(self._draft, self._network.oid, of)
 
     def take_any(self, among: Iterable[Lease], holder: int) -> Lease | None:
-        for each, index in among:
-            if each.is_shared:
-                if shared_leases.take(self._draft, self._network.oid, Lease(each, index), holder):
-                    return Lease(each, index)
-            elif self._skip(each, index) == index:
-                self._editor(each).take(index, holder)
-                return Lease(each, index)
+        """Lease the first available address of ``among`` to ``holder``. Return it, or None."""
+        for part, index in among:
+            if part.is_shared:
+                if shared_leases.take(self._draft, self._network.oid, Lease(part, index), holder):
+                    return Lease(part, index)
+            elif self._skip(part, index) == index:
+                self._editor(part).take(index, holder)
+                return Lease(part, index)
         return None
 
     def take_next(self, holder: int, avoided: Gateways | None = None) -> Lease | None:
+        """Lease the next free address to ``holder``, and return it; None if there is none.
+
+        The range's cursor moves past it. Shared and draining ranges and ``avoided`` gateways are
+        skipped.
+        """
         filled = self._spent.filled.setdefault(self._network.oid, set())
-        for each in self._network.ranges:
-            if each.is_shared or each.is_draining:
+        for part in self._network.ranges:
+            if part.is_shared or part.is_draining:
                 continue
-            skipped = avoided.indexes(each) if avoided else set()
-            if (each.id, False) in filled or (each.id, bool(skipped)) in filled:
+            skipped = avoided.indexes(part) if avoided else set()
+            if (part.id, False) in filled or (part.id, bool(skipped)) in filled:
                 continue
-            cursor = (editor := self._editor(each)).cursor()
-            for start, end in ((cursor, each.capacity), (0, min(cursor, each.capacity))):
-                if (index := self._first_free(each, start, end, skipped)) is not None:
+            cursor = (editor := self._editor(part)).cursor()
+            for start, end in ((cursor, part.capacity), (0, min(cursor, part.capacity))):
+                if (index := self._first_free(part, start, end, skipped)) is not None:
                     editor.take(index, holder)
-                    editor.move_cursor((index + 1) % each.capacity)
-                    return Lease(each, index)
-            filled.add((each.id, bool(skipped)))
+                    editor.move_cursor((index + 1) % part.capacity)
+                    return Lease(part, index)
+            filled.add((part.id, bool(skipped)))
         return None
 
     def find_block(self, within: Range, window: range, size: int) -> int | None:
-        """Return the first of ``size`` free indexes. The draft must not have taken any yet."""
+        """Return the start of ``size`` consecutive free indexes in ``window``, or None.
+
+        The draft must not have taken any leases yet.
+        """
         start = window.start
         end = min(window.stop, within.capacity) - size + 1
         while (first := self._first_free(within, start, end)) is not None:
@@ -229,7 +249,11 @@ class _Search:
         return None
 
     def is_lost_block(self, within: Range, block: range) -> bool:
-        """Whether only the holds of a restore are in the way of a reservation that it has lost."""
+        """Return True if the zone was restored, and each address is free or held only for that.
+
+        A restore puts the addresses of unknown guests on hold. They may be part of a lost
+        reservation, which an administrator can then recreate.
+        """
         if block.stop > within.capacity or not comparison.was_restored(self._draft.call.reader):
             return False
         for other, shift in self._probe(within, block.start, len(block)):
@@ -246,6 +270,7 @@ class _Search:
     def _first_free(
         self, within: Range, index: int, end: int, skipped: Container[int] = ()
     ) -> int | None:
+        """Return the first free index in ``range(index, end)`` that is not ``skipped``, or None."""
         while index < end:
             if (later := index + 1 if index in skipped else self._skip(within, index)) == index:
                 return index
@@ -261,7 +286,11 @@ class _Search:
         return index
 
     def _probe(self, within: Range, first: int, size: int) -> Iterator[tuple[Range, int]]:
-        """Yield the ranges that have any of these addresses, as ``ranges.Overlaps`` does."""
+        """Yield (range, shift) for each range with any of the ``size`` addresses from ``first``.
+
+        Adding the shift converts an index of ``within`` to one of that range. Refuses the call
+        after ``PROBES_MAX`` results in one draft.
+        """
         for other, shift in self._overlaps.of(within):
             if not -size < first + shift < other.capacity:
                 continue

@@ -1,4 +1,9 @@
-"""Checks and completes the attributes that say how hosts connect a network."""
+"""Validates and completes a network's links.
+
+A *link* is a mapping of the attributes by which hosts connect a NIC: driver, bridge, physical
+device, VLAN, MTU and limits. Each address range may override the network's. The *uplink* is the
+VLAN or VXLAN device between the bridge and the physical device.
+"""
 
 from __future__ import annotations
 
@@ -39,17 +44,22 @@ _WHOLE = -1
 def of(network: Network, range_id: int) -> dict[str, str]:
     """Return the attributes that a NIC gets from an address range, in canonical form."""
     link = _of_network(network)
-    found = network.find_range(range_id)
-    return _overridden(network, link, range_id, found.attributes) if found else link
+    part = network.find_range(range_id)
+    return _overridden(network, link, range_id, part.attributes) if part else link
 
 
 def _of_network(network: Network) -> dict[str, str]:
-    given = network.template.pick(drivers.INHERITED)
-    given |= {"VN_MAD": network.vn_mad, "BRIDGE": network.bridge, "PHYDEV": network.phydev}
-    return _canonical(given | {"VLAN_ID": network.vlan_id, "OUTER_VLAN_ID": network.outer_vlan_id})
+    """Return the network's own link in canonical form, without the overrides of any range."""
+    values = network.template.pick(drivers.INHERITED)
+    values |= {"VN_MAD": network.vn_mad, "BRIDGE": network.bridge, "PHYDEV": network.phydev}
+    return _canonical(values | {"VLAN_ID": network.vlan_id, "OUTER_VLAN_ID": network.outer_vlan_id})
 
 
 def _overridden(network: Network, whole: Link, range_id: int, given: Link) -> dict[str, str]:
+    """Return a range's link: the network's (``whole``), overridden by its attributes ``given``.
+
+    A range with another uplink gets its own bridge, unless it names one.
+    """
     own = _canonical({it: given.get(it, "") for it in ("BRIDGE", "PHYDEV", *drivers.IN_RANGE)})
     link = {**whole, **own}
     driver = DRIVERS[link["VN_MAD"]]
@@ -59,23 +69,25 @@ def _overridden(network: Network, whole: Link, range_id: int, given: Link) -> di
 
 
 def _canonical(values: Link) -> dict[str, str]:
+    """Return network attributes in canonical form, without the empty ones."""
     return checks.given(attributes.NETWORK.canonical(checks.given(values)))
 
 
 def _uplink(link: Link) -> tuple[str, ...]:
+    """Return what identifies a link's uplink: its kind, physical device and VLAN or VXLAN ID."""
     driver = DRIVERS[link["VN_MAD"]]
     return driver.uplink, link.get("PHYDEV", ""), link.get(driver.uplink_id, "")
 
 
 def by_range(network: Network) -> dict[int, dict[str, str]]:
-    """Return the link of each address range, and that of the network itself."""
+    """Return each address range's link by its ID, and the network's own under -1."""
     whole = _of_network(network)
-    found = {it.id: _overridden(network, whole, it.id, it.attributes) for it in network.ranges}
-    return {_WHOLE: whole, **found}
+    links = {it.id: _overridden(network, whole, it.id, it.attributes) for it in network.ranges}
+    return {_WHOLE: whole, **links}
 
 
 def inherit(reservation: Network, parent: Network) -> None:
-    """Put a reservation on the same link as its parent."""
+    """Copy the parent network's driver, bridge, device and VLAN IDs to a reservation."""
     reservation.vn_mad = parent.vn_mad
     reservation.bridge = parent.bridge
     reservation.bridge_type = parent.bridge_type
@@ -88,21 +100,23 @@ def inherit(reservation: Network, parent: Network) -> None:
 
 
 def apply(draft: Draft, network: Network, preset: Template | None = None) -> None:
-    """Complete a new or changed network whose attributes are validated, and update its VMs.
+    """Set and validate the driver, bridge, VLAN IDs and filtering of a new or changed network.
 
-    ``preset`` is an administrator's network template. Its VLAN IDs need no rule.
+    Also claims the VLAN IDs, and marks the network's VMs for an update if needed. Each attribute
+    must have been validated already. ``preset`` is an administrator's network template, whose VLAN
+    IDs need no rule in the caller's groups.
     """
     call = draft.call
-    given = network.template
+    template = network.template
     former = Network.load(call.reader, network.oid)
     _set_driver(network)
     if call.has(Level.OPERATIONS):
         vlan_ids.assign(draft, network, former, preset)
     else:
         _check_level(call, network)
-    network.bridge = _canonical({"BRIDGE": given.get("BRIDGE")}).get("BRIDGE", network.bridge)
+    network.bridge = _canonical({"BRIDGE": template.get("BRIDGE")}).get("BRIDGE", network.bridge)
     network.bridge = network.bridge or _default_bridge(call, network)
-    given.set("BRIDGE", network.bridge)
+    template.set("BRIDGE", network.bridge)
     before = by_range(former) if former else {}
     _set_filtering(call, network, before, preset)
     check_size(network)
@@ -121,8 +135,12 @@ def apply(draft: Draft, network: Network, preset: Template | None = None) -> Non
 
 
 def _set_driver(network: Network) -> None:
-    given = network.template
-    link = _canonical({name: given.get(name) for name in ("VN_MAD", "PHYDEV", "BRIDGE_TYPE")})
+    """Set the network's driver, device and bridge type from its template, and complete that.
+
+    Refuses a missing VN_MAD, or a BRIDGE_TYPE that does not suit it.
+    """
+    template = network.template
+    link = _canonical({name: template.get(name) for name in ("VN_MAD", "PHYDEV", "BRIDGE_TYPE")})
     if "VN_MAD" not in link:
         raise internal_error("No VN_MAD in template for Virtual Network.", attribute="VN_MAD")
     wanted = DRIVERS[link["VN_MAD"]].bridge_type
@@ -133,23 +151,26 @@ def _set_driver(network: Network) -> None:
     network.vn_mad = link["VN_MAD"]
     network.phydev = link.get("PHYDEV", "")
     network.bridge_type = wanted
-    given.set("BRIDGE_TYPE", wanted)
-    given.set("PHYDEV", network.phydev)
+    template.set("BRIDGE_TYPE", wanted)
+    template.set("PHYDEV", network.phydev)
 
 
 def _set_filtering(
     call: Call, network: Network, before: Mapping[int, Link], preset: Template | None
 ) -> None:
-    """Filter a network that is new to Open vSwitch. Any other changes only if an admin says so."""
-    given = network.template
+    """Fill in OVS_FILTERING: its former value, or YES for a network new to Open vSwitch.
+
+    Only administrators may set another value than that, or than the one in ``preset``.
+    """
+    template = network.template
     usual = before[_WHOLE].get(OVS_FILTERING, "") if before else ""
     if not usual and call.has(Level.SAFEGUARDS):
         links = by_range(network).values()
         is_new = not any(map(filtering.is_on_switch, before.values()))
         usual = "YES" if is_new and any(map(filtering.is_on_switch, links)) else ""
-    if not given.get(OVS_FILTERING) and usual:
-        given.set(OVS_FILTERING, usual)
-    is_on = checks.is_yes(given, OVS_FILTERING)
+    if not template.get(OVS_FILTERING) and usual:
+        template.set(OVS_FILTERING, usual)
+    is_on = checks.is_yes(template, OVS_FILTERING)
     if is_on:
         call.require(Level.SAFEGUARDS, f"{OVS_FILTERING} = YES")
     allowed = checks.is_yes(preset or Template(), OVS_FILTERING, default=usual == "YES")
@@ -172,6 +193,11 @@ def _check_level(call: Call, network: Network) -> None:
 
 
 def _default_bridge(call: Call, network: Network) -> str:
+    """Return a bridge name for a network that names none. Refuse the driver ``dummy``.
+
+    It is ``onebr.<VLAN>`` for an explicit VLAN ID, unless another uplink uses that bridge.
+    Otherwise it is ``onebr<network ID>``.
+    """
     if network.vn_mad == "dummy":
         raise internal_error(
             "BRIDGE is mandatory for driver dummy",
@@ -181,8 +207,8 @@ def _default_bridge(call: Call, network: Network) -> str:
     if network.vlan_id and not network.vlan_id_automatic:
         name = f"onebr.{network.vlan_id}"
         # A network keeps its bridge when its ID changes, and other drivers have the same IDs.
-        found = Network.load_all(call.reader, bridges.networks(call).get(name, ())[:1])
-        others = map(_of_network, found)
+        on_bridge = Network.load_all(call.reader, bridges.networks(call).get(name, ())[:1])
+        others = map(_of_network, on_bridge)
         if all(_uplink(other) == _uplink(_of_network(network)) for other in others):
             return name
     return f"onebr{network.oid}"
@@ -218,7 +244,10 @@ def check(link: Link) -> None:
 
 
 def check_mtu(call: Call, new: Iterable[checks.Values], allowed: Iterable[checks.Values]) -> None:
-    """Keep tenants from raising the MTU of a bridge that other networks, or the host, may use."""
+    """Refuse a non-administrator's ``new`` MTU that exceeds both 1500 and all ``allowed`` ones.
+
+    Other networks, or the host, may use the same bridge.
+    """
     if not call.caller.is_admin and _highest_mtu(new) > (most := _highest_mtu(allowed)):
         raise unauthorized(
             call.caller.uid, f"Only group oneadmin may raise the MTU above {most}", attribute="MTU"
@@ -226,16 +255,19 @@ def check_mtu(call: Call, new: Iterable[checks.Values], allowed: Iterable[checks
 
 
 def _highest_mtu(parts: Iterable[checks.Values]) -> int:
-    given = (_canonical({"MTU": each.get("MTU", "")}).get("MTU", 0) for each in parts)
-    return max((ETHERNET_MTU, *map(int, given)))
+    """Return the highest MTU in ``parts``, but at least Ethernet's default."""
+    mtus = (_canonical({"MTU": each.get("MTU", "")}).get("MTU", 0) for each in parts)
+    return max((ETHERNET_MTU, *map(int, mtus)))
 
 
 def _may_share_bridge(link: Link) -> bool:
+    """Return True if the driver configures a bridge that is not dedicated to one VLAN."""
     driver = DRIVERS[link["VN_MAD"]]
     return link["VN_MAD"] != "dummy" and (not driver.uplink or driver.bridge_type == OPEN_VSWITCH)
 
 
 def _warn(network: Network, links: Mapping[int, Link]) -> None:
+    """Refresh the warnings in the network's template about ineffective or suspect attributes."""
     template = network.template
     unused = {
         f"Driver {link['VN_MAD']} does not tag traffic with {key}."
@@ -255,13 +287,19 @@ def _warn(network: Network, links: Mapping[int, Link]) -> None:
         unused.add(f"{OVS_FILTERING} has no effect without Open vSwitch.")
     checks.refresh_warnings(attributes.NETWORK, template)
     items = sorted({item for each in network.ranges for item in each.attributes.items()})
-    doubts = (f"AR: {it}" for key, text in items for it in attributes.RANGE.warnings({key: text}))
-    checks.warn(template, *sorted(unused), *warnings.joined((), doubts))
+    of_ranges = (
+        f"AR: {it}" for key, text in items for it in attributes.RANGE.warnings({key: text})
+    )
+    checks.warn(template, *sorted(unused), *warnings.joined((), of_ranges))
 
 
 def _update_vms(
     draft: Draft, network: Network, before: Mapping[int, Link], after: Mapping[int, Link]
 ) -> None:
+    """Mark the network's VMs as outdated if a link setting that they follow has changed.
+
+    Refuses a change to an incompatible driver while the network has VMs.
+    """
     pairs = [(before[key], after[key]) for key in after if key in before]
     for old, new in pairs:
         first = DRIVERS[old["VN_MAD"]]

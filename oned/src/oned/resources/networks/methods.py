@@ -1,4 +1,4 @@
-"""``one.vn.*``, except for the methods on addresses."""
+"""The API methods of virtual networks, ``one.vn.*``, except for those in ``addresses``."""
 
 from __future__ import annotations
 
@@ -37,7 +37,11 @@ _GROUP_USES = (KEEP, KEEP, KEEP, 1, KEEP, KEEP, KEEP, KEEP, KEEP)
 
 
 def _complete(call: Call, network: Network, new: Template) -> None:
-    """Make an update with the text that created the network change nothing."""
+    """Prepare an update's template ``new``, so that resending the original changes nothing.
+
+    Removes AR and an unchanged NAME. Restores omitted SECURITY_GROUPS and EXPLICIT_ACCESS, and a
+    reservation's inherited settings.
+    """
     definitions.check_repeated(call, network, new)
     new.remove("AR")
     if new.values("NAME") == [network.name] and "NAME" not in network.template:
@@ -54,29 +58,36 @@ def _complete(call: Call, network: Network, new: Template) -> None:
 
 
 def _check_closing(call: Call, new: Template) -> None:
+    """Refuse EXPLICIT_ACCESS = YES until all servers support it."""
     if attributes.closes(new.get(attributes.EXPLICIT_ACCESS)):
         call.require(CLOSED.level, f"{attributes.EXPLICIT_ACCESS} = YES")
 
 
 @UPDATED.of(Network)
 def _apply_update(draft: Draft, network: Network) -> None:
+    """Apply an updated network's bridge and VLAN settings, and refuse forbidden changes."""
     links.apply(draft, network)
     reservations.check_link(draft.call, network)
     overlaps.check(draft.call, network)
 
 
 def _delete_blocker(call: Call, network: Network) -> str | None:
+    """Return why a network cannot be deleted (it has leases), or None."""
     is_used = any(StoredLeases(call, network.oid, each).highest() >= 0 for each in network.ranges)
     return "Can not remove a virtual network with leases in use" if is_used else None
 
 
 def _cascade(draft: Draft, network: Network) -> None:
+    """Remove a deleted network from its clusters, and free its VLAN IDs and other rows.
+
+    A reservation's addresses go back to its parent.
+    """
     clusters.leave_all(draft, network)
     vlan_ids.release(draft, network)
     updates.forget(draft, network)
-    for each in network.ranges:
-        LeaseEditor.of(draft, network.oid, each).clear()
-        reservations.give_back(draft, network, each)
+    for address_range in network.ranges:
+        LeaseEditor.of(draft, network.oid, address_range).clear()
+        reservations.give_back(draft, network, address_range)
     if network.is_reservation:
         draft.delete(RESERVATIONS, network.oid)
 
@@ -128,6 +139,10 @@ def register(registry: Registry) -> None:
 
 
 def _allocate(call: Call, given: TemplateArgument, cluster_id: int, gid: int = -1) -> int:
+    """Create a network in a cluster, and return its ID.
+
+    Unless ``gid`` is negative, the network belongs to that group, whose members may use it.
+    """
     new = given.accept()
     cluster_id = clusters.authorize_creation(call, Network.KIND, cluster_id)
     verbs.check_restricted(call, RESOURCE, new)
@@ -147,7 +162,11 @@ def _allocate(call: Call, given: TemplateArgument, cluster_id: int, gid: int = -
 def set_up(
     draft: Draft, network: Network, cluster_ids: Iterable[int], preset: Template | None = None
 ) -> None:
-    """Validate and complete a new network of the draft. ``preset`` is as in ``links.apply``."""
+    """Validate a network that is new in the draft, build its ranges, and add it to clusters.
+
+    Also assigns its bridge and VLAN IDs. ``preset`` is an administrator's network template, if the
+    network comes from one: see ``links.apply``.
+    """
     call = draft.call
     new = network.template
     ranges = definitions.vectors_of(new, call)

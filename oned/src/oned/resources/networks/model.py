@@ -44,6 +44,7 @@ _PARSED_AT_ONCE = 4096
 
 
 def _write_ranges(ranges: Sequence[Range]) -> str:
+    """Render address ranges as the stored ``AR_POOL`` element."""
     if isinstance(ranges, StoredRanges):
         return f"<AR_POOL>{ranges.stored()}</AR_POOL>"
     return f"<AR_POOL>{''.join([each.stored() for each in ranges])}</AR_POOL>"
@@ -87,6 +88,7 @@ CLOSED = Table("closed_networks", Closed, level=Level.FITNESS, shared=False)
 
 
 def _vlan(name: str) -> Element:
+    """Declare the XML element for a VLAN ID, which is self-closing when there is none."""
     full = quoted(name)
     return full._replace(write=lambda value: full.write(value) if value else f"<{full.tag}/>")
 
@@ -133,29 +135,34 @@ class Network(Member):
 
     @classmethod
     def parse(cls, text: str) -> Self:
-        """Leave the attributes and ranges of a large network unparsed until they are used."""
-        whole = super(Network, cls).parse  # A dataclass with slots needs the arguments.
+        """Parse a network's XML. A large one's template and ranges are parsed on first use."""
+        parse_fully = super(Network, cls).parse  # A dataclass with slots needs the arguments.
         if len(text) <= _PARSED_AT_ONCE:
-            return whole(text)
+            return parse_fully(text)
         rest, attributes = _TEMPLATE.cut(text)
         rest, pool = _POOL.cut(rest)
         if (ranges := StoredRanges.split(pool)) is None:
-            return whole(text)
-        found = whole(rest)
-        found.template = Template.from_stored_xml(attributes)
-        found.ranges = ranges
-        return found
+            return parse_fully(text)
+        network = parse_fully(rest)
+        network.template = Template.from_stored_xml(attributes)
+        network.ranges = ranges
+        return network
 
     @property
     def is_reservation(self) -> bool:
+        """Whether the network's addresses are reserved from a parent network."""
         return self.parent_id >= 0
 
     @property
     def is_closed(self) -> bool:
+        """Whether EXPLICIT_ACCESS is on, so that rules for all networks or a cluster skip it."""
         return closes(self.template.get(EXPLICIT_ACCESS))
 
     @property
     def is_private(self) -> bool:
+        """Whether the network is a reservation or has EXPLICIT_ACCESS, so broad ACL rules skip
+        it.
+        """
         return self.is_reservation or self.is_closed
 
     def find_range(self, range_id: int) -> Range | None:
@@ -164,7 +171,10 @@ class Network(Member):
         return next((each for each in self.ranges if each.id == range_id), None)
 
     def attribute(self, range_id: int, name: str) -> str:
-        """The value in an address range, else that of the network, in the form that guests read."""
+        """Return an attribute of a range, or else of the network, in canonical form; "" if unset.
+
+        NETWORK_MASK defaults to the prefix length in NETWORK_ADDRESS.
+        """
         text = self._given(range_id, name)
         if name == "NETWORK_MASK" and not text:
             address = self._given(range_id, "NETWORK_ADDRESS")
@@ -173,17 +183,18 @@ class Network(Member):
         return LINK.canonical({name: text})[name] if text else ""
 
     def attributes(self, range_id: int, names: Collection[str]) -> dict[str, str]:
-        """Like ``attribute`` for many names, of which few have a value. The others are left out."""
-        found = self.find_range(range_id)
-        given = {*self.template.names(), *DERIVED, *(found.attributes if found else ())}
-        given |= {"VLAN_ID"} if self.vlan_id else set()
-        given |= {"NETWORK_MASK"} if "NETWORK_ADDRESS" in given else set()
-        present = filter(given.__contains__, names)
+        """Return ``attribute(range_id, name)`` for each of ``names`` that has a value."""
+        part = self.find_range(range_id)
+        defined = {*self.template.names(), *DERIVED, *(part.attributes if part else ())}
+        defined |= {"VLAN_ID"} if self.vlan_id else set()
+        defined |= {"NETWORK_MASK"} if "NETWORK_ADDRESS" in defined else set()
+        present = filter(defined.__contains__, names)
         return {name: text for name in present if (text := self.attribute(range_id, name))}
 
     def _given(self, range_id: int, name: str) -> str:
-        found = self.find_range(range_id)
-        values = (found.values() if name in DERIVED else found.attributes) if found else {}
+        """Return an attribute's raw value in a range, or else in the network, or else ""."""
+        part = self.find_range(range_id)
+        values = (part.values() if name in DERIVED else part.attributes) if part else {}
         return values.get(name) or (self.vlan_id if name == "VLAN_ID" else self.template.get(name))
 
 
@@ -194,7 +205,7 @@ derive(Network, CLOSED, lambda _call, it: Closed(it.oid) if it.is_closed else No
 
 
 def check_size(network: Network) -> None:
-    """Limit what users write into a network. Leases do not count."""
+    """Refuse a network with too many or too long attributes. Leases do not count."""
     texts = [key + value for each in network.ranges for key, value in each.attributes.items()]
     if network.template.count() + len(texts) > ATTRIBUTES_MAX:
         raise internal_error(f"A virtual network has {ATTRIBUTES_MAX} attributes at most")

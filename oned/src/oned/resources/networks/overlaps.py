@@ -50,7 +50,10 @@ class _Gain(NamedTuple):
 
 
 def check(call: Call, network: Network, _before: object = None) -> None:
-    """Refuse the addresses that ``network`` has gained, if another one has them."""
+    """Refuse a tenant's new addresses if another network on the same bridge has them.
+
+    Also refuses link-local addresses, and more than ``RANGES_EACH`` ranges of one user on a bridge.
+    """
     if call.caller.is_admin:
         return
     former = Network.load(call.reader, network.oid)
@@ -76,26 +79,29 @@ def check(call: Call, network: Network, _before: object = None) -> None:
 
 
 def _gains(network: Network, former: Network | None) -> dict[str, list[_Gain]]:
-    """Return the addresses that are new on each bridge."""
+    """Return the spans of addresses that ``network`` has and ``former`` lacked, by bridge."""
     before = dict(_placed(former)) if former else {}
-    found: dict[str, list[_Gain]] = {}
-    for place, each in _placed(network):
-        if (old := before.get(place)) != each:
+    by_bridge: dict[str, list[_Gain]] = {}
+    for place, address_range in _placed(network):
+        if (old := before.get(place)) != address_range:
             ends = {span[:2]: span.end for span in _spans(old)} if old else {}
-            for span in _spans(each):
+            for span in _spans(address_range):
                 if (start := ends.get(span[:2], span.start)) < span.end:
                     gain = _Gain(span._replace(start=start), place[1])
-                    found.setdefault(place[0], []).append(gain)
-    return found
+                    by_bridge.setdefault(place[0], []).append(gain)
+    return by_bridge
 
 
 def _placed(network: Network) -> Iterator[tuple[tuple[str, str, int], Range]]:
-    """Yield each range with its bridge, its VLAN on Open vSwitch if it is in just one, and ID."""
+    """Yield ((bridge, VLAN tag, range ID), range) for each of a network's ranges.
+
+    The tag is "" unless the range is in exactly one VLAN on Open vSwitch.
+    """
     by_range = links.by_range(network) if network.bridge_type == OPEN_VSWITCH else {}
-    for each in network.ranges:
-        link = by_range.get(each.id, {})
+    for address_range in network.ranges:
+        link = by_range.get(address_range.id, {})
         tag = "" if "VLAN_TAGGED_ID" in link else link.get("VLAN_ID", "")
-        yield (bridges.of(network, each), tag, each.id), each
+        yield (bridges.of(network, address_range), tag, address_range.id), address_range
 
 
 def _spans(of: Range) -> Iterator[_Span]:
@@ -113,7 +119,10 @@ def _spans(of: Range) -> Iterator[_Span]:
 def _compare(
     call: Call, *, bridge: str, gains: list[_Gain], others: list[int], uid: int
 ) -> Steps[int]:
-    """Refuse an overlap. Return how many ranges the user has in the other networks."""
+    """Refuse new addresses (``gains``) that overlap one of the networks ``others`` on a bridge.
+
+    Returns how many ranges user ``uid`` has on the bridge in those networks.
+    """
     index = _Index(gains)
     count = 0
     yield len(gains) * QUERY // 8
@@ -125,12 +134,12 @@ def _compare(
             continue
         other = Network.parse(body)
         yield len(body)
-        taken = [(place[1], each) for place, each in _placed(other) if place[0] == bridge]
-        compared[str(oid)] = {str(each.id) for _, each in taken}
+        taken = [(place[1], part) for place, part in _placed(other) if place[0] == bridge]
+        compared[str(oid)] = {str(part.id) for _, part in taken}
         count += len(taken) if other.uid == uid and not other.is_reservation else 0
-        for tag, each in taken:
+        for tag, part in taken:
             yield QUERY
-            if (range_id := index.overlapping(_spans(each), tag)) is not None:
+            if (range_id := index.overlapping(_spans(part), tag)) is not None:
                 raise unauthorized(
                     call.caller.uid,
                     f"Address range {range_id} would overlap virtual network {oid} on"
@@ -150,6 +159,7 @@ class _Index:
     """Finds overlaps without comparing every pair."""
 
     def __init__(self, gains: Iterable[_Gain]) -> None:
+        """Index spans of new addresses by kind and VLAN, for binary search."""
         grouped: dict[tuple[str | int, str | None], list[_Span]] = {}
         for span, tag in sorted(gains, key=lambda gain: gain.span.start):
             for key in (tag, None):
@@ -161,7 +171,10 @@ class _Index:
         }
 
     def overlapping(self, spans: Iterable[_Span], tag: str) -> int | None:
-        """Return a range that has one of these addresses, and is not in another VLAN."""
+        """Return the ID of an indexed range that overlaps ``spans``, or None.
+
+        Ranges in another VLAN than ``tag`` are ignored. An empty tag matches any VLAN.
+        """
         for span in spans:
             for key in [(span.kind, it) for it in ((tag, "") if tag else (None,))]:
                 if earlier := bisect_left(self._starts.get(key, ()), span.end):

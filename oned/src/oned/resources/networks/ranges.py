@@ -1,4 +1,7 @@
-"""Address ranges, as a network's body stores them. The size of a range costs nothing."""
+"""Address ranges, as a network's body stores them. Their cost does not depend on their size.
+
+Addresses are integers here. An *index* is an address's position in its range.
+"""
 
 from __future__ import annotations
 
@@ -53,6 +56,7 @@ def parse_ip6(text: str) -> int:
 
 
 def _dotted(ip: int) -> str:
+    """Format an IPv4 address in dotted decimal."""
     return f"{ip >> 24}.{ip >> 16 & 255}.{ip >> 8 & 255}.{ip & 255}"
 
 
@@ -97,12 +101,14 @@ class Range:
 
     @property
     def type(self) -> str:
+        """The range's TYPE, such as IP4 or IP6_STATIC, derived from the addresses that it has."""
         if self.ip6 is None and not self.has_slaac:
             return "ETHER" if self.ip is None else "IP4"
         return ("IP6" if self.ip is None else "IP4_6") + ("" if self.has_slaac else "_STATIC")
 
     @property
     def capacity(self) -> int:
+        """The number of addresses that can be leased: the size, up to ``CAPACITY_MAX``."""
         return min(self.size, CAPACITY_MAX)
 
     @property
@@ -112,24 +118,26 @@ class Range:
 
     @property
     def is_draining(self) -> bool:
-        """Whether it leases only the addresses that are asked for."""
+        """Whether DRAINING is on, so that the range leases only explicitly requested addresses."""
         text = self.attributes.get("DRAINING")
         return text is not None and types.BOOLEAN.read(text, False)
 
     def firsts(self) -> dict[str, int]:
         """Return the first MAC, IP and IP6, as far as the range has them."""
-        found = {"MAC": None if self.is_shared else self.mac, "IP": self.ip, "IP6": self.ip6}
-        return {key: first for key, first in found.items() if first is not None}
+        addresses = {"MAC": None if self.is_shared else self.mac, "IP": self.ip, "IP6": self.ip6}
+        return {key: first for key, first in addresses.items() if first is not None}
 
     def prefixes(self) -> dict[str, int]:
         """Return the prefix of each address that is derived from the MAC address."""
         if not self.has_slaac:
             return {}
-        given = {
+        by_key = {
             f"IP6_{scope}": ipv6.read_prefix(self.attributes.get(f"{scope}_PREFIX", ""))
             for scope in ("GLOBAL", "ULA")
         }
-        return {key: it for key, it in given.items() if it} | {"IP6_LINK": ipv6.LINK_LOCAL}
+        return {key: prefix for key, prefix in by_key.items() if prefix} | {
+            "IP6_LINK": ipv6.LINK_LOCAL
+        }
 
     def ports(self, index: int) -> range:
         """Return the external ports that belong to an address."""
@@ -142,27 +150,27 @@ class Range:
         return range(start + index * size + 1, start + (index + 1) * size + 1)
 
     def numbers(self, index: int) -> dict[str, int]:
-        """Return the addresses of a lease, by their items in a NIC."""
+        """Return the addresses at an index as integers, by NIC attribute (IP, MAC and so on)."""
         mac = self.mac + min(index, CAPACITY_MAX - 1)
-        found = {} if self.ip is None else {"IP": self.ip + index}
+        addresses = {} if self.ip is None else {"IP": self.ip + index}
         if self.ip6 is not None:
-            found["IP6"] = self.ip6 + index
+            addresses["IP6"] = self.ip6 + index
         for key, prefix in self.prefixes().items():
-            found[key] = ipv6.from_mac(prefix, mac)
+            addresses[key] = ipv6.from_mac(prefix, mac)
         if not self.is_shared:
-            found["MAC"] = mac
-        return found
+            addresses["MAC"] = mac
+        return addresses
 
     def address(self, index: int) -> dict[str, str]:
         """Return the addresses and ports of a lease, as items of a NIC."""
-        found = {key: written(key, number) for key, number in self.numbers(index).items()}
+        items = {key: written(key, number) for key, number in self.numbers(index).items()}
         if ports := self.ports(index):
-            found["EXTERNAL_PORT_RANGE"] = f"{ports[0]}:{ports[-1]}"
-            found["INTERNAL_PORT_RANGE"] = f"1-{len(ports)}/{ports[0]}"
-        return found
+            items["EXTERNAL_PORT_RANGE"] = f"{ports[0]}:{ports[-1]}"
+            items["INTERNAL_PORT_RANGE"] = f"1-{len(ports)}/{ports[0]}"
+        return items
 
     def part(self, start: int, size: int) -> Self:
-        """Return some of its addresses as a range without leases."""
+        """Return a new range of ``size`` addresses from index ``start`` on, without leases."""
         part = replace(self, mac=self.mac + start, size=size, next_index=0, inline={})
         part.attributes = dict(self.attributes)
         if self.ip is not None:
@@ -175,6 +183,7 @@ class Range:
         return part
 
     def values(self) -> dict[str, str]:
+        """Return the items of the range's AR attribute as text, without its leases."""
         return {
             **self.attributes,
             **({} if self.ip is None else {"IP": _dotted(self.ip)}),
@@ -186,11 +195,13 @@ class Range:
         }
 
     def stored(self) -> str:
+        """Return the range's ``<AR>`` element as the network's body stores it."""
         allocated = " ".join([f"{index} {vm}" for index, vm in self.inline.items()])
         return element("AR", Vector.stored({**self.values(), "ALLOCATED": allocated}))
 
     @classmethod
     def read(cls, stored: Mapping[str, str]) -> Self:
+        """Build a range from the items of its stored ``<AR>`` element."""
         numbers = map(int, stored["ALLOCATED"].split())
         defined_by = TYPES[stored["TYPE"]]
         return cls(
@@ -207,25 +218,31 @@ class Range:
 
 
 class Lease(NamedTuple):
+    """One address, free or not: its range, and its index there."""
+
     range: Range
     offset: int
 
 
 def names_address(wanted: Mapping[str, str]) -> bool:
+    """Return True if ``wanted`` asks for a specific MAC, IPv4 or IPv6 address."""
     return not wanted.keys().isdisjoint(ADDRESSES)
 
 
 def matching(ranges: Iterable[Range], wanted: Mapping[str, str]) -> list[Lease]:
-    """Find the address that ``wanted`` names, whether it is free or not."""
+    """Return a ``Lease`` for each range that contains the address in ``wanted``, free or not.
+
+    Refuses a malformed address, or more than one of MAC, IP and IP6.
+    """
     key, *others = [key for key in ADDRESSES if key in wanted]
     if any(other not in SLAAC for other in others):
         raise internal_error("Only one attribute MAC, IP or IP6 can be set.")
     address = {"IP": parse_ip, "MAC": parse_mac}.get(key, parse_ip6)(wanted[key])
     return [
-        Lease(each, index)
-        for each in ranges
-        if 0 <= (index := _index(each, key, address)) < each.capacity
-        and all(_index(each, other, parse_ip6(wanted[other])) == index for other in others)
+        Lease(part, index)
+        for part in ranges
+        if 0 <= (index := _index(part, key, address)) < part.capacity
+        and all(_index(part, other, parse_ip6(wanted[other])) == index for other in others)
     ]
 
 
@@ -247,14 +264,14 @@ class Overlaps:
         self._spans: dict[str, list[tuple[int, int, int]]] = {}
         self._ranges = list(among)
         self._found: dict[int, list[tuple[Range, int]]] = {}
-        for at, each in enumerate(self._ranges):
-            for key, first in each.firsts().items():
-                self._spans.setdefault(key, []).append((first, first + each.capacity, at))
+        for at, part in enumerate(self._ranges):
+            for key, first in part.firsts().items():
+                self._spans.setdefault(key, []).append((first, first + part.capacity, at))
 
     def of(self, own: Range) -> list[tuple[Range, int]]:
-        """Return those that overlap ``own``, itself included.
+        """Return (range, shift) for each indexed range that overlaps ``own``, even ``own`` itself.
 
-        Each comes with the number to add to an index of ``own`` to get its index of that address.
+        Adding the shift to an index of ``own`` gives that range's index of the same address.
         """
         if own.id not in self._found:
             size = own.capacity

@@ -33,7 +33,7 @@ from oned.template import types
 from oned.template.schema import Schema
 
 ADDRESSES_MAX = 4096
-"""In one reservation. Each address is a row, and one log entry frees them all."""
+"""The most addresses in a reservation. Each is a row, and one log entry frees them all."""
 
 _REQUEST = Schema(
     {
@@ -47,7 +47,7 @@ _LINK = ("BRIDGE", "PHYDEV", *drivers.INHERITED)
 
 
 def reserve(resource: Resource[Network], call: Call, oid: int, given: TemplateArgument) -> int:
-    """``one.vn.reserve``. Return the ID of the new or extended reservation."""
+    """Reserve addresses of network ``oid``, and return the new or extended reservation's ID."""
     parent = call.load_authorized(Network, oid, Right.USE)
     text = given.accept()
     if parent.is_reservation:
@@ -74,19 +74,21 @@ def reserve(resource: Resource[Network], call: Call, oid: int, given: TemplateAr
 
 
 def _existing(call: Call, parent: Network, oid: int) -> Network:
+    """Load a reservation of ``parent`` that the caller may manage. Refuse other networks."""
     if oid == parent.oid:
         raise action_error("Cannot add a reservation from the same network")
-    found = call.load_authorized(Network, oid, Right.MANAGE)
-    if not found.is_reservation:
+    target = call.load_authorized(Network, oid, Right.MANAGE)
+    if not target.is_reservation:
         raise action_error("Cannot add reservations to a non-reservation VNET")
-    if found.parent_id != parent.oid:
+    if target.parent_id != parent.oid:
         raise action_error(
-            f"New reservations for virtual network {oid} have to be from network {found.parent_id}"
+            f"New reservations for virtual network {oid} have to be from network {target.parent_id}"
         )
-    return found
+    return target
 
 
 def _create(draft: Draft, parent: Network, name: str) -> Network:
+    """Insert and return an empty reservation, with its parent's settings and clusters."""
     new = Network(name=name, template=parent.template.copy(), parent_id=parent.oid)
     draft.insert(draft.call.own(new))
     draft.put(RESERVATIONS, Reservation(new.oid, parent.oid), is_new=True)
@@ -99,6 +101,10 @@ def _create(draft: Draft, parent: Network, name: str) -> Network:
 def _extend(
     draft: Draft, reservation: Network, parent: Network, size: int, wanted: Mapping[str, str]
 ) -> None:
+    """Lease ``size`` consecutive addresses from the parent, as a new range of the reservation.
+
+    Charges the owner's quota. ``wanted`` may name the parent's range, and the first address.
+    """
     if size + sum(each.size for each in reservation.ranges) > ADDRESSES_MAX:
         raise action_error(f"A reservation has {ADDRESSES_MAX} addresses at most", attribute="SIZE")
     windows = _windows(parent, size, wanted)
@@ -111,7 +117,8 @@ def _extend(
         )
     part = first.range.part(first.offset, size)
     part.attributes.pop("DRAINING", None)
-    part.id, part.attributes[PARENT] = definitions.next_id(reservation), str(first.range.id)
+    part.id = definitions.next_id(reservation)
+    part.attributes[PARENT] = str(first.range.id)
     if (bridge := links.of(parent, first.range.id)["BRIDGE"]) != reservation.bridge:
         part.attributes["BRIDGE"] = bridge
     reservation.ranges.append(part)
@@ -120,19 +127,22 @@ def _extend(
 
 
 def _windows(parent: Network, size: int, wanted: Mapping[str, str]) -> list[tuple[Range, range]]:
-    """Return the ranges, and the indexes in them, that a request allows. Gateways come last."""
-    among = [each for each in parent.ranges if not each.is_draining]
+    """Return the parent's spans of indexes in which to search for the requested addresses.
+
+    Each comes with its range. Spans that contain a gateway's address come last.
+    """
+    among = [part for part in parent.ranges if not part.is_draining]
     if "AR_ID" in wanted:
-        found = parent.find_range(checks.required(wanted, "AR_ID", attributes.RANGE_ID))
-        if found is None:
+        named_range = parent.find_range(checks.required(wanted, "AR_ID", attributes.RANGE_ID))
+        if named_range is None:
             raise action_error("Address Range does not exist", attribute="AR_ID")
-        if found.is_shared:
+        if named_range.is_shared:
             raise action_error("The addresses of a SHARED range cannot be reserved")
-        among = [found]
+        among = [named_range]
     if not ranges.names_address(wanted):
-        whole = [(each, range(each.capacity)) for each in among]
+        whole = [(part, range(part.capacity)) for part in among]
         gateways = Gateways(parent)
-        clear = [(each, span) for each in among for span in gateways.between(each)]
+        clear = [(part, span) for part in among for span in gateways.between(part)]
         return clear + [it for it in whole if gateways.indexes(it[0])]
     if "AR_ID" not in wanted:
         raise action_error(
@@ -140,11 +150,14 @@ def _windows(parent: Network, size: int, wanted: Mapping[str, str]) -> list[tupl
         )
     if not (firsts := ranges.matching(among, wanted)):
         raise action_error(f"The address is not part of address range {among[0].id}")
-    return [(each, range(index, index + size)) for each, index in firsts]
+    return [(part, range(index, index + size)) for part, index in firsts]
 
 
 def give_back(draft: Draft, network: Network, part: Range) -> None:
-    """Return a removed range to the parent, unless the parent's range was removed by force."""
+    """Free a reservation's removed range in the parent, if still there, and refund the quota.
+
+    Does nothing if ``network`` is not a reservation.
+    """
     if not network.is_reservation:
         return
     usage.refund(draft, network.uid, network.gid, _usage(network, part.size))
@@ -156,16 +169,18 @@ def give_back(draft: Draft, network: Network, part: Range) -> None:
 
 
 def quota_usage(network: Network) -> usage.Usage:
-    """Reserved addresses count as leases of the parent."""
+    """Return a reservation's quota usage, a parent's lease for each address; {} for others."""
     size = sum(each.size for each in network.ranges)
     return _usage(network, size) if network.is_reservation else {}
 
 
 def _usage(reservation: Network, size: int) -> usage.Usage:
+    """Return the quota usage of ``size`` leases in the reservation's parent network."""
     return {("NETWORK", str(reservation.parent_id), "LEASES"): size}
 
 
 def _holder(reservation: Network) -> int:
+    """Return the number that marks the parent's leases as this reservation's."""
     return holders.of(ObjectType.NET, reservation.oid)
 
 
@@ -175,7 +190,11 @@ def link_attributes(values: checks.Values) -> dict[str, str]:
 
 
 def check_link(call: Call, network: Network) -> None:
-    """Keep tenants from changing the VLAN, MTU or limits on the bridge of a parent network."""
+    """Refuse changes that would separate a reservation from its parent's bridge or VLAN.
+
+    Only administrators may change a reservation's VLAN, MTU or limits. For a network that has
+    reservations, see ``_check_parent``.
+    """
     _check_parent(call, network)
     if not network.is_reservation or call.caller.is_admin:
         return
@@ -190,7 +209,11 @@ def check_link(call: Call, network: Network) -> None:
 
 
 def _check_parent(call: Call, network: Network) -> None:
-    """Reservations have a copy of the link, and would stay behind on the old VLAN."""
+    """Refuse to change the VLAN or device settings of a network that has reservations.
+
+    They have copies, and would stay on the old VLAN. Other changes that they miss, such as MTU or
+    filters, add a warning to the call and the template.
+    """
     if not RESERVATIONS.find(call.reader, parent_id=network.oid, limit=1):
         return
     former = Network.load(call.reader, network.oid) or network

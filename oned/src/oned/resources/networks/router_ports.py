@@ -12,7 +12,11 @@ ROUTER = -1
 
 
 class Port(NamedTuple):
-    """A VM has a NIC of its router. The router's own row, with ``ROUTER``, ends at the detach."""
+    """A router's NIC in a network, on one VM.
+
+    The row with ``vm == ROUTER`` stands for the router itself, and is deleted when the NIC is
+    detached.
+    """
 
     network_id: int
     router_id: int
@@ -24,10 +28,11 @@ PORTS = Table("vrouter_ports", Port, key=4, level=Level.OPERATIONS, shared=False
 
 
 def routers(call: Call, network_id: int) -> set[int]:
+    """Return the IDs of the virtual routers with a NIC in the network."""
     ports = PORTS.find(call.reader, network_id=network_id)
     return {port.router_id for port in ports if port.vm == ROUTER}
 
 
 def vms(call: Call, network_id: int) -> set[int]:
-    """Includes those that have no lease of their own."""
+    """Return the IDs of the router VMs in the network, even those without their own lease."""
     return {port.vm for port in PORTS.find(call.reader, network_id=network_id)} - {ROUTER}

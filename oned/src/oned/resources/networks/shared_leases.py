@@ -29,15 +29,16 @@ def take(draft: Draft, network_id: int, lease: Lease, holder: int) -> bool:
     address = network_id, lease.range.id, lease.offset
     if draft.get(ROWS, *address, HELD):
         return False
-    found = draft.get(ROWS, *address, holder)
-    draft.put(ROWS, SharedLease(*address, holder, found.nics + 1 if found else 1))
+    row = draft.get(ROWS, *address, holder)
+    draft.put(ROWS, SharedLease(*address, holder, row.nics + 1 if row else 1))
     return True
 
 
 def free(draft: Draft, network_id: int, lease: Lease, holder: int) -> None:
+    """Release one NIC's use of an address, and remove the holder when it has none left."""
     key = network_id, lease.range.id, lease.offset, holder
-    found = draft.get(ROWS, *key)
-    if found and found.nics > 1:
-        draft.put(ROWS, found._replace(nics=found.nics - 1))
+    row = draft.get(ROWS, *key)
+    if row and row.nics > 1:
+        draft.put(ROWS, row._replace(nics=row.nics - 1))
     else:
         draft.delete(ROWS, *key)

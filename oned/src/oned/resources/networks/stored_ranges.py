@@ -20,22 +20,27 @@ class StoredRanges(MutableSequence[Range]):
 
     @classmethod
     def split(cls, content: str) -> StoredRanges | None:
-        """Return None unless ``Range.stored`` has written this content of AR_POOL."""
-        found = markup.split_vectors(content, "AR", "AR_ID")
-        return cls(*found) if found else None
+        """Split the content of AR_POOL into unparsed ranges.
+
+        Returns None unless it has the exact form that ``Range.stored`` writes.
+        """
+        texts_and_ids = markup.split_vectors(content, "AR", "AR_ID")
+        return cls(*texts_and_ids) if texts_and_ids else None
 
     def find(self, range_id: int) -> Range | None:
         return self[self._ids.index(range_id)] if range_id in self._ids else None
 
     def stored(self) -> str:
+        """Return the ranges' ``<AR>`` elements, reusing the text of those never parsed."""
         return "".join([it if it.__class__ is str else it.stored() for it in self._items])
 
     def __getitem__(self, index: Any) -> Any:
+        """Return a range or a list of ranges, parsing and caching them on first use."""
         if isinstance(index, slice):
             return list(self)[index]
-        if isinstance(found := self._items[index], str):
-            found = self._items[index] = Range.read(cast("Vector", parse_stored(found)[0].value))
-        return found
+        if isinstance(item := self._items[index], str):
+            item = self._items[index] = Range.read(cast("Vector", parse_stored(item)[0].value))
+        return item
 
     def __iter__(self) -> Iterator[Range]:
         if unread := [at for at, it in enumerate(self._items) if it.__class__ is str]:

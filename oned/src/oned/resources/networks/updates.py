@@ -1,7 +1,8 @@
 """Records which VMs lack the current settings of a network.
 
-A change marks the network's VMs as outdated, one batch in each log entry. The leader then updates
-each marked VM (``oned.resources.vms.operations.network_update``). A VM without a mark is updated.
+A change starts a *sweep*, which marks the network's VMs as outdated, one batch in each log entry.
+The leader then updates each marked VM (``oned.resources.vms.operations.network_update``). A VM
+without a mark is up to date.
 """
 
 from __future__ import annotations
@@ -56,29 +57,32 @@ MARKS = Table("network_updates", Mark, key=2, level=Level.OPERATIONS, shared=Fal
 
 
 def version(call: Call, oid: int) -> int:
-    found = VERSIONS.get(call.reader, oid)
-    return found.number if found else 0
+    """Return how often the settings that VMs get from network ``oid`` have changed."""
+    row = VERSIONS.get(call.reader, oid)
+    return row.number if row else 0
 
 
 def vms_of(call: Call, network: Network) -> set[int]:
+    """Return the IDs of the VMs with a lease or a virtual router's NIC in the network."""
     leased = (StoredLeases(call, network.oid, each).vms() for each in network.ranges)
     return router_ports.vms(call, network.oid).union(*leased)
 
 
 def begin(draft: Draft, network: Network) -> None:
-    """Outdate all VMs of a network."""
+    """Increment the network's version, and start marking all its VMs as outdated."""
     draft.put(VERSIONS, Version(network.oid, version(draft.call, network.oid) + 1))
     _mark(draft, network, Sweep(network.oid, 0, OUTDATED, only_failed=0))
 
 
 def advance(call: Call, oid: int) -> None:
-    """Mark the next batch of VMs."""
+    """Mark the next batch of VMs, if network ``oid`` has an unfinished sweep."""
     if sweep := SWEEPS.get(call.reader, oid):
         with Draft(call) as draft:
             _mark(draft, call.load(Network, oid), sweep)
 
 
 def _mark(draft: Draft, network: Network, sweep: Sweep) -> None:
+    """Give a sweep's status to its next batch of VMs, then store its position or end it."""
     if sweep.only_failed:
         marks = draft.find(MARKS, network_id=network.oid)
         vms = {each.vm_id for each in marks if each.status == ERROR}
@@ -94,6 +98,7 @@ def _mark(draft: Draft, network: Network, sweep: Sweep) -> None:
 
 
 def set_status(draft: Draft, oid: int, vm: int, status: str) -> None:
+    """Record a VM's update status for network ``oid``. ``UPDATED`` deletes its mark."""
     if status == UPDATED:
         draft.delete(MARKS, oid, vm)
     else:
@@ -111,17 +116,20 @@ def pending(call: Call, network: Network) -> dict[int, str]:
     """Return the status of each VM that is not updated."""
     if not version(call, network.oid):
         return {}
-    found = {it.vm_id: it.status for it in MARKS.find(call.reader, network_id=network.oid)}
+    statuses = {it.vm_id: it.status for it in MARKS.find(call.reader, network_id=network.oid)}
     sweep = SWEEPS.get(call.reader, network.oid)
-    vms = vms_of(call, network) if found or sweep else set()
+    vms = vms_of(call, network) if statuses or sweep else set()
     for vm in vms:
-        if sweep and vm >= sweep.next_vm and (not sweep.only_failed or found.get(vm) == ERROR):
-            found[vm] = sweep.status
-    return {vm: status for vm, status in found.items() if vm in vms and status != UPDATED}
+        if sweep and vm >= sweep.next_vm and (not sweep.only_failed or statuses.get(vm) == ERROR):
+            statuses[vm] = sweep.status
+    return {vm: status for vm, status in statuses.items() if vm in vms and status != UPDATED}
 
 
 def recover(call: Call, oid: int, operation: int) -> int:
-    """``one.vn.recover``."""
+    """Retry (3) or dismiss (1) the failed updates of a network's VMs, and return ``oid``.
+
+    Refuses other operations, a network without failures, and one with an unfinished sweep.
+    """
     network = call.load_authorized(Network, oid, Right.MANAGE)
     if operation not in range(len(_RECOVERIES)):
         raise action_error("Wrong recovery operation code")

@@ -1,4 +1,8 @@
-"""Shows a network to clients, joined with its leases."""
+"""Renders a network's XML for clients, joined with its leases.
+
+A lease's *holder* encodes the VM, reservation or router that has it, or a manual hold. Functions
+that return ``Steps`` yield their cost as they go, so that the server can pause them.
+"""
 
 from __future__ import annotations
 
@@ -18,21 +22,23 @@ from oned.resources.networks.ranges import IP_KEYS, SLAAC, Range
 from oned.template.xml import element
 
 _LEASE = 64
-"""The cost of rendering one."""
+"""The cost of rendering one lease."""
 
 
 def in_list(call: Call, oid: int, body: str) -> str:
+    """Render one stored network for a list: with lease counts, but no leases."""
     return all_in_list(call, [oid], [body])[0]
 
 
 def all_in_list(call: Call, oids: list[int], bodies: list[str]) -> list[str]:
-    """Render networks with only the numbers of their leases."""
+    """Render stored networks for a list: with lease counts, but no leases."""
 
     def render(own: Call) -> Steps[list[str]]:
-        found = []
+        """Return the XML of each network, with lease counts only."""
+        rendered = []
         for body in bodies:
-            found.append((yield from summary(own, Network.parse(body))))  # noqa: PERF401
-        return found
+            rendered.append((yield from summary(own, Network.parse(body))))  # noqa: PERF401
+        return rendered
 
     return call.sliced(("networks", *oids), render)
 
@@ -41,8 +47,8 @@ def summary(call: Call, network: Network) -> Steps[str]:
     """Render a network with only the number of its leases."""
     ranges = []
     used = 0
-    for each in network.ranges:
-        stored = StoredLeases(call, network.oid, each)
+    for address_range in network.ranges:
+        stored = StoredLeases(call, network.oid, address_range)
         used += (count := stored.count())
         ranges.append(_range(stored, count))
         yield 2 * QUERY + count // UNPARSED
@@ -53,19 +59,20 @@ def with_leases(call: Call, oid: int, body: str) -> str:
     """Render a network with its holds, and the leases of the holders that the caller may see."""
 
     def render(own: Call) -> Steps[str]:
+        """Return the network's XML with its visible leases, reading them page by page."""
         network = Network.parse(body)
         yield len(body)
         ranges = []
         used = 0
         vms = _visible(own, router_ports.vms(own, oid))
-        for each in network.ranges:
-            stored = StoredLeases(own, oid, each)
+        for address_range in network.ranges:
+            stored = StoredLeases(own, oid, address_range)
             parts = []
             count = 0
             for page in stored.pages():
                 shown = _visible_holders(own, {holder for _, holder in page})
                 vms.update(holder for holder in shown if holder > HELD)
-                parts.append(_leases(each, [lease for lease in page if lease[1] in shown]))
+                parts.append(_leases(address_range, [lease for lease in page if lease[1] in shown]))
                 count += len(page)
                 yield len(page) * _LEASE
             ranges.append(_range(stored, count, f"<LEASES>{''.join(parts)}</LEASES>"))
@@ -77,12 +84,15 @@ def with_leases(call: Call, oid: int, body: str) -> str:
 
 
 def page_of_leases(call: Call, network: Network, offset: int, limit: int) -> Steps[tuple[str, int]]:
-    """Render a page of the leases that ``with_leases`` shows, and no VMs; also count them all."""
+    """Return a network's XML with one page of its visible leases, and their total number.
+
+    The XML does not list the VMs that are up to date.
+    """
     ranges = []
     used = 0
     total = 0
-    for each in network.ranges:
-        stored = StoredLeases(call, network.oid, each)
+    for address_range in network.ranges:
+        stored = StoredLeases(call, network.oid, address_range)
         wanted = []
         used += (count := stored.count())
         if call.caller.is_admin:
@@ -94,36 +104,37 @@ def page_of_leases(call: Call, network: Network, offset: int, limit: int) -> Ste
             wanted += visible[max(offset - total, 0) : max(offset + limit - total, 0)]
             total += len(visible)
             yield len(page) * _LEASE // 4
-        ranges.append(_range(stored, count, f"<LEASES>{_leases(each, wanted)}</LEASES>"))
+        ranges.append(_range(stored, count, f"<LEASES>{_leases(address_range, wanted)}</LEASES>"))
         yield 2 * QUERY + count // UNPARSED
     return (yield from _network(call, network, "".join(ranges), used, set())), total
 
 
 def sorted_leases(call: Call, network: Network, order: str, wanted: slice) -> Steps[str]:
-    """Render some of the leases that ``with_leases`` shows, in another order.
+    """Sort the leases that the caller may see, and render the slice ``wanted`` as LEASE elements.
 
     ``order`` is ``address``, ``mac`` or ``holder``, with a minus to reverse it.
     """
-    found = list[tuple[tuple[int, int], int, int, int]]()
+    leases = list[tuple[tuple[int, int], int, int, int]]()
     name = order.removeprefix("-")
-    for at, each in enumerate(network.ranges):
-        first = each.numbers(0)
+    for at, address_range in enumerate(network.ranges):
+        first = address_range.numbers(0)
         keys = ("MAC",) if name == "mac" else (*IP_KEYS, "MAC")
         start = next((first[key] for key in keys if key in first), 0)
-        for page in StoredLeases(call, network.oid, each).pages():
+        for page in StoredLeases(call, network.oid, address_range).pages():
             shown = _visible_holders(call, {holder for _, holder in page})
-            found += [
+            leases += [
                 ((holder if name == "holder" else 0, start + index), at, index, holder)
                 for index, holder in page
                 if holder in shown
             ]
             yield len(page) * _LEASE // 4
         yield 2 * QUERY
-    found.sort(reverse=order != name)
-    return "".join([_leases(network.ranges[at], [(i, it)]) for _, at, i, it in found[wanted]])
+    leases.sort(reverse=order != name)
+    return "".join([_leases(network.ranges[at], [(i, it)]) for _, at, i, it in leases[wanted]])
 
 
 def _visible_holders(call: Call, among: set[int]) -> set[int]:
+    """Return the holders in ``among`` that the caller may see, and always ``HELD``."""
     if call.caller.is_admin:
         return among | {HELD}
     by_type: dict[ObjectType, set[int]] = {}
@@ -137,6 +148,7 @@ def _visible_holders(call: Call, among: set[int]) -> set[int]:
 
 
 def _visible(call: Call, oids: set[int], of: ObjectType = ObjectType.VM) -> set[int]:
+    """Return the IDs of those objects of type ``of`` that the caller may see."""
     kind = MODELS[of].KIND
     may_see = access.visible(call.caller, kind, call.rules, call.reader)
     if not may_see.sql:
@@ -149,6 +161,7 @@ def _visible(call: Call, oids: set[int], of: ObjectType = ObjectType.VM) -> set[
 
 
 def _leases(of: Range, used: list[tuple[int, int]]) -> str:
+    """Render a ``<LEASE>`` element for each (index, holder) pair of a range."""
     parts = []
     for index, holder in used:
         kind, oid = holders.split(holder)
@@ -158,6 +171,7 @@ def _leases(of: Range, used: list[tuple[int, int]]) -> str:
 
 
 def _range(stored: StoredLeases, used: int, leases: str = "") -> str:
+    """Render a range's ``<AR>`` element, with its lease count ``used`` and the XML ``leases``."""
     of = stored.range
     values = of.values() | {"NEXT_INDEX": str(stored.next_index())}
     values["SHARED"] = "YES" if of.is_shared else "NO"
@@ -166,7 +180,10 @@ def _range(stored: StoredLeases, used: int, leases: str = "") -> str:
 
 
 def _ends(of: Range) -> Iterator[tuple[str, str]]:
-    """Yield the last addresses, and the first derived ones, in the order of OpenNebula's schema."""
+    """Yield (tag, address) for a range's last addresses, and its first SLAAC addresses.
+
+    The order is that of OpenNebula's schema.
+    """
     last = {"MAC": "00:00:00:00:00:00"} | of.address(of.size - 1)
     for key in ("MAC", "IP", "IP6_ULA", "IP6_GLOBAL", "IP6"):
         if key in last:
@@ -176,7 +193,7 @@ def _ends(of: Range) -> Iterator[tuple[str, str]]:
 
 
 def _statuses(call: Call, network: Network, vms: set[int]) -> dict[str, str]:
-    """Render the network's state, and its VMs by the progress of its last update."""
+    """Return the XML of STATE and of the VM lists, such as OUTDATED_VMS, by tag."""
     pending = updates.pending(call, network)
     state = updates.UPDATE_FAILURE if updates.ERROR in pending.values() else updates.READY
     shown = vms | _visible(call, set(pending)) if pending else vms
@@ -188,6 +205,7 @@ def _statuses(call: Call, network: Network, vms: set[int]) -> dict[str, str]:
 
 
 def _network(call: Call, network: Network, ranges: str, used: int, vms: set[int]) -> Steps[str]:
+    """Render the ``<VNET>`` element, from its ranges' XML, its lease count and the VMs to list."""
     if routers := router_ports.routers(call, network.oid):
         routers = _visible(call, routers, ObjectType.VROUTER)
     computed = {

@@ -1,5 +1,7 @@
-"""Gives networks their VLAN IDs, and keeps tenants to the rules of their groups.
+"""Assigns VLAN IDs to networks, and enforces the VLAN rules of groups.
 
+A *tenant*, a user outside group oneadmin, may use the IDs that their groups' rules allow, and those
+of the ``preset``: an administrator's network template. A *claim* records that a network uses an ID.
 VLANs and VXLANs share one set of numbers, because their devices have the same names on a host.
 """
 
@@ -38,7 +40,10 @@ _SCOPES = {**{name: name for name in (*drivers.IDS, "VLAN_TAGGED_ID")}, "CVLANS"
 
 
 def assign(draft: Draft, network: Network, former: Network | None, preset: Template | None) -> None:
-    """Set the network's IDs from its template, and choose the automatic ones."""
+    """Set the network's VLAN IDs from its template, and choose the automatic ones.
+
+    Refuses a tenant who asks for IDs without permission, or removes VLAN tagging.
+    """
     call = draft.call
     if not call.caller.is_admin:
         _authorize(call, network, former, preset or Template())
@@ -64,30 +69,37 @@ def assign(draft: Draft, network: Network, former: Network | None, preset: Templ
 
 
 def _all_tagged(ranges: Sequence[checks.Values]) -> bool:
+    """Return True if there are address ranges, and each sets its own VLAN tags."""
     return bool(ranges) and all(_is_tagged(it, it.get("VLAN_ID", "")) for it in ranges)
 
 
 def _is_tagged(values: checks.Values, vlan_id: str) -> bool:
+    """Return True if ``vlan_id`` is set, or ``values`` have trunk VLANs or an automatic ID."""
     has_trunks = _read("VLAN_TAGGED_ID", values.get("VLAN_TAGGED_ID", ""))
     is_automatic = checks.is_yes(values, "AUTOMATIC_VLAN_ID")
     return bool(_read("VLAN_ID", vlan_id) or has_trunks or is_automatic)
 
 
 def _untagging(call: Call) -> Failure:
+    """Return the failure for a tenant who tries to remove a VLAN ID."""
     return unauthorized(call.caller.uid, "Only group oneadmin may remove the VLAN_ID")
 
 
 def _choose(
     call: Call, network: Network, name: str, present: str, *, is_automatic: bool
 ) -> tuple[str, bool]:
-    """Choose a VLAN ID. As in OpenNebula, an automatic one is not put into the template."""
+    """Return the ID for the attribute ``name`` ("" for none), and whether it is automatic.
+
+    ``present`` and ``is_automatic`` are the current values; an automatic ID is kept. Removes
+    AUTOMATIC_* from the template, and, as in OpenNebula, an automatic ID too.
+    """
     template = network.template
     flag = f"AUTOMATIC_{name}"
-    given = drivers.ID.canonical(template.get(name))
+    requested = drivers.ID.canonical(template.get(name))
     wants_automatic = checks.is_yes(template, flag, default=is_automatic)
     template.remove(flag)
-    if not wants_automatic or (given and not (is_automatic and given == present)):
-        return given, False
+    if not wants_automatic or (requested and not (is_automatic and requested == present)):
+        return requested, False
     template.remove(name)
     if not (most := DRIVERS[network.vn_mad].ids.get(name)):
         return "", True
@@ -95,7 +107,11 @@ def _choose(
 
 
 def _free(call: Call, network: Network, name: str, most: int) -> int:
-    """Prefer the ID that OpenNebula would give, so that a freed one is not reused at once."""
+    """Return an unused ID up to ``most``, within the caller's VLAN rules if there are any.
+
+    Refuses if none is left. The ID that OpenNebula would derive from the network's ID is preferred,
+    so that a freed one is not reused immediately.
+    """
     is_vlan = most == drivers.VLAN_MAX
     start = (call.config.vlan_ids if is_vlan else call.config.vxlan_ids).start
     own = [int(it) for it in (network.vlan_id, network.outer_vlan_id) if it]
@@ -117,14 +133,17 @@ def _free(call: Call, network: Network, name: str, most: int) -> int:
 
 
 def _allowed(call: Call, network: Network, name: str) -> list[range]:
+    """Return the ranges of IDs that the caller's groups allow for the attribute ``name``."""
     return vlans.allowed(call.reader, call.caller.groups, _SCOPES[name], network.template_id)
 
 
 def _parts(network: Network) -> list[checks.Values]:
+    """Return the network's template, followed by the attributes of each address range."""
     return [network.template, *(each.attributes for each in network.ranges)]
 
 
 def _read(name: str, text: str) -> Sequence[range]:
+    """Parse a value of the VLAN attribute ``name`` into ranges of IDs; none if unset or invalid."""
     if name in drivers.VLAN_LISTS:
         return drivers.VLAN_LIST.read(text, ())
     number = drivers.ID.read(text, 0)
@@ -132,18 +151,22 @@ def _read(name: str, text: str) -> Sequence[range]:
 
 
 def _requested(parts: Iterable[checks.Values]) -> set[tuple[str, range]]:
+    """Return an (attribute name, range of IDs) pair for all VLAN IDs that ``parts`` name."""
     return {(key, span) for it in parts for key in _SCOPES for span in _read(key, it.get(key, ""))}
 
 
 def _authorize(call: Call, network: Network, former: Network | None, preset: Template) -> None:
-    """Check the IDs that a tenant adds."""
+    """Refuse a tenant's new IDs that no rule allows, or that another user's network has.
+
+    Also refuses to remove the tags of an address range.
+    """
     known: list[checks.Values] = [preset, *preset.vectors("AR")]
     if former:
         known += [*_parts(former), {"VLAN_ID": former.vlan_id}]
         known.append({"OUTER_VLAN_ID": former.outer_vlan_id})
-        for each in network.ranges:
-            old = (former.find_range(each.id) or each).attributes
-            had, has = (_is_tagged(it, it.get("VLAN_ID", "")) for it in (old, each.attributes))
+        for part in network.ranges:
+            old = (former.find_range(part.id) or part).attributes
+            had, has = (_is_tagged(it, it.get("VLAN_ID", "")) for it in (old, part.attributes))
             if had and not has:
                 raise _untagging(call)
     added = _requested(_parts(network)) - _requested(known)
@@ -163,7 +186,11 @@ def _authorize(call: Call, network: Network, former: Network | None, preset: Tem
 def _authorize_automatic(
     call: Call, network: Network, former: Network | None, preset: Template | None
 ) -> None:
-    """A tenant needs a rule to turn on automatic IDs: a free one may be in use outside the zone."""
+    """Refuse a tenant without a VLAN rule who turns on automatic IDs.
+
+    This applies to a change from ``former`` or ``preset``. An ID that is free in the zone may be in
+    use outside it.
+    """
     if former:
         allowed = [former.vlan_id_automatic, former.outer_vlan_id_automatic]
     else:
@@ -179,6 +206,7 @@ def _authorize_automatic(
 
 
 def _automatic(template: Template) -> list[bool]:
+    """Return whether AUTOMATIC_VLAN_ID and AUTOMATIC_OUTER_VLAN_ID are on, in that order."""
     return [checks.is_yes(template, f"AUTOMATIC_{name}") for name in drivers.IDS]
 
 
@@ -189,8 +217,9 @@ def tagging(template: Template) -> tuple[object, ...]:
 
 
 def _require_own(call: Call, network: Network, name: str, number: int) -> None:
-    for each in CLAIMS.find(call.reader, vlan_id=number):
-        if call.view(Network, each.network_id).uid != network.uid:
+    """Refuse the VLAN ID ``number`` if a network with another owner has claimed it."""
+    for row in CLAIMS.find(call.reader, vlan_id=number):
+        if call.view(Network, row.network_id).uid != network.uid:
             raise unauthorized(
                 call.caller.uid,
                 f"{name} {number} belongs to another user's network",
@@ -199,7 +228,7 @@ def _require_own(call: Call, network: Network, name: str, number: int) -> None:
 
 
 def claim(draft: Draft, network: Network, links: Iterable[Mapping[str, str]]) -> None:
-    """Record the network's IDs. Former ones stay as long as it has VMs."""
+    """Store claims for the VLAN IDs in ``links``. Former ones stay while the network has VMs."""
     wanted = {int(link[name]) for link in links for name in drivers.IDS if name in link}
     held = {each.vlan_id for each in draft.find(CLAIMS, network_id=network.oid)}
     if held - wanted and updates.vms_of(draft.call, network):
@@ -214,5 +243,5 @@ def claim(draft: Draft, network: Network, links: Iterable[Mapping[str, str]]) ->
 
 def release(draft: Draft, network: Network) -> None:
     """Free the IDs of a network that is deleted."""
-    for each in draft.find(CLAIMS, network_id=network.oid):
-        draft.delete(CLAIMS, *each)
+    for row in draft.find(CLAIMS, network_id=network.oid):
+        draft.delete(CLAIMS, *row)

@@ -1,12 +1,15 @@
-"""Security groups. ``oned.resources.vms.network.security`` puts them on NICs.
+"""Security groups: firewall rules that ``oned.resources.vms.network.security`` puts on NICs.
 
-model        a group, and the rows that say who uses and enforces it
-rules        reads RULE attributes
-compiled     groups and networks in the form that hosts get
-shares       divides a host's budget among its users
-enforcement  the rule set that a host should have, and what it has confirmed
-vm_rules     the rules as a VM shows them
-methods      ``one.secgroup.*``
+Each host loads one *rule set* with all its *ports* (filtered NICs) and their groups. A group's
+*generation* is a digest of its rules, by which a host confirms the version that it has.
+
+- ``model``: a group, and the rows that record its VMs and hosts. Begin here.
+- ``methods``: ``one.secgroup.*``.
+- ``rules``: parses RULE attributes.
+- ``compiled``: groups and networks in the form that hosts get.
+- ``shares``: divides the size limit of a host's rule set among its users.
+- ``enforcement``: builds a host's rule set, and records what the host has confirmed.
+- ``vm_rules``: renders the rules for a VM's XML.
 """
 
 from oned.resources.secgroups.methods import register

@@ -1,4 +1,7 @@
-"""Security groups, and the networks that their rules name, in the form that hosts get."""
+"""Compiles security groups, and the networks that their rules name, to the form that hosts get.
+
+The *weight* of either estimates the firewall entries that it needs on a host.
+"""
 
 from __future__ import annotations
 
@@ -40,7 +43,7 @@ class Group:
 
     @cached_property
     def flows(self) -> int:
-        """At most so many are needed on Open vSwitch, besides those of its networks."""
+        """An upper bound on the group's Open vSwitch flows, without those of its networks."""
         spans = (span for rule in self.rules for span in rule["spans"])
         bounds = (rule["addresses"] for rule in self.rules if rule["addresses"])
         return 2 * len(self.rules) + sum(starmap(_prefixes, spans)) + _address_prefixes(bounds)
@@ -56,7 +59,7 @@ class Addresses:
 
     @cached_property
     def flows(self) -> int:
-        """At most so many match its addresses on Open vSwitch."""
+        """An upper bound on the Open vSwitch flows that match the network's addresses."""
         return _address_prefixes(self.ranges)
 
 
@@ -85,9 +88,11 @@ class Compiler:
         self.used: dict[Key, Group | Addresses] = {}
 
     def group(self, oid: int) -> Steps[Group]:
+        """Return security group ``oid``, compiled and cached. A deleted one has no rules."""
         return self._compiled(SecurityGroup.KIND, oid, _group)
 
     def network(self, oid: int) -> Steps[Addresses]:
+        """Return the addresses of network ``oid``, compiled and cached. A deleted one has none."""
         return self._compiled(Network.KIND, oid, _addresses)
 
     def generation(self, oid: int) -> Steps[str]:
@@ -102,50 +107,58 @@ class Compiler:
         return _digest(text)
 
     def _compiled(self, kind: Kind, oid: int, build: Callable[[str], T]) -> Steps[T]:
+        """Return an object's cached form, or ``build`` and cache it. Record it in ``used``."""
         key = kind.table, oid
-        if found := self.used.get(key) or self._known.get(key):
-            self.used[key] = found
+        if compiled := self.used.get(key) or self._known.get(key):
+            self.used[key] = compiled
         else:
             _, body = objects.read_body(self._call.reader, kind, oid) or (None, "")
-            found = self.used[key] = self._known[key] = build(body)
+            compiled = self.used[key] = self._known[key] = build(body)
             yield QUERY + len(body)
-        return cast("T", found)
+        return cast("T", compiled)
 
 
 def _group(body: str) -> Group:
-    found = rules.read_all(SecurityGroup.parse(body).template) if body else []
-    networks = sorted({int(rule["network"]) for rule in found if rule["network"]})
+    """Compile a security group's XML body. An empty body gives a group without rules."""
+    parsed = rules.read_all(SecurityGroup.parse(body).template) if body else []
+    networks = sorted({int(rule["network"]) for rule in parsed if rule["network"]})
     # A rule with a network is loaded for each IP version.
-    lines = sum((len(rule["spans"]) or 1) * (2 if rule["network"] else 1) for rule in found)
-    return Group(found, networks, json.dumps(found), _CHAINS + max(lines, len(body) // _TEXT))
+    lines = sum((len(rule["spans"]) or 1) * (2 if rule["network"] else 1) for rule in parsed)
+    return Group(parsed, networks, json.dumps(parsed), _CHAINS + max(lines, len(body) // _TEXT))
 
 
 def _addresses(body: str) -> Addresses:
-    found = []
-    for each in Network.parse(body).ranges if body else ():
-        first = each.numbers(0)
-        last = each.numbers(each.capacity - 1)
+    """Compile a network's XML body to the first and last IP addresses of its ranges."""
+    bounds = []
+    for address_range in Network.parse(body).ranges if body else ():
+        first = address_range.numbers(0)
+        last = address_range.numbers(address_range.capacity - 1)
         # SLAAC inverts a bit of the MAC, so the last address can be the lower one.
-        found += [
+        bounds += [
             [written(key, it) for it in sorted((first[key], last[key]))]
             for key in IP_KEYS
             if key in first
         ]
-    text = json.dumps(found)
-    text = text if len(found) <= _LISTED_MAX else _digest(text)
-    return Addresses(found, text, _CHAINS + max(len(found), len(body) // _TEXT))
+    text = json.dumps(bounds)
+    text = text if len(bounds) <= _LISTED_MAX else _digest(text)
+    return Addresses(bounds, text, _CHAINS + max(len(bounds), len(body) // _TEXT))
 
 
 def _address_prefixes(ranges: Iterable[list[str]]) -> int:
+    """Count the CIDR blocks that cover these [first, last] ranges of IP addresses."""
     return sum(_prefixes(int(ip_address(first)), int(ip_address(last))) for first, last in ranges)
 
 
 def _prefixes(first: int, last: int) -> int:
-    """Count the prefixes of a range: they grow up to its roundest number, and then shrink."""
+    """Count the aligned power-of-two blocks that cover ``first`` to ``last`` inclusive.
+
+    The blocks grow up to the number with the most trailing zero bits, and then shrink.
+    """
     free = (first ^ (end := last + 1)).bit_length() - 1
     roundest = end >> free << free
     return (roundest - first).bit_count() + (end - roundest).bit_count()
 
 
 def _digest(text: str) -> str:
+    """Return the first 32 hexadecimal digits of the text's SHA-256."""
     return hashlib.sha256(text.encode()).hexdigest()[:32]

@@ -1,7 +1,8 @@
-"""The rule set that each host should have, and how much of it the host has confirmed.
+"""Builds each host's firewall rule set, and records how much of it the host has confirmed.
 
-A group's generation is a digest of its rules and of the address ranges that they name. A change of
-either therefore writes one row, however many VMs have the group.
+A *port* is a filtered NIC; a ``Ports`` row has those of one VM on one host. A security group's
+*generation* is a digest of its rules and of the address ranges that they name. A change of either
+therefore writes one row, however many VMs have the group.
 """
 
 from __future__ import annotations
@@ -86,22 +87,22 @@ def build(
     the guests that its rule set does not name. Such VMs are added to ``left_out``.
     """
     may_differ = _may_differ(call, host_id)
-    found = []
+    port_rows = []
     by_user = dict[int, dict[int, dict[str, Port]]]()
     for uid, row in _on_host(call, host_id):
         if may_differ(row.vm):
             if left_out is not None:
                 left_out.add(row.vm)
             continue
-        found.append(row)
+        port_rows.append(row)
         by_user.setdefault(uid, {})[row.vm] = ports_of(row)
         yield len(row.body) // 4
     admitted = yield from shares.admit(compiler, by_user)
     ports = {
         tap: port if vm in admitted else shares.closed(port)
         for vms in by_user.values()
-        for vm, own in vms.items()
-        for tap, port in own.items()
+        for vm, vm_ports in vms.items()
+        for tap, port in vm_ports.items()
     }
     ruleset = Ruleset(ports=ports, groups={}, networks={})
     generations = {}
@@ -115,14 +116,17 @@ def build(
     withheld = WITHHELD if call.has(Level.SAFEGUARDS) else 0
     unconfirmed = [
         row._replace(is_confirmed=LOADED if row.vm in admitted else withheld)
-        for row in found
+        for row in port_rows
         if row.vm not in admitted or row.is_confirmed != LOADED
     ]
     return Wanted(ruleset, generations, unconfirmed)
 
 
 def _may_differ(call: Call, host_id: int) -> Callable[[int], bool]:
-    """Build the test whether a VM differs, or its record on this host's storage is still unread."""
+    """Return a predicate that tells if the host may have newer settings of a VM than the zone.
+
+    That happens only after a restore: the VM's record on the host differs, or is still unread.
+    """
     reader = call.reader
     if not comparison.was_restored(reader):
         return lambda _vm_id: False
@@ -130,6 +134,7 @@ def _may_differ(call: Call, host_id: int) -> Callable[[int], bool]:
     is_unread = any(source.is_shared or source.host_id == host_id for source in awaited)
 
     def may_differ(vm_id: int) -> bool:
+        """Return True if the VM differs from the restored database, or that is not known yet."""
         standing = comparison.standing(reader, vm_id)
         return standing is comparison.Standing.DIFFERS or (is_unread and standing.is_undecided)
 
@@ -137,7 +142,7 @@ def _may_differ(call: Call, host_id: int) -> Callable[[int], bool]:
 
 
 def _on_host(call: Call, host_id: int) -> Iterator[tuple[int, Ports]]:
-    """Yield the rows of a host, each with the owner of its VM."""
+    """Yield (ID of the VM's owner, ``Ports`` row) for each VM on a host, ordered by VM."""
     last = -1
     while page := call.reader.rows(*_ON_HOST(host_id, last)):
         for vm, uid, body, state in page:
@@ -145,7 +150,10 @@ def _on_host(call: Call, host_id: int) -> Iterator[tuple[int, Ports]]:
 
 
 def _drop_detached(call: Call, host_id: int, ports: dict[str, Port]) -> Steps[None]:
-    """A group that left a NIC during the pauses may have got rules that the NIC must never have."""
+    """Reread a host's rows, and remove from ``ports`` the groups that their NICs have lost.
+
+    A group that left a NIC while ``build`` paused may have got rules that the NIC must never have.
+    """
     for _, row in _on_host(call, host_id):
         for tap, now in ports_of(row).items():
             if tap in ports and ports[tap]["groups"] != now["groups"]:
@@ -154,25 +162,33 @@ def _drop_detached(call: Call, host_id: int, ports: dict[str, Port]) -> Steps[No
 
 
 def ports_of(row: Ports) -> dict[str, Port]:
+    """Decode a row's ports, by the name of their tap device."""
     ports: dict[str, Port] = json.loads(row.body)
     return ports
 
 
 def _group_ids(ports: Iterable[Port]) -> list[int]:
+    """Return the sorted IDs of all security groups of these ports."""
     return sorted(map(int, {oid for port in ports for oid in port["groups"]}))
 
 
 def unconfirmed_groups(
     call: Call, host_id: int, generations: dict[int, str]
 ) -> list[tuple[int, str | None]]:
-    """Return the generations that differ from the stored ones; None for a group that is gone."""
+    """Return (group ID, generation) where ``generations`` differs from what a host confirmed.
+
+    The generation is None for a group that the host no longer needs.
+    """
     stored = {it.group_id: it.digest for it in GENERATIONS.find(call.reader, host_id=host_id)}
     differing = {oid for oid, _ in stored.items() ^ generations.items()}
     return [(oid, generations.get(oid)) for oid in sorted(differing)]
 
 
 def confirm_generations(call: Call, host_id: int, loaded: Iterable[tuple[int, str | None]]) -> None:
-    """Record that a host has loaded its rule set, with these of the ``unconfirmed_groups``."""
+    """Store the generations that a host has loaded, and clear its error.
+
+    ``loaded`` comes from ``unconfirmed_groups``; None deletes a group's generation.
+    """
     with Draft(call) as draft:
         draft.delete(ERRORS, host_id)
         for oid, digest in loaded:
@@ -183,6 +199,7 @@ def confirm_generations(call: Call, host_id: int, loaded: Iterable[tuple[int, st
 
 
 def confirm_ports(call: Call, loaded: Iterable[Ports]) -> None:
+    """Store the confirmation state of these rows, unless their ports have changed meanwhile."""
     with Draft(call) as draft:
         for row in loaded:
             if (stored := draft.get(PORTS, row.vm, row.host_id)) and stored.body == row.body:
@@ -190,6 +207,7 @@ def confirm_ports(call: Call, loaded: Iterable[Ports]) -> None:
 
 
 def record_error(call: Call, host_id: int, message: str) -> None:
+    """Store why a host could not load its rule set, unless that is stored already."""
     if ERRORS.get(call.reader, host_id) != (row := LoadError(host_id, message)):
         with Draft(call) as draft:
             draft.put(ERRORS, row)
@@ -199,6 +217,9 @@ def is_current(call: Call, row: Ports) -> bool:
     """Whether a host has confirmed a VM's ports and the present rules of their groups."""
 
     def compare(own: Call) -> Steps[bool]:
+        """Return True if the host has confirmed the current generation of each of the VM's
+        groups.
+        """
         compiler = Compiler(own)
         for oid in _group_ids(ports_of(row).values()):
             expected = Generation(row.host_id, oid, (yield from compiler.generation(oid)))
@@ -210,7 +231,10 @@ def is_current(call: Call, row: Ports) -> bool:
 
 
 def find_states(call: Call, oid: int, compiler: Compiler) -> Steps[dict[int, str]]:
-    """Return the state of each VM of a group. One that needs no rules on any host is UPDATED."""
+    """Return UPDATED, OUTDATED or ERROR for each VM of group ``oid``, by the VM's ID.
+
+    A VM that needs no rules on any host is UPDATED.
+    """
     reader = call.reader
     states = dict[int, str]()
     last = -1

@@ -1,4 +1,4 @@
-"""``one.secgroup.*``."""
+"""The API methods of security groups, ``one.secgroup.*``."""
 
 from __future__ import annotations
 
@@ -29,6 +29,7 @@ _LISTS = BodyFields(_KIND, *(f"{state}_VMS" for state in STATES))
 
 
 def _delete_blocker(call: Call, group: SecurityGroup) -> str | None:
+    """Return why a group cannot be deleted (it is the default, or VMs use it), or None."""
     if group.oid == DEFAULT:
         return "The default security group (ID 0) cannot be deleted."
     is_used = MEMBERS.find(call.reader, group_id=group.oid, limit=1)
@@ -36,10 +37,14 @@ def _delete_blocker(call: Call, group: SecurityGroup) -> str | None:
 
 
 def _authorize_networks(call: Call, group: SecurityGroup, former: Template) -> None:
-    """A VM shows the address ranges of the networks that its rules name."""
+    """Require USE on each network that the rules name, and that ``former`` did not.
+
+    A VM's XML reveals the address ranges of those networks.
+    """
     added = sorted(rules.network_ids(group.template) - rules.network_ids(former))
 
     def authorize(own: Call) -> Steps[None]:
+        """Require USE on each newly named network, yielding the cost of each."""
         for oid in added:
             network = own.load_authorized(Network, oid, Right.USE, lock=False)
             yield (1 + len(network.ranges)) * QUERY
@@ -50,19 +55,21 @@ def _authorize_networks(call: Call, group: SecurityGroup, former: Template) -> N
 
 
 def _with_vms(call: Call, oids: list[int], bodies: list[str]) -> list[str]:
+    """Return the groups' XML with UPDATED_VMS and their other lists of VMs filled in."""
     lists = call.sliced(("VMs of", *oids), partial(_vm_lists, oids=oids))
     return [_LISTS.replace(body, *it) for body, it in zip(bodies, lists, strict=True)]
 
 
 def _vm_lists(call: Call, oids: list[int]) -> Steps[list[list[str]]]:
+    """Return, for each group, the XML of its lists of VMs, one for each of ``STATES``."""
     compiler = Compiler(call)
-    found = []
+    lists = []
     for oid in oids:
         ids: dict[str, list[str]] = {state: [] for state in STATES}
         for vm, state in (yield from enforcement.find_states(call, oid, compiler)).items():
             ids[state].append(f"<ID>{vm}</ID>")
-        found.append([f"<{key}_VMS>{''.join(it)}</{key}_VMS>" for key, it in ids.items()])
-    return found
+        lists.append([f"<{key}_VMS>{''.join(it)}</{key}_VMS>" for key, it in ids.items()])
+    return lists
 
 
 RESOURCE: Resource[SecurityGroup] = Resource(
@@ -105,6 +112,7 @@ def register(registry: Registry) -> None:
 
 
 def _allocate(call: Call, given: TemplateArgument) -> int:
+    """Create a security group from a template, and return its ID."""
     new = given.accept()
     call.authorize(create(_KIND))
     group = SecurityGroup(name=new.get("NAME"), template=new)
@@ -116,12 +124,14 @@ def _allocate(call: Call, given: TemplateArgument) -> int:
 
 
 def _clone(call: Call, oid: int, name: str) -> int:
+    """Copy a security group's template to a new group, and return that one's ID."""
     source = call.load(SecurityGroup, oid)
     call.authorize(needs(Right.MANAGE, source, _KIND), create(_KIND))
     return _insert(call, SecurityGroup(name=name, template=source.template))
 
 
 def _insert(call: Call, group: SecurityGroup) -> int:
+    """Check a new group's name and size, store it as the caller's, and return its ID."""
     if not group.name:
         raise internal_error("No NAME in template for Security Group.", attribute="NAME")
     verbs.check_free_name(call, RESOURCE, group.name)
@@ -131,7 +141,10 @@ def _insert(call: Call, group: SecurityGroup) -> int:
 
 
 def _commit(call: Call, oid: int, recover: bool) -> int:
-    """``recover`` has nothing to add: the leader retries outdated and failed hosts by itself."""
+    """Delete the hosts' confirmations of a group, so that they confirm it again. Return ``oid``.
+
+    With ``recover`` nothing changes: the leader retries outdated and failed hosts by itself.
+    """
     group = call.load_authorized(SecurityGroup, oid, Right.MANAGE)
     with Draft(call) as draft:
         draft.update(group)

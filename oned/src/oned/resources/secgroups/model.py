@@ -44,6 +44,7 @@ class SecurityGroup(PoolObject):
 
     @classmethod
     def first(cls) -> tuple[Self, ...]:
+        """Return a new zone's groups: only the default one, which allows all traffic."""
         group = cls(oid=DEFAULT, name="default", uname="oneadmin", gname="oneadmin")
         group.permissions = Permissions(0o744)
         group.template.set("DESCRIPTION", "Every new virtual network gets this security group.")

@@ -14,7 +14,7 @@ from oned.template import Template, types
 from oned.template.schema import Repeated, Schema, nth
 
 RULES_MAX = 500
-"""In one group. A rule counts once for each port or port range."""
+"""The most rules in a group. A rule counts once for each port or port range."""
 NETWORK_RULES_MAX = 64
 _PORT_MAX = 65535
 
@@ -30,30 +30,35 @@ SCHEMA = Schema({"RULE": Repeated(_RULE, RULES_MAX)}, guarded=("RULE",))
 
 
 def normalize(template: Template) -> None:
-    """Check the rules, and drop empty and repeated ones. The order stays: Terraform compares it."""
+    """Validate a template's rules, and remove empty and repeated ones in place.
+
+    The order stays, because Terraform compares it.
+    """
     vectors = [it for it in dict.fromkeys(template.vectors("RULE")) if checks.given(it)]
     template.remove("RULE")
     for vector in vectors:
         template.add("RULE", vector)
-    found = read_all(template)
-    if sum(len(rule["spans"]) or 1 for rule in found) > RULES_MAX:
+    rules = read_all(template)
+    if sum(len(rule["spans"]) or 1 for rule in rules) > RULES_MAX:
         raise internal_error(f"A security group has {RULES_MAX} rules and port ranges at most")
-    if sum(bool(rule["network"]) for rule in found) > NETWORK_RULES_MAX:
+    if sum(bool(rule["network"]) for rule in rules) > NETWORK_RULES_MAX:
         raise internal_error(
             f"A security group has {NETWORK_RULES_MAX} rules with NETWORK_ID at most"
         )
 
 
 def read_all(template: Template) -> list[Rule]:
-    found = []
+    """Parse all RULE attributes of a template. Refuse an invalid one."""
+    rules = []
     vectors = template.vectors("RULE")
     for position, vector in enumerate(vectors):
         with checks.inside(nth("RULE", position, len(vectors))):
-            found.append(_read(vector))
-    return found
+            rules.append(_read(vector))
+    return rules
 
 
 def network_id(vector: Mapping[str, str]) -> int | None:
+    """Return a rule's NETWORK_ID, or None if it has none."""
     return checks.optional(vector, "NETWORK_ID", types.Integer(), None)
 
 
@@ -62,19 +67,21 @@ def network_ids(template: Template) -> set[int]:
 
 
 def _read(vector: Mapping[str, str]) -> Rule:
-    given = checks.given({key: types.bare(text) for key, text in vector.items()})
-    protocol = _choice(given, "PROTOCOL", PROTOCOL)
-    network = network_id(given)
+    """Validate one RULE attribute, and convert it to the form that hosts get."""
+    items = checks.given({key: types.bare(text) for key, text in vector.items()})
+    protocol = _choice(items, "PROTOCOL", PROTOCOL)
+    network = network_id(items)
     return Rule(
-        is_inbound=_choice(given, "RULE_TYPE", DIRECTION) == "INBOUND",
+        is_inbound=_choice(items, "RULE_TYPE", DIRECTION) == "INBOUND",
         protocol=protocol,
-        spans=_spans(given, protocol),
-        addresses=_addresses(given, protocol),
+        spans=_spans(items, protocol),
+        addresses=_addresses(items, protocol),
         network="" if network is None else str(network),
     )
 
 
 def _choice(given: Mapping[str, str], key: str, kind: types.Choice) -> str:
+    """Return the rule's item ``key`` as one of ``kind``'s words. Refuse it if missing or wrong."""
     if word := kind.read(given.get(key, ""), ""):
         return word
     raise internal_error(
@@ -83,6 +90,7 @@ def _choice(given: Mapping[str, str], key: str, kind: types.Choice) -> str:
 
 
 def _spans(given: Mapping[str, str], protocol: str) -> list[list[int]]:
+    """Return a rule's ports, or its ICMP type, as [first, last] pairs. Empty means any."""
     for name in ("ICMP", "ICMPV6"):
         if f"{name}_TYPE" in given and protocol != name:
             raise internal_error(
@@ -99,15 +107,16 @@ def _spans(given: Mapping[str, str], protocol: str) -> list[list[int]]:
 
 
 def _ports(text: str) -> list[int]:
-    found = re.fullmatch(r"([0-9]{1,9})(?:[:-]([0-9]{1,9}))?", text.strip())
-    if not found:
+    """Parse a port, or a range such as ``8000:8080``, into [first, last]. Refuse a bad one."""
+    match = re.fullmatch(r"([0-9]{1,9})(?:[:-]([0-9]{1,9}))?", text.strip())
+    if not match:
         raise internal_error(
             "Invalid RANGE specification. Write ports as in 22,8000:8080",
             attribute="RANGE",
             reason="Write ports as in 22,8000:8080",
         )
-    first = int(found[1])
-    last = int(found[2] or found[1])
+    first = int(match[1])
+    last = int(match[2] or match[1])
     if last > _PORT_MAX:
         raise internal_error(
             f"RANGE out of bounds 0-{_PORT_MAX}.",
@@ -124,6 +133,7 @@ def _ports(text: str) -> list[int]:
 
 
 def _addresses(given: Mapping[str, str], protocol: str) -> list[str]:
+    """Validate a rule's IP and SIZE, and return [first, last] address; [] without an IP."""
     if "IP" not in given:
         if not types.is_off(given.get("SIZE", "")):
             raise internal_error("A rule with SIZE needs an IP.", attribute="IP")

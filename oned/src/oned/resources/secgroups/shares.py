@@ -16,7 +16,7 @@ from oned.model.calls.slices import Steps
 from oned.resources.secgroups.compiled import Addresses, Compiler, Group
 
 BUDGET = 65_536
-"""The weight of a host's rule set. It has 10 MB, and loads in about three seconds."""
+"""The highest weight of a host's rule set. That is 10 MB, and loads in about three seconds."""
 
 Vms = Mapping[int, Mapping[str, Port]]
 """The ports of VMs by their IDs, oldest first."""
@@ -30,7 +30,10 @@ class _Need(NamedTuple):
 
 
 def admit(compiler: Compiler, by_user: Mapping[int, Vms]) -> Steps[set[int]]:
-    """Return the VMs whose rules fit. It compiles little more than those, however many wait."""
+    """Return the IDs of the VMs whose rules fit in the budget.
+
+    Little more than their rules is compiled, however many VMs do not fit.
+    """
     admitted = set[int]()
     paid = set[object]()
     left = BUDGET
@@ -53,12 +56,17 @@ def admit(compiler: Compiler, by_user: Mapping[int, Vms]) -> Steps[set[int]]:
 
 
 def _needs(compiler: Compiler, vms: Vms, admitted: set[int]) -> Iterator[_Need | int | None]:
-    """Yield what each VM needs, and the cost of finding out. Admit it once all that is paid."""
+    """Yield the parts of the rule set that each VM needs, mixed with the costs of this work.
+
+    A VM is added to ``admitted`` when the consumer continues past its last part.
+    """
     for vm, ports in vms.items():
         for tap, port in ports.items():
             yield _Need(tap, 1 + len(port["macs"]) + len(port["ips"]))
             yield _Need(tuple(port["groups"]), 2 * (1 + len(port["groups"])))
-        for oid in sorted({int(it) for port in ports.values() for it in port["groups"]}):
+        for oid in sorted(
+            {int(group_id) for port in ports.values() for group_id in port["groups"]}
+        ):
             group = yield from compiler.group(oid)
             yield _Need(group, group.weight)
             for network_id in group.network_ids:
@@ -70,7 +78,10 @@ def _needs(compiler: Compiler, vms: Vms, admitted: set[int]) -> Iterator[_Need |
 
 
 def _flows(compiler: Compiler, ports: list[Port]) -> Iterator[_Need | int | None]:
-    """Each bridge of Open vSwitch has its own copy of a group, which matches only prefixes."""
+    """Yield a ``_Need`` for each group on each Open vSwitch bridge, mixed with work costs.
+
+    Each bridge has its own copy of a group, which can match only prefixes.
+    """
     for bridge, oid in sorted({(it["bridge"], oid) for it in ports for oid in it["groups"]}):
         group = yield from compiler.group(int(oid))
         weight = group.flows

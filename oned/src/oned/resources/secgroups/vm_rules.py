@@ -30,10 +30,15 @@ _GROUPS = rows.loose(
 
 
 def shown(call: Call, vm: int) -> str:
+    """Return the XML of a VM's security group rules, rendered with pauses if it is large."""
     return call.sliced(("rules of", vm), lambda own: render(own.reader, vm))
 
 
 def render(reader: Reader, vm: int) -> Steps[str]:
+    """Return the XML of the rules of all of a VM's groups, yielding each step's cost.
+
+    Within limits, a rule that names a network is repeated for each of its address ranges.
+    """
     parts = []
     room = REPEATED_MAX
     extents: dict[int, list[dict[str, str]]] = {}
@@ -55,7 +60,10 @@ def render(reader: Reader, vm: int) -> Steps[str]:
 
 
 def _extents(reader: Reader, network_id: int) -> Steps[list[dict[str, str]]]:
-    """Describe each range of a network; none if it was deleted or has too many."""
+    """Return the ID, type, size and first address of each of a network's ranges.
+
+    Returns [] if the network was deleted, or has more than ``RANGES_MAX``.
+    """
     _, body = objects.read_body(reader, Network.KIND, network_id) or (None, "")
     yield QUERY + len(body) // UNPARSED
     ranges = Network.parse(body).ranges if body else []
@@ -70,11 +78,13 @@ def _extents(reader: Reader, network_id: int) -> Steps[list[dict[str, str]]]:
 
 @lru_cache(64)
 def _rules(body: str) -> list[tuple[str, Mapping[str, str], int | None]]:
+    """Return (XML, items, network ID or None) for each rule in a security group's body."""
     group = SecurityGroup.parse(body)
     names = {"SECURITY_GROUP_ID": str(group.oid), "SECURITY_GROUP_NAME": group.name}
-    found = [{**rule, **names} for rule in group.template.vectors("RULE")]
-    return [(_element(rule), rule, rules.network_id(rule)) for rule in found]
+    labelled = [{**rule, **names} for rule in group.template.vectors("RULE")]
+    return [(_element(rule), rule, rules.network_id(rule)) for rule in labelled]
 
 
 def _element(items: Mapping[str, str]) -> str:
+    """Render one SECURITY_GROUP_RULE element."""
     return element("SECURITY_GROUP_RULE", Vector(items))

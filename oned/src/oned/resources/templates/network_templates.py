@@ -59,6 +59,10 @@ class NetworkTemplate(PoolObject):
 
 
 def _check(call: Call, found: NetworkTemplate, old: Template) -> None:
+    """Validate a network template. Only administrators may change VLAN IDs or raise the MTU.
+
+    ``old`` is the former content, or that of the cloned template.
+    """
     new = found.template
     if not new.get("VN_MAD"):
         raise internal_error(
@@ -76,6 +80,7 @@ def _check(call: Call, found: NetworkTemplate, old: Template) -> None:
 
 
 def _clusters(of: Template) -> list[int]:
+    """Return the sorted IDs in a template's CLUSTER_IDS, or else the default cluster's."""
     return sorted(set(checks.optional(of, "CLUSTER_IDS", _CLUSTER_IDS, [clusters.DEFAULT])))
 
 
@@ -125,6 +130,7 @@ def register(registry: Registry) -> None:
 
 
 def _allocate(call: Call, given: TemplateArgument) -> int:
+    """Create a network template, and return its ID."""
     new = given.accept()
     call.authorize(create(KIND))
     verbs.check_restricted(call, RESOURCE, new)
@@ -132,6 +138,7 @@ def _allocate(call: Call, given: TemplateArgument) -> int:
 
 
 def _clone(call: Call, oid: int, name: str) -> int:
+    """Copy a network template under a new name, and return the copy's ID."""
     source = call.load(NetworkTemplate, oid)
     call.authorize(needs(Right.USE, source, KIND), create(KIND))
     is_trusted = _AUTHORSHIP.is_trusted(call, source)
@@ -139,6 +146,11 @@ def _clone(call: Call, oid: int, name: str) -> int:
 
 
 def _insert(call: Call, name: str, new: Template, original: Template, *, is_trusted: bool) -> int:
+    """Validate and store a new template of the caller, and return its ID.
+
+    ``original`` is the cloned content, or empty. ``is_trusted`` says that an administrator wrote
+    the privileged values.
+    """
     verbs.check_free_name(call, RESOURCE, name)
     new.remove("NAME")
     checks.accept(attributes.NETWORK, new)
@@ -152,6 +164,7 @@ def _insert(call: Call, name: str, new: Template, original: Template, *, is_trus
 
 
 def _instantiate(call: Call, oid: int, name: str, given: TemplateArgument) -> int:
+    """Create a network from template ``oid`` and extra attributes, and return its ID."""
     source = call.load_authorized(NetworkTemplate, oid, Right.USE)
     extra = given.accept()
     acting.check_stored(call, source, extra, is_trusted=_AUTHORSHIP.is_trusted(call, source))
@@ -166,7 +179,11 @@ def _instantiate(call: Call, oid: int, name: str, given: TemplateArgument) -> in
 
 
 def _merged(call: Call, base: Template, extra: Template) -> Template:
-    """Extra attributes replace the template's, but extra address ranges are added."""
+    """Return a copy of ``base`` merged with ``extra``. Refuse restricted extra attributes.
+
+    Extra attributes replace the template's, but address ranges are added, and removed from
+    ``extra``.
+    """
     ranges = definitions.vectors_of(extra, call)
     extra.remove("AR")
     verbs.check_restricted_over(call, KIND, extra, base)

@@ -29,10 +29,11 @@ _P = ParamSpec("_P")
 def for_service_owner(
     handler: Callable[Concatenate[Call, _P], int],
 ) -> Callable[Concatenate[Call, _P], int]:
-    """Run a handler as the owner of the service that serveradmin's template argument names."""
+    """Decorate a handler, so that serveradmin's calls run as the owner of their SERVICE_ID."""
 
     @wraps(handler)
     def handle(call: Call, /, *arguments: _P.args, **options: _P.kwargs) -> int:
+        """Run the handler, as the service's owner if the caller is serveradmin and names one."""
         before = call.caller, call.author
         if call.caller.uname == services.NAME and call.caller.is_admin:
             (given,) = (it for it in arguments if isinstance(it, TemplateArgument))
@@ -49,7 +50,7 @@ def for_service_owner(
 
 
 def _owner(call: Call, given: TemplateArgument) -> Caller:
-    """Return the user and group as which OneFlow scales the service; the caller without one."""
+    """Return the user and group of the service in the template's SERVICE_ID, or else the caller."""
     oid = Integer(0, OID_MAX).read(given.accept().get("SERVICE_ID"), None)
     service = None if oid is None else Document.load(call.reader, oid)
     if service is None or service.type != SERVICE or service.uid == call.caller.uid:

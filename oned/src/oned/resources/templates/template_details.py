@@ -19,7 +19,10 @@ _SHOWN_OF_IMAGE = ("IMAGE", "IMAGE_ID", "IMAGE_STATE", "TYPE", "FORMAT", "DRIVER
 
 
 def extend(call: Call, shown: Template, uid: int) -> None:
-    """Complete the devices of a template of user ``uid``, which must not be stored afterwards."""
+    """Add details of images and networks to the DISK and NIC attributes of ``shown``, in place.
+
+    ``uid`` is the template's owner. The result is only for display, and must not be stored.
+    """
     disks = shown.vectors("DISK")
     nics = shown.vectors("NIC")
     for name in ("DISK", "NIC"):
@@ -33,18 +36,21 @@ def extend(call: Call, shown: Template, uid: int) -> None:
 
 
 def drop_original_sizes(call: Call, extra: Template, uid: int) -> None:
-    """Forms send back the disks of the extended ``info``, whose ORIGINAL_SIZE is restricted."""
-    given = extra.vectors("DISK")
-    if len(given) <= attributes.DISKS_MAX and any(_ORIGINAL_SIZE in it for it in given):
+    """Remove ORIGINAL_SIZE from the disks in ``extra`` where it equals the image's size.
+
+    Forms send back the disks of the extended ``info``, and that item is restricted.
+    """
+    disks = extra.vectors("DISK")
+    if len(disks) <= attributes.DISKS_MAX and any(_ORIGINAL_SIZE in it for it in disks):
         extra.remove("DISK")
-        for disk in given:
+        for disk in disks:
             shown = _of_image(call, disk, uid).get(_ORIGINAL_SIZE)
             items = {key: it for key, it in disk.items() if (key, it) != (_ORIGINAL_SIZE, shown)}
             extra.add("DISK", Vector(items))
 
 
 def _of_image(call: Call, disk: Vector, uid: int) -> dict[str, str]:
-    """The items that a DISK gets from its image, if the caller may see that."""
+    """Return the items that describe a DISK's image; {} if it is missing or not accessible."""
     try:
         image = images.find(call, disk, uid)
         call.authorize(needs(Right.USE, image, Image.KIND, lock=False))
@@ -61,6 +67,7 @@ def _of_image(call: Call, disk: Vector, uid: int) -> dict[str, str]:
 
 
 def _of_network(call: Call, nic: Vector) -> dict[str, str]:
+    """Return the NETWORK_ID item for a NIC; {} if the network is missing or not accessible."""
     try:
         network = call.view(Network, references.find_id(call, Network.KIND, nic, call.caller.uid))
         call.authorize(needs(Right.USE, network, Network.KIND, lock=False))

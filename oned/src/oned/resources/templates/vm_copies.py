@@ -31,7 +31,7 @@ from oned.template.types import Integer
 from oned.template.user_inputs import UserInput
 
 _OF_ORIGINAL = ("SCHED_ACTION", "SUBMIT_ON_HOLD", "TM_MAD_SYSTEM")
-"""They apply to each new VM, which does not keep them as they were written."""
+"""Attributes that are copied from a VM's original template, since the VM does not keep them."""
 
 
 def register(registry: Registry) -> None:
@@ -63,15 +63,17 @@ def register(registry: Registry) -> None:
 
 
 def insert(draft: Draft, vm: Vm, name: str, template: Template) -> int:
-    """Store the template that ``blueprint`` has built, without the secrets of another user's VM.
+    """Store a template that was built from ``vm``, and return its ID.
 
-    Restricted attributes stay: only an administrator can have given them to the VM.
+    Secrets that the caller may not have are left out. Restricted attributes stay: only an
+    administrator can have given them to the VM.
     """
     template = _for_caller(draft.call, vm, template)
     return vm_templates.insert(draft, name, template, is_trusted=_is_trusted(vm, template)).oid
 
 
 def _for_caller(call: Call, vm: Vm, template: Template) -> Template:
+    """Return ``template`` for the VM's owner or an admin, else a copy without its secrets."""
     if call.caller.is_admin or call.caller.uid == vm.uid:
         return template
     public = sealing.redacted(call, Vm.KIND, template)
@@ -81,24 +83,31 @@ def _for_caller(call: Call, vm: Vm, template: Template) -> Template:
 
 
 def _is_trusted(vm: Vm, template: Template) -> bool:
-    """OpenNebula lets any user name a kernel on the host."""
+    """Return whether the template's privileged values count as written by an administrator.
+
+    They do not if it has host paths, and the VM is a user's imported or legacy one: OpenNebula lets
+    any user name a kernel on the host.
+    """
     is_checked = vm.uid == ONEADMIN or not (hardware.is_legacy(vm) or hardware.is_imported(vm))
     return is_checked or not authorship.host_paths(template)
 
 
 def _load(call: Call, oid: int, created: Kind) -> Vm:
+    """Load a VM, and require the rights to save its disks and to create a ``created`` object."""
     vm = call.load(Vm, oid)
     call.authorize(needs(lifecycle.right(call, "disk-saveas"), vm, Vm.KIND), create(created))
     return vm
 
 
 def _save(call: Call, oid: int, name: str) -> int:
+    """Create a template from VM ``oid`` without copying its disks, and return its ID."""
     vm = _load(call, oid, vm_templates.KIND)
     with Draft(call) as draft:
         return _to_template(draft, vm, name, {})
 
 
 def _save_with_disks(call: Call, oid: int, name: str) -> int:
+    """Start saving a VM's disks as images, create a template with them, and return its ID."""
     vm = _load(call, oid, vm_templates.KIND)
     with Draft(call) as draft:
         copies = disk_saveas.save_all(draft, draft.update(vm), name, persistent=False)
@@ -106,6 +115,10 @@ def _save_with_disks(call: Call, oid: int, name: str) -> int:
 
 
 def _to_template(draft: Draft, vm: Vm, name: str, copies: Mapping[int, int]) -> int:
+    """Build and store a template from a VM, and return its ID.
+
+    ``copies`` maps disk IDs to the IDs of the images that replace them.
+    """
     template = blueprint.build(draft, vm, copies, has_nics=True, has_ips=False)
     if (number := Integer().read(vm.spec.get("TEMPLATE_ID"), None)) is not None:
         template.set("SAVED_TEMPLATE_ID", str(number))
@@ -116,7 +129,10 @@ def _to_template(draft: Draft, vm: Vm, name: str, copies: Mapping[int, int]) -> 
 
 
 def _clone(call: Call, oid: int, name: str, hold: bool) -> int:
-    """The new VM waits in CLONING until the disks are copied."""
+    """Create a copy of VM ``oid`` with persistent copies of its disks, and return its ID.
+
+    The new VM waits in CLONING until the disks are copied.
+    """
     vm = _load(call, oid, Vm.KIND)
     name = name or f"{vm.name[:100]}-copy"
     with Draft(call) as draft:
@@ -135,7 +151,10 @@ def _clone(call: Call, oid: int, name: str, hold: bool) -> int:
 
 
 def _generalize(draft: Draft, vm: Vm, template: Template, original: VmTemplate) -> None:
-    """Take over what the VM's own template leaves open for each new VM."""
+    """Copy user inputs, context variables and ``_OF_ORIGINAL`` from ``original`` to ``template``.
+
+    ``original`` is the template that the VM came from. The answers to password inputs are removed.
+    """
     call = draft.call
     written = original.template
     for name in _OF_ORIGINAL:
@@ -153,17 +172,21 @@ def _generalize(draft: Draft, vm: Vm, template: Template, original: VmTemplate) 
 
 
 def _restore_variables(draft: Draft, vm: Vm, template: Template, written: Template) -> None:
-    """Use the text of each context item that still gives the VM's value, such as ``$NAME``."""
+    """Put variables such as ``$NAME`` back into the CONTEXT of ``template``.
+
+    An item's text is taken from the original template, ``written``, if it still expands to the VM's
+    value.
+    """
     clear = replace(vm, spec=vm.spec.copy(), template=vm.template.copy())
     written = written.copy()
-    for each in (clear.spec, clear.template, written):
-        sealing.unseal(draft.call, Vm.KIND, each)
-    given = checks.given(written.vector("CONTEXT"))
+    for sealed in (clear.spec, clear.template, written):
+        sealing.unseal(draft.call, Vm.KIND, sealed)
+    stated = checks.given(written.vector("CONTEXT"))
     present = hardware.section(clear, "CONTEXT")
-    variables = Variables(draft, clear, given)
+    variables = Variables(draft, clear, stated)
     items = dict(template.vector("CONTEXT") or {})
-    variables.override_context({key: it for key, it in present.items() if key not in given})
-    for key, text in given.items():
+    variables.override_context({key: it for key, it in present.items() if key not in stated})
+    for key, text in stated.items():
         with suppress(Failure):
             if (
                 "$" in text

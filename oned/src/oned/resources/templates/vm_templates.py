@@ -1,4 +1,8 @@
-"""VM templates: any attributes, most of which are checked only when a VM is created from them."""
+"""VM templates: any attributes, most of which are checked only when a VM is created from them.
+
+*Privileged* values, such as paths on hosts, may be set only by administrators. A template is
+*trusted* if an administrator wrote those.
+"""
 
 from __future__ import annotations
 
@@ -73,7 +77,7 @@ KIND = Kind(
 )
 
 DRY_RUN_EXTRA_MAX = 64 * 1024
-"""A call that only reads parses its template without a pause."""
+"""The size limit of a dry run's extra template, which is parsed without a pause."""
 
 _NAMING_IMAGE = ("IMAGE", "IMAGE_UNAME", "IMAGE_UID", "OPENNEBULA_MANAGED")
 _REMOVABLE = ("DISK", "NIC", "SCHED_ACTION")
@@ -91,6 +95,7 @@ class VmTemplate(PoolObject):
 
 
 def _check_limits(given: Template) -> None:
+    """Refuse a template that is too large, or has too many disks."""
     if len(given.to_xml()) > spec.SIZE_MAX:
         raise internal_error(f"A {KIND.word} has {spec.SIZE_MAX >> 10} KiB at most")
     if len(given.vectors("DISK")) > attributes.DISKS_MAX:
@@ -115,6 +120,7 @@ def _check_user_inputs(call: Call, new: Template, old: Template) -> None:
 
 
 def _updated(call: Call, found: VmTemplate, old: Template) -> None:
+    """Validate an updated template's size, user inputs, attributes and encrypted values."""
     _check_limits(found.template)
     _check_user_inputs(call, found.template, old)
     spec.check_template(found.template, old)
@@ -122,7 +128,10 @@ def _updated(call: Call, found: VmTemplate, old: Template) -> None:
 
 
 def _is_trusted_owner(found: VmTemplate) -> bool:
-    """Without an author's row: trust oneadmin, and its group too unless there are host paths."""
+    """Return whether to trust a template with no recorded author, judging by its owner.
+
+    oneadmin is trusted, and so is its group unless the template has host paths.
+    """
     has_paths = authorship.host_paths(found.template)
     return found.uid == ONEADMIN or (found.gid == ONEADMIN and not has_paths)
 
@@ -142,6 +151,7 @@ RESOURCE: Resource[VmTemplate] = Resource(
 
 
 def _flag(name: str) -> Parameter:
+    """Declare an optional boolean API parameter that defaults to False."""
     return Parameter(name, Type.BOOLEAN, default=False)
 
 
@@ -211,6 +221,10 @@ def register(registry: Registry) -> None:
 
 
 def _allocate(call: Call, given: TemplateArgument, app_id: int = NO_OID) -> int:
+    """Create a VM template, and return its ID.
+
+    With ``app_id``, it may have the restricted values that an administrator put into that app.
+    """
     new = given.accept()
     call.authorize(create(KIND))
     vouched = Template() if app_id == NO_OID else _vouched_by_app(call, app_id, new)
@@ -223,12 +237,15 @@ def _allocate(call: Call, given: TemplateArgument, app_id: int = NO_OID) -> int:
     is_copied = authorship.of_vm_template(call, new) <= authorship.of_vm_template(call, vouched)
     spec.check_template(new, vouched)
     with Draft(call) as draft:
-        made = insert(draft, new.get("NAME"), new, is_trusted=call.caller.is_admin or is_copied)
-    return made.oid
+        stored = insert(draft, new.get("NAME"), new, is_trusted=call.caller.is_admin or is_copied)
+    return stored.oid
 
 
 def _vouched_by_app(call: Call, oid: int, new: Template) -> Template:
-    """Return an app's template if an administrator wrote it. Refuse a user's privileged values."""
+    """Return the VM template of app ``oid`` if an administrator wrote it, else an empty one.
+
+    Refuses if ``new`` has privileged values from an untrusted app.
+    """
     app = call.load_authorized(App, oid, Right.USE)
     text = app_texts.vm_template(app)
     if app_texts.AUTHORSHIP.is_trusted(call, app):
@@ -245,8 +262,9 @@ def _vouched_by_app(call: Call, oid: int, new: Template) -> Template:
 
 
 def insert(draft: Draft, name: str, new: Template, *, is_trusted: bool) -> VmTemplate:
-    """Create a template of the caller, from text whose restricted attributes are checked.
+    """Insert and return a new template of the caller, after checking rights, name and size.
 
+    ``new`` becomes its content, and its restricted attributes must have been checked already.
     ``is_trusted`` says that an administrator wrote its other privileged values.
     """
     call = draft.call
@@ -256,27 +274,31 @@ def insert(draft: Draft, name: str, new: Template, *, is_trusted: bool) -> VmTem
     new.remove("NAME")
     _check_limits(new)
     sealing.seal(draft, KIND, new, old=Template())
-    made = draft.insert(call.own(VmTemplate(name=name, regtime=call.now, template=new)))
-    check_quota(made)
-    AUTHORSHIP.record(draft, made, is_trusted=is_trusted)
-    return made
+    created = draft.insert(call.own(VmTemplate(name=name, regtime=call.now, template=new)))
+    check_quota(created)
+    AUTHORSHIP.record(draft, created, is_trusted=is_trusted)
+    return created
 
 
 def _clone(call: Call, oid: int, name: str, recursive: bool) -> int:
+    """Copy a template, and its images too if ``recursive``. Return the copy's ID."""
     source = call.load(VmTemplate, oid)
     call.authorize(needs(Right.USE, source, KIND), create(KIND))
     with Draft(call) as draft:
-        made = insert(draft, name, source.template, is_trusted=AUTHORSHIP.is_trusted(call, source))
+        copy = insert(draft, name, source.template, is_trusted=AUTHORSHIP.is_trusted(call, source))
         if recursive:
-            _clone_images(draft, made, source.uid, persistent=False)
-    return made.oid
+            _clone_images(draft, copy, source.uid, persistent=False)
+    return copy.oid
 
 
 def _clone_images(draft: Draft, made: VmTemplate, uid: int, *, persistent: bool) -> None:
-    """Give a template its own images; those that it names are by default of user ``uid``."""
-    given = made.template.vectors("DISK")
+    """Clone the image of each DISK, and change the template ``made`` to use the clones.
+
+    Images that are given by name are by default looked up among those of user ``uid``.
+    """
+    vectors = made.template.vectors("DISK")
     made.template.remove("DISK")
-    for position, disk in enumerate(given):
+    for position, disk in enumerate(vectors):
         values = dict(disk)
         if disks.has_image(disk):
             original = images.find(draft.call, disk, uid)
@@ -292,14 +314,17 @@ def _clone_images(draft: Draft, made: VmTemplate, uid: int, *, persistent: bool)
 def _instantiate(  # noqa: PLR0917  # the parameters of the API
     call: Call, oid: int, name: str, hold: bool, given: TemplateArgument, persistent: bool
 ) -> int:
+    """Create a VM from template ``oid`` and extra attributes, and return the VM's ID."""
     return _create_vm(call, oid, name, given, hold=hold, persistent=persistent).oid
 
 
 def _dry_run(call: Call, oid: int, name: str, extra: str, persistent: bool) -> Stream:
+    """Simulate ``instantiate`` without storing anything, and explain the VM's placement as XML."""
     if len(extra) > DRY_RUN_EXTRA_MAX:
         raise action_error(f"The extra template has {DRY_RUN_EXTRA_MAX >> 10} KiB at most")
 
     def create(own: Call) -> Steps[Vm]:
+        """Create and return the VM in a copy of the call, whose changes are discarded."""
         given = TemplateArgument.parse(extra)
         vm = _create_vm(own.again(), oid, name, given, hold=False, persistent=persistent)
         yield len(vm.body())
@@ -311,6 +336,10 @@ def _dry_run(call: Call, oid: int, name: str, extra: str, persistent: bool) -> S
 def _create_vm(
     call: Call, oid: int, name: str, given: TemplateArgument, *, hold: bool, persistent: bool
 ) -> Vm:
+    """Create and return a VM from template ``oid`` and the extra attributes ``given``.
+
+    With ``persistent``, the template and its images are copied first, and the VM uses the copies.
+    """
     source = call.load_authorized(VmTemplate, oid, Right.USE)
     if is_for_routers(source):
         raise action_error("Virtual router templates cannot be instantiated")
@@ -321,8 +350,8 @@ def _create_vm(
         if persistent:
             stored = replace(source, template=origin.template)
             is_trusted = AUTHORSHIP.after_edit(call, stored, source)
-            called = name or f"{source.name}-copy"
-            source = insert(draft, called, source.template, is_trusted=is_trusted)
+            copy_name = name or f"{source.name}-copy"
+            source = insert(draft, copy_name, source.template, is_trusted=is_trusted)
             _clone_images(draft, source, call.caller.uid, persistent=True)
         return create_vm(draft, source, name, origin, hold=hold)
 
@@ -332,7 +361,10 @@ def is_for_routers(source: VmTemplate) -> bool:
 
 
 def merge(call: Call, source: VmTemplate, given: TemplateArgument) -> Origin:
-    """Check extra attributes, and add them to a loaded template that will not be stored."""
+    """Check extra attributes, and merge them into ``source``, which must not be saved afterwards.
+
+    Returns an ``Origin`` with the template's former content, and whether that is trusted.
+    """
     new = source.template
     extra = given.accept()
     for name in _REMOVABLE:
@@ -351,7 +383,10 @@ def merge(call: Call, source: VmTemplate, given: TemplateArgument) -> Origin:
 
 
 def _check_answers(call: Call, stored: Template, extra: Template) -> None:
-    """Clients trust the user inputs of a template by its owner, who may not have written them."""
+    """Refuse ``extra`` attributes that answer an untrusted template's privileged user inputs.
+
+    Clients trust the user inputs of a template by its owner, who may not have written them.
+    """
     for path, _ in authorship.user_inputs(call, stored):
         if (name := path.partition("/")[2]) in extra:
             raise unauthorized(
@@ -363,13 +398,14 @@ def _check_answers(call: Call, stored: Template, extra: Template) -> None:
 
 @contextmanager
 def for_owner(call: Call, source: VmTemplate) -> Iterator[None]:
-    """Act for the AS_UID and AS_GID of a merged template, which that owner must be able to use."""
+    """Run the block as the template's AS_UID and AS_GID, if set. That user needs USE on it."""
     with acting.as_owner(call, acting.take_owner(call, source.template)):
         call.authorize(needs(Right.USE, source, KIND))
         yield
 
 
 def create_vm(draft: Draft, source: VmTemplate, name: str, origin: Origin, *, hold: bool) -> Vm:
+    """Add a new VM to the draft, from a template that ``merge`` has prepared, and return it."""
     new = source.template.copy()
     new.set("NAME", name)
     new.set("TEMPLATE_NAME", source.name)
@@ -393,28 +429,34 @@ def _image_ids(call: Call, found: VmTemplate) -> list[int]:
 
 
 def _delete(call: Call, oid: int, recursive: bool) -> int:
-    found = call.load_authorized(VmTemplate, oid, Right.MANAGE)
+    """Delete a template, and if ``recursive`` those of its images that can be. Return ``oid``."""
+    vm_template = call.load_authorized(VmTemplate, oid, Right.MANAGE)
     with Draft(call) as draft:
-        verbs.remove(draft, RESOURCE, found)
-        for image_id in _image_ids(call, found) if recursive else ():
+        verbs.remove(draft, RESOURCE, vm_template)
+        for image_id in _image_ids(call, vm_template) if recursive else ():
             with suppress(Failure):  # one that is in use, or not the caller's, stays
                 images.delete(draft, image_id)
     return oid
 
 
 def _chmod(call: Call, oid: int, *arguments: int) -> int:
+    """Set a template's permissions, and return ``oid``.
+
+    ``arguments`` are the permission bits, followed by a flag to set those of its images too.
+    """
     *bits, recursive = arguments
     with Draft(call) as draft:
-        found = draft.edit(VmTemplate, oid)
-        ownership.set_permissions(call, found, bits)
-        for image_id in _image_ids(call, found) if recursive else ():
+        vm_template = draft.edit(VmTemplate, oid)
+        ownership.set_permissions(call, vm_template, bits)
+        for image_id in _image_ids(call, vm_template) if recursive else ():
             ownership.set_permissions(call, draft.edit(Image, image_id), bits)
     return oid
 
 
 def _info(call: Call, oid: int, extended: bool, decrypt: bool) -> str:
-    found = call.load_authorized(VmTemplate, oid, Right.USE, lock=False)
+    """Return a template's XML; if ``extended``, with details of its images and networks."""
+    stored = call.load_authorized(VmTemplate, oid, Right.USE, lock=False)
     if extended:
-        template_details.extend(call, found.template, found.uid)
-    body = dangling.shown(call, VmTemplate, found.body())
+        template_details.extend(call, stored.template, stored.uid)
+    body = dangling.shown(call, VmTemplate, stored.body())
     return sealing.shown(call, VmTemplate, body, clear=decrypt)

@@ -53,11 +53,16 @@ def register(registry: Registry) -> None:
 
 
 def _of_one(kind: int, call: Call, oid: int) -> Stream:
+    """Stream all retained samples of one host or VM as XML. The caller needs USE on it."""
     call.load_authorized(_MODELS[kind], oid, Right.USE, lock=False)
     return Stream(_ROOT, partial(_render, call, kind, [oid], _ALL))
 
 
 def _of_pool(kind: int, call: Call, flag: int, seconds: int) -> Stream:
+    """Stream the samples of the visible hosts or VMs that match the filter ``flag``, as XML.
+
+    ``seconds`` limits their age; 0 selects the newest, and -1 all.
+    """
     if seconds < _ALL:
         raise wrong_parameter("The seconds must be positive, 0 for the newest sample or -1 for all")
     oldest = call.now - call.config.usage.expiration_seconds[kind]
@@ -66,6 +71,7 @@ def _of_pool(kind: int, call: Call, flag: int, seconds: int) -> Stream:
     chosen = lists.choose(call, _MODELS[kind].KIND, filter_flag=flag, where=sampled)
 
     def parts() -> Parts:
+        """Yield the XML of the selected objects' samples in chunks."""
         with closing(call.reader.scan(*chosen.ids())) as rows:
             yield from _render(call, kind, (int(oid or 0) for (oid,) in rows), seconds)
 
@@ -73,6 +79,10 @@ def _of_pool(kind: int, call: Call, flag: int, seconds: int) -> Stream:
 
 
 def _render(call: Call, kind: int, oids: Iterable[int], seconds: int) -> Parts:
+    """Yield chunks of XML with the objects' samples of the last ``seconds``.
+
+    0 selects each object's newest sample, and -1 all that are retained.
+    """
     known = call.reader.observed.samples
     kept = call.config.usage.expiration_seconds[kind]
     after = call.now - (kept if seconds in (_ALL, _NEWEST) else min(seconds, kept))
@@ -83,12 +93,12 @@ def _render(call: Call, kind: int, oids: Iterable[int], seconds: int) -> Parts:
         runs = [[known.newest(kind, oid, after)]] if is_newest else known.series(kind, oid, after)
         previous = None
         for run in runs:
-            for each in run:
-                if isinstance(each, samples.VmSample):
-                    texts.append(each.to_xml(previous))
-                    previous = each
-                elif each:
-                    texts.append(each.to_xml())
+            for sample in run:
+                if isinstance(sample, samples.VmSample):
+                    texts.append(sample.to_xml(previous))
+                    previous = sample
+                elif sample:
+                    texts.append(sample.to_xml())
             cost += len(run) + (0 if is_newest and known.current(kind, oid) else _READ_COST)
             if cost >= _PART_COST:
                 yield "".join(texts)

@@ -26,7 +26,10 @@ WHERE oid IN (SELECT value FROM json_each(?)) AND state = ? AND coalesce(host_id
 
 
 def take(call: Call, host: Host, report: Report) -> list[Sample]:
-    """Return the samples of a host and of the VMs whose home it is. It reads no VM's body."""
+    """Return samples for a host and its active VMs; none if the report has no usage data.
+
+    VMs that are only migrating to the host are left out. No VM's body is read.
+    """
     if (usage := report.get("usage")) is None:
         return []
     host_id = host.oid
@@ -56,7 +59,11 @@ def take(call: Call, host: Host, report: Report) -> list[Sample]:
 
 
 def _load(last: VmSample | None, host_id: int, clock_ms: int, cpu_ms: int) -> int:
-    """Compute the CPU use since the last sample, which an earlier leader may have taken."""
+    """Return a VM's CPU load since its ``last`` sample, where 10,000 is one full core.
+
+    An earlier leader may have taken that sample. Its load is reused if the two cannot be compared.
+    Without a sample, the load is 0.
+    """
     if last is None:
         return 0
     elapsed = clock_ms - last.clock_ms
@@ -67,7 +74,7 @@ def _load(last: VmSample | None, host_id: int, clock_ms: int, cpu_ms: int) -> in
 
 
 def _simulated(last: VmSample | None, clock_ms: int, cpu: int, memory_kb: int) -> DomainUsage:
-    """A guest on a dummy host uses half of its capacity, and does I/O in proportion."""
+    """Return made-up usage for a VM on a dummy host: half its capacity, with matching I/O."""
     cpu_ms = last.cpu_ms + max(clock_ms - last.clock_ms, 0) * cpu // 200 if last else 0
     return DomainUsage(
         cpu_ms=cpu_ms,

@@ -1,4 +1,6 @@
-"""The stored form of backup jobs and virtual routers, which a VM updates when it changes.
+"""The stored form of two objects that list VMs, and that a VM updates when it changes.
 
-Their methods need VMs, and are in ``oned.resources.backups`` and ``oned.resources.vrouters``.
+``backupjobs`` back up a list of VMs, and ``vrouters`` give their VMs common NICs. Begin with either
+one's ``model``. Their methods depend on VMs, so they are in ``oned.resources.backups`` and
+``oned.resources.vrouters``.
 """

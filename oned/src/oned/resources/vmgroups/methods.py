@@ -1,4 +1,4 @@
-"""``one.vmgroup.*``."""
+"""The API methods of VM groups and their roles, ``one.vmgroup.*``."""
 
 from __future__ import annotations
 
@@ -25,6 +25,7 @@ _KIND = VmGroup.KIND
 
 
 def _with_members(call: Call, oid: int, body: str) -> str:
+    """Return a group's XML with the IDs of each role's VMs added as VMS."""
     if not (members := MEMBERS.find(call.reader, group_id=oid)):
         return body
     group = VmGroup.parse(body)
@@ -35,20 +36,26 @@ def _with_members(call: Call, oid: int, body: str) -> str:
 
 
 def _updated(call: Call, group: VmGroup, old: Template) -> None:
+    """Move the ROLE attributes of an updated template into the group's roles, by name.
+
+    Refuses a change of AFFINED or ANTI_AFFINED while the group has VMs.
+    """
     count = MEMBERS.count(call.reader, group.oid)
     if count and any(group.template.values(kind) != old.values(kind) for kind in rules.KINDS):
         raise internal_error(f"Cannot update template. VM Group has {count} VMs")
-    for given in _take_roles(group.template):
-        if role := group.find_role("NAME", _items(given).get("NAME", "")):
-            role.update(_items(given))
+    for vector in _take_roles(group.template):
+        if role := group.find_role("NAME", _items(vector).get("NAME", "")):
+            role.update(_items(vector))
         else:
-            _add(group, given)
+            _add(group, vector)
 
 
 def _validator(call: Call, uid: int, oid: int) -> Callable[[VmGroup], None]:
+    """Return a function that validates a group's size and rules, and user ``uid``'s quota."""
     check_quota = footprint.limit(_KIND, call, uid, oid)
 
     def check(group: VmGroup) -> None:
+        """Refuse a group that is too large, has invalid rules, or exceeds its owner's quota."""
         if len(group.body()) > SIZE_MAX:
             raise internal_error(f"A VM group has {SIZE_MAX >> 10} KiB at most")
         rules.Rules(group)
@@ -58,6 +65,7 @@ def _validator(call: Call, uid: int, oid: int) -> Callable[[VmGroup], None]:
 
 
 def _delete_members(draft: Draft, group: VmGroup) -> None:
+    """Delete a deleted group's membership rows, with a warning if any. The VMs stay."""
     if members := draft.find(MEMBERS, group_id=group.oid):
         draft.call.warn(f"The group's rules no longer apply to its {len(members)} VMs")
     for member in members:
@@ -102,6 +110,7 @@ def register(registry: Registry) -> None:
 
 
 def _allocate(call: Call, given: TemplateArgument) -> int:
+    """Create a VM group with the roles and rules of a template, and return its ID."""
     new = given.accept()
     call.authorize(create(_KIND))
     if not (name := new.get("NAME")):
@@ -119,6 +128,7 @@ def _allocate(call: Call, given: TemplateArgument) -> int:
 
 @contextmanager
 def _editing(call: Call, oid: int) -> Iterator[VmGroup]:
+    """Yield a group that the caller may manage, then validate and save it."""
     group = call.load_authorized(VmGroup, oid, Right.MANAGE)
     yield group
     _validator(call, group.uid, oid)(group)
@@ -126,12 +136,14 @@ def _editing(call: Call, oid: int) -> Iterator[VmGroup]:
 
 
 def _add_role(call: Call, oid: int, given: TemplateArgument) -> int:
+    """Add the ROLE in ``given`` to group ``oid``, and return ``oid``."""
     with _editing(call, oid) as group:
         _add(group, _single_role(given))
     return oid
 
 
 def _update_role(call: Call, oid: int, role_id: int, given: TemplateArgument) -> int:
+    """Merge the given items into a role, and return ``oid``. Refuse to rename one with VMs."""
     with _editing(call, oid) as group:
         role = _role(group, role_id, "update")
         items = _items(_single_role(given))
@@ -143,6 +155,7 @@ def _update_role(call: Call, oid: int, role_id: int, given: TemplateArgument) ->
 
 
 def _delete_role(call: Call, oid: int, role_id: int) -> int:
+    """Delete a role of group ``oid``, and return ``oid``. Refuse one with VMs."""
     with _editing(call, oid) as group:
         role = _role(group, role_id, "delete")
         _check_unused(call, group, role, "delete")
@@ -151,17 +164,20 @@ def _delete_role(call: Call, oid: int, role_id: int) -> int:
 
 
 def _role(group: VmGroup, role_id: int, verb: str) -> Role:
+    """Return a group's role by ID. Refuse if it is missing, with ``verb`` in the message."""
     if role := group.find_role("ID", str(role_id)):
         return role
     raise internal_error(f"Unable to {verb} role {role_id}, the role doesn't exist")
 
 
 def _check_unused(call: Call, group: VmGroup, role: Role, verb: str) -> None:
+    """Refuse a role that has VMs, with ``verb`` in the message."""
     if any(it.role == role["NAME"] for it in MEMBERS.find(call.reader, group_id=group.oid)):
         raise internal_error(f"Unable to {verb} role {role['ID']}, the role has assigned VMs")
 
 
 def _check_name(group: VmGroup, name: str) -> None:
+    """Refuse a role name that is empty, or that the group has already."""
     if not name:
         raise internal_error("Missing NAME in VM group role")
     if group.find_role("NAME", name):
@@ -169,12 +185,14 @@ def _check_name(group: VmGroup, name: str) -> None:
 
 
 def _take_roles(given: Template) -> list[Vector]:
-    found = given.vectors("ROLE")
+    """Remove the ROLE attributes from a template, and return them."""
+    roles = given.vectors("ROLE")
     given.remove("ROLE")
-    return found
+    return roles
 
 
 def _single_role(given: TemplateArgument) -> Vector:
+    """Return the validated ROLE of a template. Refuse unless that is its only attribute."""
     new = given.accept()
     if (role := new.vector("ROLE")) is None or len(new) != 1:
         raise internal_error("Give one ROLE = [ ... ] and nothing else")
@@ -183,10 +201,12 @@ def _single_role(given: TemplateArgument) -> Vector:
 
 
 def _items(given: Mapping[str, str]) -> Role:
+    """Return a role's items with stripped values, without the computed ID and VMS."""
     return {key: value.strip() for key, value in given.items() if key not in ("ID", "VMS")}
 
 
 def _add(group: VmGroup, given: Vector) -> None:
+    """Append a role to a group, with the next ID. Refuse a bad name, or too many roles."""
     role = _items(given)
     _check_name(group, role.get("NAME", ""))
     if len(group.roles) >= rules.ROLES_MAX:

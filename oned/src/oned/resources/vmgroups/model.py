@@ -18,6 +18,7 @@ NOWHERE = -1
 
 
 def _write_roles(roles: list[Role]) -> str:
+    """Render a group's roles as the ``<ROLES>`` element."""
     inner = [xml.record("ROLE", dict(sorted(role.items()))) for role in roles]
     return f"<ROLES>{''.join(inner)}</ROLES>"
 
@@ -46,6 +47,7 @@ class VmGroup(PoolObject):
     roles: list[Role] = field(default_factory=list)
 
     def find_role(self, key: str, value: str) -> Role | None:
+        """Return the role whose item ``key``, such as NAME or ID, equals ``value``; or None."""
         return next((role for role in self.roles if role[key] == value), None)
 
 
@@ -60,6 +62,7 @@ class Member(NamedTuple):
 
     @property
     def destination(self) -> int:
+        """The ID of the host that the VM is migrating to, or else of its host; -1 for none."""
         return self.host_id if self.target_id == NOWHERE else self.target_id
 
 

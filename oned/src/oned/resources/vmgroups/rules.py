@@ -38,8 +38,10 @@ class Rules:
     """
 
     def __init__(self, group: VmGroup) -> None:
+        """Compute which roles must share a host or stay apart. Refuse invalid rules."""
         self._roles = {role["NAME"]: role for role in group.roles}
-        self.together, self.apart = self._by_policy(AFFINED), self._by_policy(ANTI_AFFINED)
+        self.together = self._by_policy(AFFINED)
+        self.apart = self._by_policy(ANTI_AFFINED)
         for rule in self._read(group, AFFINED):
             merged = rule.union(*(self.together[name] for name in rule))
             self.together.update(dict.fromkeys(merged, merged))
@@ -54,25 +56,31 @@ class Rules:
         return frozenset(_HOSTS.parse(self._roles[role].get(f"HOST_{kind}", "")))
 
     def _by_policy(self, kind: str) -> dict[str, set[str]]:
+        """Map each role's name to a set of just that name if its POLICY is ``kind``, else empty."""
         return {
             name: {name} if _POLICY.canonical(role.get("POLICY", "")) == kind else set()
             for name, role in self._roles.items()
         }
 
     def _read(self, group: VmGroup, kind: str) -> list[set[str]]:
-        found: list[set[str]] = []
+        """Return the role names of each rule of ``kind``.
+
+        Refuse unknown roles and repeated rules.
+        """
+        rules: list[set[str]] = []
         for text in map(str, group.template.values(kind)):
             names = {name.strip() for name in text.split(",")} - {""}
             if not names <= self._roles.keys():
                 raise internal_error(
                     f"Some roles used in {kind} attribute ({text[:200]}) are not defined"
                 )
-            if names and names in found:
+            if names and names in rules:
                 raise internal_error(f"Duplicated {kind} rule ({text[:200]}) detected.")
-            found.append(names)
-        return found
+            rules.append(names)
+        return rules
 
     def _check(self, name: str) -> None:
+        """Refuse rules that make a role both share and avoid the host of some role."""
         both = self.together[name] & self.apart[name]
         if name in both:
             raise internal_error(

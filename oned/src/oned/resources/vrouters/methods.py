@@ -35,16 +35,18 @@ from oned.template.attributes import NAMES_MAX
 SIZE_MAX = 64 * 1024
 
 DEVICES_MAX = 64
-"""Disks and interfaces of all VMs that one call creates, if those are several."""
+"""The most disks and interfaces in total, when one call creates several VMs."""
 
 _KIND = VirtualRouter.KIND
 _ENDING = (State.EPILOG, State.CLEANUP_DELETE)
 
 
 def _validator(call: Call, uid: int, oid: int) -> Callable[[VirtualRouter], None]:
+    """Return a function that validates a router's size and NIC count, and user ``uid``'s quota."""
     check_quota = footprint.limit(_KIND, call, uid, oid)
 
     def check(router: VirtualRouter) -> None:
+        """Refuse a router that is too large, has too many NICs, or exceeds its owner's quota."""
         if len(router.template.to_xml()) > SIZE_MAX:
             raise internal_error(f"A virtual router has {SIZE_MAX >> 10} KiB at most")
         if len(router.nics) > attributes.NICS_MAX:
@@ -55,12 +57,14 @@ def _validator(call: Call, uid: int, oid: int) -> Callable[[VirtualRouter], None
 
 
 def _change_vms(draft: Draft, router: VirtualRouter, change: Callable[[Vm], None]) -> Steps[None]:
+    """Call ``change`` on each of the router's VMs in the draft, with pauses between them."""
     return long_changes.for_each(
         draft.call, Vm, router.vms, lambda vm: change(draft.edit(Vm, vm.oid))
     )
 
 
 def _locked_vm(call: Call, router: VirtualRouter) -> str | None:
+    """Return a message if a locked VM prevents the router's deletion, else None."""
     for vm in Vm.load_all(call.reader, router.vms):
         if vm.lock and vm.lock.blocks(Right.MANAGE):
             return f"Its VM {vm.oid} is locked."
@@ -68,7 +72,10 @@ def _locked_vm(call: Call, router: VirtualRouter) -> str | None:
 
 
 def _tear_down(draft: Draft, router: VirtualRouter) -> Steps[None]:
+    """Release a deleted router's NICs, terminate its VMs, and refund its quota usage."""
+
     def end(vm: Vm) -> None:
+        """Hard-terminate a VM, or delete it if its state forbids that. Skip one already ending."""
         if vm.lifecycle_state not in _ENDING:
             draft.call.authorize(needs(lifecycle.right(draft.call, "terminate"), vm, Vm.KIND))
             terminate = Terminate(hard=True)
@@ -131,7 +138,7 @@ def register(registry: Registry) -> None:
 
 
 def _take_nics(call: Call, given: Template) -> list[dict[str, str]]:
-    """Remove the NICs from a template, and check them like those of a VM."""
+    """Remove the NICs from a template, validate them like those of a VM, and return them."""
     vm = Vm(name="", stime=call.now, template=Template.stored(given.attributes("NIC")))
     given.remove("NIC")
     verbs.check_restricted(call, allocation.RESOURCE, vm.template, called="NIC")
@@ -141,6 +148,7 @@ def _take_nics(call: Call, given: Template) -> list[dict[str, str]]:
 
 @for_service_owner
 def _allocate(call: Call, given: TemplateArgument) -> int:
+    """Create a router without VMs, lease its floating addresses, and return its ID."""
     new = given.accept()
     call.authorize(create(_KIND))
     verbs.check_free_name(call, RESOURCE, name := new.get("NAME"))
@@ -164,6 +172,11 @@ def _instantiate(  # noqa: PLR0917  # the parameters of the API
     hold: bool,
     extra: TemplateArgument,
 ) -> int:
+    """Create ``count`` VMs for router ``oid`` from a VM template, and return ``oid``.
+
+    The template becomes the router's default, which -1 selects. ``%i`` in ``name`` is the VM's
+    index.
+    """
     router = call.load_authorized(VirtualRouter, oid, Right.MANAGE)
     if not 0 <= count <= VMS_MAX - len(router.vms):
         raise action_error(f"Cannot add {count} VMs: a virtual router has 0 to {VMS_MAX}")
@@ -181,13 +194,15 @@ def _instantiate(  # noqa: PLR0917  # the parameters of the API
         _check_count(count, source.template)
         with vm_templates.for_owner(call, source):
             for index in range(count):
-                called = (name or f"vr-{router.name[:100]}-%i").replace("%i", str(index))
-                router.vms.add(vm_templates.create_vm(draft, source, called, origin, hold=hold).oid)
+                vm_name = (name or f"vr-{router.name[:100]}-%i").replace("%i", str(index))
+                router.vms.add(
+                    vm_templates.create_vm(draft, source, vm_name, origin, hold=hold).oid
+                )
     return oid
 
 
 def _check_count(count: int, new: Template) -> None:
-    """One call creates no more than about as much as the largest single VM."""
+    """Refuse ``count`` VMs from ``new`` if together they exceed about the largest single VM."""
     devices = sum(len(new.vectors(name)) for name in ("DISK", "NIC", "NIC_ALIAS", "PCI"))
     sizes = (devices, DEVICES_MAX), (new.count(), NAMES_MAX), (len(new.to_xml()), spec.SIZE_MAX)
     if count > (most := max(min(limit // max(size, 1) for size, limit in sizes), 1)):
@@ -209,6 +224,7 @@ def _prepare(draft: Draft, router: VirtualRouter, new: Template) -> None:
 
 
 def _attach(call: Call, oid: int, given: TemplateArgument) -> Steps[None]:
+    """Add the NIC in ``given`` to a router, and start attaching it to all the router's VMs."""
     router = call.load_authorized(VirtualRouter, oid, Right.MANAGE)
     new = given.accept()
     if "NIC_ALIAS" in new:
@@ -218,6 +234,7 @@ def _attach(call: Call, oid: int, given: TemplateArgument) -> Steps[None]:
         raise action_error("The template must contain one NIC attribute, and nothing else")
 
     def attach(vm: Vm) -> None:
+        """Start attaching the new NIC to a VM, unless that is being terminated."""
         if vm.lifecycle_state not in _ENDING:
             _hotplug(draft, vm, AttachNic(interfaces.for_vm(nic)))
 
@@ -233,12 +250,14 @@ def _attach(call: Call, oid: int, given: TemplateArgument) -> Steps[None]:
 
 
 def _detach(call: Call, oid: int, nic_id: int) -> Steps[None]:
+    """Start detaching a NIC from all of a router's VMs. The router loses it after the last."""
     router = call.load_authorized(VirtualRouter, oid, Right.MANAGE)
     nic = next((it for it in router.nics if it["NIC_ID"] == str(nic_id)), None)
     if nic is None:
         raise action_error(f"NIC with NIC_ID {nic_id} does not exist.")
 
     def detach(vm: Vm) -> None:
+        """Start detaching a VM's copy of the NIC, unless the VM is being terminated."""
         is_ending = vm.lifecycle_state in (State.SHUTDOWN, *_ENDING)
         for own in vm.spec.vectors("NIC"):
             if own.get(interfaces.ROUTER_NIC_ID) == str(nic_id) and not is_ending:
@@ -250,6 +269,7 @@ def _detach(call: Call, oid: int, nic_id: int) -> Steps[None]:
 
 
 def _hotplug(draft: Draft, vm: Vm, operation: lifecycle.Operation) -> None:
+    """Start a NIC operation on a VM. Refuse if the caller's rights or the VM's state forbid it."""
     draft.call.authorize(needs(lifecycle.right(draft.call, "nic-attach"), vm, Vm.KIND))
     if not lifecycle.accepts(draft, vm, operation):
         raise action_error(
@@ -260,6 +280,7 @@ def _hotplug(draft: Draft, vm: Vm, operation: lifecycle.Operation) -> None:
 
 
 def _chmod(call: Call, oid: int, *bits: int) -> Steps[None]:
+    """Set the permissions of a router and all its VMs."""
     draft = Draft(call)
     ownership.set_permissions(call, router := draft.edit(VirtualRouter, oid), bits)
     yield from _change_vms(draft, router, lambda vm: ownership.set_permissions(call, vm, bits))
@@ -267,7 +288,10 @@ def _chmod(call: Call, oid: int, *bits: int) -> Steps[None]:
 
 
 def _chown(call: Call, oid: int, uid: int, gid: int) -> Steps[None]:
+    """Change the owner and group of a router and all its VMs."""
+
     def hand_over(vm: Vm) -> None:
+        """Give one VM the router's new owner and group."""
         ownership.set_owner(draft, allocation.RESOURCE, vm.oid, uid, gid)
 
     router = ownership.set_owner(draft := Draft(call), RESOURCE, oid, uid, gid)

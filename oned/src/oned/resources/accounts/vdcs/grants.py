@@ -39,6 +39,7 @@ class Grant(NamedTuple):
     rights: int
 
     def rule(self) -> Rule:
+        """Build the ACL rule that this grant records, without an ID."""
         return Rule(GROUP | self.group_id, self.resource, self.rights, INDIVIDUAL | self.zone_id)
 
     def reason(self) -> tuple[int, ...]:

@@ -101,6 +101,7 @@ def register(registry: Registry) -> None:
 
 
 def _allocate(call: Call, given: TemplateArgument, _cluster_id: int) -> int:
+    """Create an empty VDC from a template, and return its ID."""
     new = given.accept()
     call.authorize(create(Vdc.KIND))
     verbs.check_restricted(call, RESOURCE, new)

@@ -70,20 +70,20 @@ def run_due(call: Call, oid: int) -> None:
     """
     actions = JOB_SCHEDULES.find(call.reader, vm=oid)
     now = timing.latest_now(call)
-    if not (due := [each for each in actions if each.is_due(now)]):
+    if not (due := [action for action in actions if action.is_due(now)]):
         return
     job = call.load(BackupJob, oid)
-    expired = [each for each in due if recurrence.has_expired(each, now)]
-    due = [each for each in due if each not in expired]
-    if job.is_running and not expired and all(each.message for each in due):
+    expired = [action for action in due if recurrence.has_expired(action, now)]
+    due = [action for action in due if action not in expired]
+    if job.is_running and not expired and all(action.message for action in due):
         return
     with Draft(call) as draft:
-        for each in expired:
-            draft.put(JOB_SCHEDULES, recurrence.skipped(each, now))
+        for action in expired:
+            draft.put(JOB_SCHEDULES, recurrence.skipped(action, now))
         message = dated("The last run has not ended yet", call.now) if job.is_running else ""
         if due and not (message or job.read_only):
             call.audit_event = describing.by_leader("backupjob.run")
             members.run(draft, draft.update(job))
-        for each in due:
-            new = each._replace(message=message) if message else recurrence.after_run(each, now)
+        for action in due:
+            new = action._replace(message=message) if message else recurrence.after_run(action, now)
             draft.put(JOB_SCHEDULES, new)

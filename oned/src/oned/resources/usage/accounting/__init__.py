@@ -1,8 +1,10 @@
-"""Accounting and showback, from the rows of ``oned.resources.vms.history.ledger``.
+"""Accounting and showback (monthly costs), from ``oned.resources.vms.history.ledger``.
 
-tracking  updates the ledger with every write of a VM
-records   finds the records of a period
-showback  their cost by month
+That *ledger* has a row for each history record of a VM: a period with one host, owner and size.
+
+- ``tracking``: updates the ledger with every write of a VM. Begin here.
+- ``records``: finds the records of a period.
+- ``showback``: computes their cost by month.
 """
 
 from oned.model.calls.registry import Registry

@@ -72,6 +72,7 @@ class Selection:
     """
 
     def __init__(self, call: Call, flag: int) -> None:
+        """Prepare the SQL conditions for the ownership filter ``flag`` and the caller's rights."""
         require_complete(call)
         self._reader = call.reader
         self._now = call.now
@@ -89,7 +90,10 @@ class Selection:
         self._uid = call.caller.uid if flag == lists.MINE else flag
 
     def overlapping(self, start: int, end: int) -> Iterator[list[tuple[Account, Vm]]]:
-        """Yield a period's records by VM and sequence, in short runs that may be empty."""
+        """Yield the selected records that overlap a period, in batches that may be empty.
+
+        Each comes with its VM as it was then. They are ordered by VM and sequence number.
+        """
         start = self._leaps.recorded(start)
         end = self._leaps.recorded(end)
         matching = (
@@ -114,7 +118,10 @@ class Selection:
             yield run
 
     def _dated(self, vm: Vm) -> Vm:
-        """Limit the times of a parsed VM: none is in the future, and no start is after its end."""
+        """Correct the times of a VM and its history record in place, and return the VM.
+
+        Clock jumps are undone, no time is in the future, and no start is after its end.
+        """
         record = vm.current_history
         for target, phase in ((vm, ""), (record, ""), (record, "p"), (record, "r"), (record, "e")):
             start = getattr(target, f"{phase}stime")
@@ -127,20 +134,25 @@ class Selection:
         return vm
 
     def _limited(self, recorded: int) -> int:
+        """Return a timestamp corrected for clock jumps, or now if it lies in the future."""
         time = self._leaps.actual(recorded)
         return self._now if is_future(time, self._now) else time
 
     def imported_bills(self, month: int) -> Iterator[str]:
-        """Yield the matching bills of a month that an import has brought."""
+        """Yield the XML of the selected bills of a month that were imported from OpenNebula."""
         matching = (
             "SELECT body FROM showback_imported WHERE month = ?"
             f" AND ({self._filter.sql or 1}) AND ({self._visible.sql or 1}) ORDER BY vm"
         )
         values = month, *self._filter.parameters, *self._visible.parameters
-        with closing(self._reader.scan(matching, values)) as found:
-            yield from (str(body) for (body,) in found)
+        with closing(self._reader.scan(matching, values)) as bills:
+            yield from (str(body) for (body,) in bills)
 
     def _candidates(self, start: int, end: int) -> Iterator[list[int]]:
+        """Yield sorted batches of the keys of records that may overlap the period.
+
+        If the index finds more than ``SORTED_MAX``, all keys of the table are yielded instead.
+        """
         owner = f"uid = {self._uid} AND" if self._uid >= 0 else ""
         keys = self._keys(
             f"SELECT oid FROM {_SCALES} CROSS JOIN vm_accounting WHERE {owner} scale = value"
@@ -156,10 +168,15 @@ class Selection:
             yield keys
 
     def _keys(self, sql: str, *parameters: int) -> list[int]:
+        """Run a query for one integer column, and return its values sorted."""
         return sorted([int(key or 0) for (key,) in self._reader.rows(sql, parameters)])
 
 
 def _accounting(call: Call, flag: int, start: int, end: int) -> Stream:
+    """Stream the records that match the filter ``flag`` and overlap a period, as XML.
+
+    ``start`` and ``end`` are Unix times, or -1 for no limit.
+    """
     if min(start, end) < NO_LIMIT:
         raise wrong_parameter("A time must be in seconds since 1970, or -1 for no limit")
     if end == NO_LIMIT:
@@ -169,6 +186,7 @@ def _accounting(call: Call, flag: int, start: int, end: int) -> Stream:
     selection = Selection(call, flag)
 
     def parts() -> Parts:
+        """Yield the XML of the period's records, one batch at a time."""
         for run in selection.overlapping(start, end):
             yield "".join([_render(call, *each) for each in run])
 
@@ -176,6 +194,7 @@ def _accounting(call: Call, flag: int, start: int, end: int) -> Stream:
 
 
 def _render(call: Call, row: Account, vm: Vm) -> str:
+    """Render a history record as XML, with a summary of its VM and its network traffic."""
     record = vm.current_history
     summary = ledger.summarize(vm, None)
     summary.spec.set("TM_MAD_SYSTEM", record.tm_mad)  # OpenNebula's schema requires it

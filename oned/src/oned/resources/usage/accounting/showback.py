@@ -1,7 +1,8 @@
-"""The monthly cost of VMs.
+"""Showback: the monthly cost of VMs.
 
 A calculation stores only each month's prices and cut-off time, so it is one small log entry for any
-number of VMs. The costs follow from that and the ledger whenever they are read.
+number of VMs. The *bills* follow from that and the accounting records whenever they are read. A
+*month number* counts the months since January of the year 0, in UTC.
 """
 
 from __future__ import annotations
@@ -94,6 +95,10 @@ def register(registry: Registry) -> None:
 
 
 def _calculate(call: Call, *period: int) -> str:
+    """Store the current prices and cut-off time for each month of a period. Return " ".
+
+    ``period`` is the first month and year, then the last. Only group oneadmin may call this.
+    """
     if not call.caller.is_admin:
         raise unauthorized(call.caller.uid, "Action reserved for group 0 only")
     wanted = _months(*period)
@@ -110,9 +115,10 @@ def _calculate(call: Call, *period: int) -> str:
 
 
 def _purged_until(draft: Draft) -> int:
-    """Return the purge mark, and take one that a wrong clock has set back from the future.
+    """Return the time up to which accounting records have been purged, or 0.
 
-    That purge deleted all ended records, so the oldest one that is left is younger than it.
+    If a wrong clock has put it in the future, it is reset in the draft to the month of the oldest
+    ended record. That purge deleted all ended records, so this one is younger than the purge.
     """
     call = draft.call
     mark = int(attributes.read(call.reader, _PURGED) or 0)
@@ -133,9 +139,10 @@ def _calculated(call: Call) -> list[Month]:
 
 
 def forget(draft: Draft, time: int) -> int:
-    """Delete the months that are over at ``time``, and return the start of the first one left.
+    """Delete the calculated months that are over at ``time``; return the start of its month.
 
-    They cannot be calculated again: with only some of their records, the bills would be wrong.
+    They are marked as purged, and cannot be calculated again: with only some of their records, the
+    bills would be wrong.
     """
     first = _month_at(max(time, 0))
     if _start(first) > _purged_until(draft):
@@ -148,14 +155,14 @@ def forget(draft: Draft, time: int) -> int:
 
 def forget_imported(draft: Draft, time: int, limit: int) -> int:
     """Delete some imported bills of the months that are over at ``time``; return how many."""
-    found = draft.call.reader.rows(*_IMPORTED_BEFORE(_month_at(time), limit))
-    for key in found:
+    keys = draft.call.reader.rows(*_IMPORTED_BEFORE(_month_at(time), limit))
+    for key in keys:
         draft.clear(IMPORTED, *key)
-    return len(found)
+    return len(keys)
 
 
 def months(call: Call) -> dict[int, int | None]:
-    """Return the months that have bills, each with its cut-off time if it was not over by then."""
+    """Map each month number with bills to its cut-off time, or to None if it is complete."""
     imported = [int(oid or 0) for (oid,) in call.reader.rows(*_IMPORTED_MONTHS())]
     return dict.fromkeys(imported) | {
         it.oid: it.cutoff if it.cutoff < _start(it.oid + 1) else None for it in _calculated(call)
@@ -163,10 +170,12 @@ def months(call: Call) -> dict[int, int | None]:
 
 
 def _showback(call: Call, flag: int, *period: int) -> Stream:
+    """Stream the bills that match the filter ``flag`` as XML, for a period of months."""
     wanted = _months(*period)
     selection = Selection(call, flag)
 
     def parts() -> Parts:
+        """Yield the XML of each month's bills: the calculated ones, or else the imported ones."""
         calculated = {month.oid: month for month in _calculated(call)}
         for oid in sorted(it for it in months(call) if it in wanted):
             if oid in calculated:
@@ -202,6 +211,7 @@ class _Bill:
         self._sums: defaultdict[str, Decimal] = defaultdict(Decimal)
 
     def add(self, row: Account, vm: Vm) -> None:
+        """Add the time and costs of one history record, as far as it lies in the bill's month."""
         month = self._month
         record = vm.current_history
         placed = self._seconds(record.stime, record.etime)
@@ -230,11 +240,16 @@ class _Bill:
         return xml.record("SHOWBACK", {**self._names, "YEAR": year, "MONTH": month + 1, **sums})
 
     def _seconds(self, start: int, end: int) -> Decimal:
+        """Return how many seconds of an interval lie in the month, before its cut-off time.
+
+        A ``start`` of 0 means that it never began, and an ``end`` of 0 that it continues.
+        """
         overlap = min(end or NEVER, self._month.cutoff) - max(start, _start(self._month.oid))
         return Decimal(max(overlap, 0) if start else 0)
 
 
 def _number(text: str, default: str = "0") -> Decimal:
+    """Parse a decimal number, or return ``default`` if it is missing or invalid."""
     try:
         return _NUMBER.parse(text)
     except ValueError:  # It is missing, or was stored unchecked.
@@ -242,6 +257,7 @@ def _number(text: str, default: str = "0") -> Decimal:
 
 
 def _months(start_month: int, start_year: int, end_month: int, end_year: int) -> range:
+    """Return the month numbers of a period, including both ends. -1 means no limit."""
     with checks.about("START_MONTH"):
         first = _month(start_month, start_year, default=_MONTHS[0])
     with checks.about("END_MONTH"):
@@ -252,6 +268,7 @@ def _months(start_month: int, start_year: int, end_month: int, end_year: int) ->
 
 
 def _month(month: int, year: int, *, default: int) -> int:
+    """Validate a month and year, and return their month number; ``default`` if either is -1."""
     if month not in (NO_LIMIT, *range(1, 13)) or (year != NO_LIMIT and year not in _YEARS):
         raise wrong_parameter(
             f"Invalid month {month}/{year}: give 1 to 12 and {_YEARS[0]} to {_YEARS[-1]},"
@@ -261,8 +278,10 @@ def _month(month: int, year: int, *, default: int) -> int:
 
 
 def _start(month: int) -> int:
+    """Return the Unix time at which the month with this number begins."""
     return timegm((month // 12, month % 12 + 1, 1, 0, 0, 0))
 
 
 def _month_at(time: int) -> int:
+    """Return the number of the month that contains a Unix time."""
     return _MONTHS[bisect_right(_MONTHS, time, key=_start) - 1]

@@ -1,4 +1,7 @@
-"""Updates the ledger in the log entry of each change of a VM, so no failover can separate them."""
+"""Updates the accounting ledger, which has a row for each history record of a VM.
+
+This happens in the log entry of each change of a VM, so no failover can separate the two.
+"""
 
 from __future__ import annotations
 
@@ -24,6 +27,10 @@ _UNACCOUNTED = rows.loose(
 
 @WRITTEN.of(Vm)
 def _track(draft: Draft, vm: Vm) -> None:
+    """Open, update or close the ledger row of a VM's current history record.
+
+    If the VM's owner or size has changed, it gets a new history record first.
+    """
     call = draft.call
     record = vm.record
     if record is None or not call.has(LEDGER.level):
@@ -45,7 +52,10 @@ def _track(draft: Draft, vm: Vm) -> None:
 
 
 def _split(draft: Draft, vm: Vm, action: int) -> None:
-    """Begin a new record, so that a change does not apply to the past. Open phases continue."""
+    """End a VM's history record with ``action`` as the cause, and begin a new one now.
+
+    So a change of owner or size does not apply to the past. Open phases continue.
+    """
     call = draft.call
     former = vm.current_history
     record = replace(former, stime=call.now)
@@ -59,13 +69,16 @@ def _split(draft: Draft, vm: Vm, action: int) -> None:
 
 
 def _add_old_records(draft: Draft, oid: int) -> bool:
-    """Account for the records from level 3, with the VM's present owner and size."""
+    """Add ledger rows for a batch of a VM's records from zone level 3; True if more may remain.
+
+    They get the VM's present owner and size.
+    """
     _track(draft, draft.call.view(Vm, oid))
     keys = series.key(oid, 0), series.key(oid + 1, 0)
-    found = draft.call.reader.rows(*_UNACCOUNTED(*keys, _RECORDS_PER_ENTRY))
-    for (body,) in found:
+    bodies = draft.call.reader.rows(*_UNACCOUNTED(*keys, _RECORDS_PER_ENTRY))
+    for (body,) in bodies:
         ledger.close(draft, HistoryRecord.parse(str(body)))
-    return len(found) == _RECORDS_PER_ENTRY
+    return len(bodies) == _RECORDS_PER_ENTRY
 
 
 DATA_MIGRATION = DataMigration("vm-accounting", Level.OPERATIONS, Vm.KIND.rows, _add_old_records)

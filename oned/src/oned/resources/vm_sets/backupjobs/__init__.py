@@ -1,5 +1,5 @@
-"""Backup jobs. ``oned.resources.backups.job_methods`` is their API.
+"""Backup jobs: lists of VMs that are backed up with the same settings and schedule.
 
-model       what is stored
-attributes  its template
+Begin with ``model``, the stored object; ``attributes`` describes its template. The API is in
+``oned.resources.backups.job_methods``.
 """

@@ -34,7 +34,7 @@ _DEFAULTS = {
 
 
 def complete(template: Template) -> None:
-    """Add the defaults that OpenNebula shows."""
+    """Set each missing attribute of a job's template to OpenNebula's default."""
     for name, value in _DEFAULTS.items():
         template.set(name, template.get(name) or value)
     if template.get("MODE") == "INCREMENT":

@@ -64,7 +64,7 @@ class BackupJob(PoolObject):
 
     @property
     def vms(self) -> tuple[int, ...]:
-        """In the order of their backups. Some may not exist."""
+        """The VM IDs in BACKUP_VMS, in the order of their backups. Some may not exist."""
         return tuple(dict.fromkeys(VMS.read(self.template.get("BACKUP_VMS"), ())))
 
     @property
@@ -81,6 +81,6 @@ class BackupJob(PoolObject):
         return self.template.get("EXECUTION").upper() != "PARALLEL"
 
     def forget(self, vm: int) -> None:
-        """Remove a VM from the four lists."""
-        for each in (self.updated_vms, self.outdated_vms, self.backing_up_vms, self.error_vms):
-            each.discard(vm)
+        """Remove a VM from the sets of updated, outdated, running and failed backups."""
+        for vm_ids in (self.updated_vms, self.outdated_vms, self.backing_up_vms, self.error_vms):
+            vm_ids.discard(vm)

@@ -1,1 +1,5 @@
-"""Virtual routers as they are stored. Their methods are in ``oned.resources.vrouters``."""
+"""Virtual routers as they are stored. Their methods are in ``oned.resources.vrouters``.
+
+All VMs of a router get its NICs. A NIC may have a *floating* address, which the router leases and
+its VMs share. Begin with ``model``; ``interfaces`` adds and removes NICs.
+"""

@@ -38,7 +38,10 @@ DERIVED = (ROUTER_NIC_ID, UNCOUNTED, "PCI_ID", *(f"VROUTER_{key}" for key in _LE
 
 
 def add(draft: Draft, router: VirtualRouter, given: Items) -> Vector:
-    """Add a validated NIC to a router of the draft, but not to its VMs."""
+    """Add a validated NIC to a router in the draft, but not to its VMs, and return the NIC.
+
+    Requires USE on the network. With FLOATING_IP, leases an address and charges the owner's quota.
+    """
     call = draft.call
     nic = checks.given(given, without=DERIVED)
     if nic.get("NETWORK_MODE") == "auto":
@@ -68,16 +71,21 @@ def add(draft: Draft, router: VirtualRouter, given: Items) -> Vector:
 
 
 def quota_usage(nics: Iterable[Items]) -> usage.Usage:
+    """Return the quota usage of a router's NICs: one lease for each floating address."""
     keys = (("NETWORK", it["NETWORK_ID"], "LEASES") for it in nics if "VROUTER_AR_ID" in it)
     return {**Counter(keys)}
 
 
 def for_vm(nic: Items) -> dict[str, str]:
+    """Return a router's NIC as its VMs get it, with NIC_ID renamed to VROUTER_NIC_ID."""
     return checks.given(nic, without=("NIC_ID",)) | {ROUTER_NIC_ID: nic["NIC_ID"]}
 
 
 def without_deleted_groups(call: Call, nic: Items) -> dict[str, str]:
-    """A router's NIC cannot be updated. Groups only allow traffic, so this opens nothing."""
+    """Return a copy of a NIC without the security groups that were deleted, and warn of those.
+
+    A router's NIC cannot be updated to fix that. Groups only allow traffic, so this opens nothing.
+    """
     named = filtering.group_ids(nic)
     if not (gone := {it for it in named if call.peek(SecurityGroup, it) is None}):
         return dict(nic)
@@ -89,6 +97,7 @@ def without_deleted_groups(call: Call, nic: Items) -> dict[str, str]:
 
 
 def takes_no_lease(nic: Items) -> bool:
+    """Return True if a VM's NIC uses only the router's floating address (FLOATING_ONLY)."""
     return "VROUTER_AR_ID" in nic and checks.is_yes(nic, "FLOATING_ONLY")
 
 
@@ -98,10 +107,12 @@ def is_counted(nic: Items) -> bool:
 
 
 def uncounted(nic: Items) -> dict[str, str]:
+    """Return a copy of a VM's NIC, marked as exempt from quotas if it takes no lease."""
     return {**nic, UNCOUNTED: "YES"} if takes_no_lease(nic) else dict(nic)
 
 
 def port(router_id: int, nic: Items, vm: int = ROUTER) -> Port:
+    """Build the row that connects a NIC of the router, or of its VM ``vm``, to its network."""
     number = nic["NIC_ID" if vm == ROUTER else ROUTER_NIC_ID]
     return Port(int(nic["NETWORK_ID"]), router_id, int(number), vm)
 
@@ -112,7 +123,11 @@ def attached(draft: Draft, router: VirtualRouter) -> list[Vector]:
 
 
 def release(draft: Draft, router_id: int, nic: Items, vm: int = ROUTER) -> None:
-    """Record that the router or a VM has given up a NIC. The last one to do so removes it."""
+    """Record that the router, or its VM ``vm``, no longer has a NIC.
+
+    When the last of them releases it, its floating address is freed and refunded, and it is removed
+    from the router's template.
+    """
     own = port(router_id, nic, vm)
     draft.delete(PORTS, *own)
     if draft.find(PORTS, network_id=own.network_id, router_id=router_id, nic_id=own.nic_id):
@@ -126,12 +141,13 @@ def release(draft: Draft, router_id: int, nic: Items, vm: int = ROUTER) -> None:
 
 
 def edit(draft: Draft, oid: int) -> VirtualRouter | None:
-    """None if the router is deleted; its VMs take a moment longer."""
+    """Return a router for editing, or None if it is deleted. Its VMs outlive it briefly."""
     exists = objects.exists(draft.call.reader, VirtualRouter.KIND, oid)
     return draft.edit(VirtualRouter, oid) if exists else None
 
 
 def replace(template: Template, vectors: Iterable[Items], name: str = "NIC") -> None:
+    """Replace all attributes ``name`` of a template by ``vectors``, in place."""
     template.remove(name)
-    for each in vectors:
-        template.add(name, Vector(each))
+    for vector in vectors:
+        template.add(name, Vector(vector))

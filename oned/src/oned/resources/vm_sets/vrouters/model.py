@@ -15,7 +15,7 @@ from oned.template.schema import Schema
 from oned.template.types import TEXT, Integer
 
 VMS_MAX = 16
-"""One log entry changes all of them."""
+"""The most VMs of a router, since one log entry changes all of them."""
 
 VM_ATTRIBUTES = ("VROUTER_ID", "VROUTER_KEEPALIVED_ID", "VROUTER_KEEPALIVED_PASSWORD")
 
@@ -51,6 +51,7 @@ class VirtualRouter(PoolObject):
 
     @property
     def default_template_id(self) -> int:
+        """The ID of the VM template for the router's new VMs, or -1."""
         return _TEMPLATE_ID.read(self.template.get("TEMPLATE_ID"), -1)
 
     def vm_attributes(self) -> dict[str, str]:

@@ -24,7 +24,7 @@ class _Lv(NamedTuple):
 
 
 Listing = Mapping[str, _Lv]
-"""What one host sees, by ``group/volume``."""
+"""The volumes that one host sees, by ``group/volume``."""
 
 
 def _judge(volumes: Sequence[OldVolume], answers: Mapping[str, Sequence[str]]) -> Iterator[Remark]:
@@ -38,7 +38,7 @@ def _judge(volumes: Sequence[OldVolume], answers: Mapping[str, Sequence[str]]) -
             yield Remark(f"{host} cannot use LVM. Install lvm2 there, and run: {ALLOW_SUDO}")
         if "ungrouped" in answers[host]:
             yield Remark(f"{host} cannot open volumes. Run there: sudo usermod -aG disk oneadmin")
-    groups = {host: {it.partition("/")[0] for it in found} for host, found in listings.items()}
+    groups = {host: {it.partition("/")[0] for it in listing} for host, listing in listings.items()}
     unseen: dict[tuple[str, str], OldVolume] = {}
     for volume in (it for it in volumes if it.adopter in listings):
         if (group := volume.name.partition("/")[0]) in groups[volume.adopter] or volume.link == "":
@@ -51,9 +51,9 @@ def _judge(volumes: Sequence[OldVolume], answers: Mapping[str, Sequence[str]]) -
             f"{host} sees no volume in {group}, where {volume.user} should be. Connect it to the"
             f" disk of that group{other}. {volume.escape}"
         )
-    for host, found in sorted(listings.items()):
-        foreign = [it for it in volumes if it.host != host and it.name in found]
-        yield from _strays(host, found, [it for it in foreign if not it.is_shared])
+    for host, listing in sorted(listings.items()):
+        foreign = [it for it in volumes if it.host != host and it.name in listing]
+        yield from _strays(host, listing, [it for it in foreign if not it.is_shared])
 
 
 def _parse(lines: Sequence[str]) -> Listing:
