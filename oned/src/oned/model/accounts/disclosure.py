@@ -1,8 +1,9 @@
-"""Hides the secrets in a user's body, which are for oneadmin's group.
+"""Hides the secrets in a user's XML body from callers who may not read them.
 
-PASSWORD is the key of a service's tokens, and allows offline guessing; a login token is as
-good as the password; TOKEN_PASSWORD signs the tokens of a user's virtual machines. Clients expect
-the elements, so they stay, but empty. A second factor is not even for oneadmin's group.
+PASSWORD is the key of a service's tokens, and allows offline guessing; a login token is as good as
+the password; TOKEN_PASSWORD signs the tokens of a user's virtual machines. The oneadmin group may
+read these. Clients expect the elements PASSWORD and TOKEN, so they stay, but empty. A user's second
+factor is hidden even from the oneadmin group.
 """
 
 from __future__ import annotations
@@ -27,7 +28,10 @@ _MASK = "****"
 
 
 def without_records(body: str) -> str:
-    """Remove the factor and the records of revocations, which OpenNebula's schema lacks."""
+    """Return the body without the console's second factor and the revocation bookkeeping.
+
+    OpenNebula's schema lacks these elements.
+    """
     for path in _RECORDS:
         if path.may_be_in(body):
             body = path.rewrite(body, "")
@@ -35,7 +39,10 @@ def without_records(body: str) -> str:
 
 
 def without_factors(body: str) -> str:
-    """Mask Sunstone's second factors. Its administrators' pages show whether there is one."""
+    """Return the body with the secrets of Sunstone's second factors masked.
+
+    They are not removed, because Sunstone's pages for administrators show whether a user has one.
+    """
     for name, path in _SUNSTONE.items():
         if path.may_be_in(body) and path.texts(body):
             body = path.rewrite(body, f"<{name}>{xml.cdata(_MASK)}</{name}>")
@@ -43,7 +50,10 @@ def without_factors(body: str) -> str:
 
 
 def shown(caller: Caller, oid: int, body: str) -> str:
-    """The body of user ``oid`` as ``caller``, who may see the user, may read it."""
+    """Return the body of user ``oid`` without the secrets that ``caller`` may not read.
+
+    The caller's right to see the user must already have been checked.
+    """
     body = without_records(body)
     if oid != caller.uid or caller.restricted:  # Sunstone reads them with the user's own session.
         body = without_factors(body)
@@ -59,11 +69,15 @@ def shown(caller: Caller, oid: int, body: str) -> str:
 
 
 def shows_tokens_of_another(caller: Caller, oid: int, body: str) -> bool:
+    """Return True if showing this body reveals another user's login tokens to the caller."""
     return caller.is_admin and oid != caller.uid and any(_TOKENS.texts(body))
 
 
 def keep_hidden(caller: Caller, oid: int, old: Template, new: Template) -> None:
-    """Put back into ``new`` what ``caller`` could not see when it wrote a whole new template."""
+    """Copy the secrets that were hidden from ``caller`` from the template ``old`` into ``new``.
+
+    Otherwise a caller who sends back an edited template would erase them.
+    """
     secret = old.get(TOKEN_PASSWORD)
     if secret and not caller.is_admin and oid != caller.uid and not new.get(TOKEN_PASSWORD):
         new.set(TOKEN_PASSWORD, secret)
@@ -71,7 +85,9 @@ def keep_hidden(caller: Caller, oid: int, old: Template, new: Template) -> None:
         vector = new.vector(name)
         stored = old.vector(name)
         if vector and stored:
-            masked = [it for it in SUNSTONE_SECRETS if vector.get(it) == _MASK and it in stored]
+            masked = [
+                item for item in SUNSTONE_SECRETS if vector.get(item) == _MASK and item in stored
+            ]
             if masked:
                 new.remove(name)
-                new.add(name, Vector({**vector, **{it: stored[it] for it in masked}}))
+                new.add(name, Vector({**vector, **{item: stored[item] for item in masked}}))

@@ -14,7 +14,10 @@ from oned.template.schema import Schema, lenient
 
 class _Operations(types.ListOf[str]):
     def canonical(self, text: str) -> str:
-        """Rewrite only a list that splitting at commas and blanks would misread."""
+        """Return the list unchanged if splitting at commas and spaces reads it correctly.
+
+        Otherwise return its standard spelling.
+        """
         is_plain = list(self.read(text, ())) == text.lower().replace(",", " ").split()
         return text if is_plain else super().canonical(text)
 
@@ -48,13 +51,13 @@ USER = replace(_COMMON, fields={**_COMMON.fields, "UMASK": _UMASK})
 
 
 def setting(template: Template, name: str) -> str:
-    """Read a setting from the vector OPENNEBULA, or else from an attribute of its own."""
+    """Return a setting from the vector OPENNEBULA, else from a top-level attribute, else ""."""
     vector = template.vector("OPENNEBULA")
     return (vector.get(name, "") if vector else "") or template.get(name)
 
 
 def list_order(template: Template) -> str:
-    """ASC or DESC; empty if the user has not chosen."""
+    """Return the user's sort order for lists: "ASC", "DESC", or "" if none is chosen."""
     return _ORDER.read(setting(template, "API_LIST_ORDER"), "")
 
 
@@ -64,5 +67,6 @@ def user_quota(template: Template) -> int:
 
 
 def umask(template: Template, default: int) -> int:
+    """Return the template's octal UMASK as a number, or ``default`` if it is missing or invalid."""
     text = _UMASK.read(template.get("UMASK"), "")
     return int(text, 8) if text else default

@@ -1,4 +1,10 @@
-"""Quotas: limits and usage of users and groups, and the default limits of a zone."""
+"""Quotas: limits and usage of users and groups, and the default limits of a zone.
+
+A quota is identified by its *item* (VM, DATASTORE, NETWORK or IMAGE), a *key* and a *metric*, such
+as MEMORY. The key is the ID of the datastore, network or image. For VMs it is a list of cluster
+IDs, or empty for the entire zone. The XML has one *section* for each of the four items. A limit of
+-1 means the default, and -2 unlimited.
+"""
 
 from __future__ import annotations
 
@@ -38,6 +44,7 @@ class _Limit(types.Type[Decimal | int]):
     meaning: str
 
     def parse(self, text: str) -> Decimal | int:
+        """Parse a limit: an amount, -1 or -2. Raise ``BadValue`` for anything else."""
         if (limit := self.amount.read(text, None)) is None:
             limit = types.Integer(-2, -1).read(text, None)
         if limit is None:
@@ -73,7 +80,10 @@ class Section:
     key: str = "ID"
 
     def key_of(self, vector: Vector) -> str:
-        """Return the key of an item; raise ``InvalidAttribute`` if it has no valid one."""
+        """Return the normalized key of a quota vector.
+
+        Raise ``InvalidAttribute`` if it is invalid.
+        """
         key = vector.get(self.key, "")
         try:
             ids = _IDS.parse(key) if self.key == _CLUSTERS else [_ID.parse(key)]
@@ -84,7 +94,13 @@ class Section:
     def limits_of(
         self, vector: Vector, stored: Mapping[str, str]
     ) -> tuple[dict[str, str], list[str]]:
-        """Read the limits that an item names, and its warnings; raises ``InvalidAttribute``."""
+        """Validate a quota vector, and return its limits by metric, and a list of warnings.
+
+        ``stored`` has the current limits, which are not refused again.
+
+        Raises:
+            InvalidAttribute: a limit is invalid, or its name is misspelt.
+        """
         # Clients send the usage back, and unknown limits with a value that limits nothing.
         harmless = {
             name: text
@@ -93,10 +109,10 @@ class Section:
         }
         # A misspelt limit would be removed, since the item replaces the one before.
         schema = Schema({**self.limits, self.key: types.TEXT}, guarded=(*self.limits, self.key))
-        given = {name: text for name, text in vector.items() if name != self.key}
-        schema.check(given, stored, harmless)
-        warnings = replace(schema, closed=True).warnings(given, stored, harmless)
-        limits = schema.canonical(given)
+        requested = {name: text for name, text in vector.items() if name != self.key}
+        schema.check(requested, stored, harmless)
+        warnings = replace(schema, closed=True).warnings(requested, stored, harmless)
+        limits = schema.canonical(requested)
         return (
             {name: limits[name] for name in self.limits if limits.get(name)},
             [f"{self.item}: {text}" for text in warnings],
@@ -118,7 +134,7 @@ _TEMPLATE = Schema({it.item: Repeated(Schema({}), has_labels=True) for it in SEC
 
 
 class Need(NamedTuple):
-    """What a change adds to one quota. A negative limit is none."""
+    """The amount (``more``) that a change adds to one quota. A negative limit means unlimited."""
 
     item: str
     key: str
@@ -129,7 +145,7 @@ class Need(NamedTuple):
 
     @property
     def refusal(self) -> str:
-        """Say in OpenNebula's words that the quota has no room for it."""
+        """OpenNebula's error message that this quota's limit is reached."""
         where = "" if self.item == "VM" else f" with ID: {self.key}"
         return f"limit of {self.limit} reached for {self.metric} quota in {self.item}{where}"
 
@@ -153,7 +169,7 @@ class Quotas:
 
     @classmethod
     def parse(cls, text: str) -> Self:
-        """Read the stored body; its root's name does not matter."""
+        """Parse limits and usage from their stored XML. The name of the root does not matter."""
         body = xml.Body(text)
         quotas = cls()
         for section in SECTIONS:
@@ -168,14 +184,15 @@ class Quotas:
     def set(
         self, template: Template, *, default: bool, is_cluster: Callable[[int], bool]
     ) -> list[str]:
-        """Replace the items that ``template`` names, and return warnings.
+        """Replace the limits of each item and key that ``template`` names, and return warnings.
 
-        A limit that it does not name is the default's, or none where there is no default: for the
-        defaults themselves, and in clusters. An item that limits nothing is removed.
+        An omitted metric gets the default limit. It is unlimited where there is no default: in a
+        cluster quota, and if ``default`` says that these are the zone's defaults. An entry that
+        limits nothing is removed. ``is_cluster`` tells whether a cluster ID exists.
 
         Raises:
-            QuotaError: a limit is not a number, too low, or not allowed here; or it adds items
-                beyond ``ITEMS_MAX``.
+            QuotaError: a limit is not a number, too low, or not allowed here; or the template adds
+                entries beyond ``ITEMS_MAX``.
         """
         warnings = list(_TEMPLATE.warnings(template))
         before = self._items()
@@ -202,47 +219,56 @@ class Quotas:
         return warnings
 
     def _items(self) -> int:
+        """Count the datastores, networks, images and cluster lists that have limits."""
         return sum(len(items) - ("" in items) for items in self.limits.values())
 
     def _read(
         self, section: Section, template: Template, warnings: list[str]
     ) -> dict[str, dict[str, str]]:
-        """The limits that a template names, by key. The last vector of a key counts.
+        """Return the template's limits for one section, by key, and append to ``warnings``.
 
-        OpenNebula's ``batchquota`` sends the present quotas, and then the new ones.
+        The last vector of a key wins: OpenNebula's ``batchquota`` sends the present quotas, and
+        then the new ones.
+
+        Raises:
+            QuotaError: a vector is invalid.
         """
-        found: dict[str, dict[str, str]] = {}
+        by_key: dict[str, dict[str, str]] = {}
         for vector in template.vectors(section.item):
             try:
                 key = section.key_of(vector)
                 stored = self.limits.get(section.item, {}).get(key, {})
-                limits, doubts = section.limits_of(vector, stored)
+                limits, item_warnings = section.limits_of(vector, stored)
             except InvalidAttribute as error:
-                given = ",".join(f"{name}={vector[name]}" for name in sorted(vector))[:512]
+                items = ",".join(f"{name}={vector[name]}" for name in sorted(vector))[:512]
                 raise QuotaError(
-                    f"Negative limits or bad format in quota {section.item} = [ {given} ]: {error}",
+                    f"Negative limits or bad format in quota {section.item} = [ {items} ]: {error}",
                     attribute=f"{section.item}/{error.attribute}",
                     reason=error.reason,
                 ) from None
-            warnings += doubts
-            former = found.get(key, {})
-            if lost := [it for it in former if former[it] != USE_DEFAULT and it not in limits]:
+            warnings += item_warnings
+            former = by_key.get(key, {})
+            if lost := [
+                metric
+                for metric in former
+                if former[metric] != USE_DEFAULT and metric not in limits
+            ]:
                 warnings.append(
                     f"The last {section.item} quota replaces an earlier one, and does not limit"
                     f" {', '.join(lost)}."
                 )
-            found[key] = limits
-        return found
+            by_key[key] = limits
+        return by_key
 
     def add(self, usage: Usage) -> None:
-        """Count ``usage``, whatever the limits are."""
+        """Add ``usage`` to ``used`` without checking limits. Totals of zero or less are dropped."""
         for metric, amount in usage.items():
             total = self.used.pop(metric, 0) + amount
             if total > 0:
                 self.used[metric] = total
 
     def needs(self, usage: Usage, defaults: Quotas) -> Iterator[Need]:
-        """Yield each quota to which ``usage`` adds."""
+        """Yield the limit, current usage and increase of each quota to which ``usage`` adds."""
         for item, single, metric in usage:
             keys = self.limits.get(item, ()) if item == "VM" else ()
             key = next((each for each in keys if single in each.split(",")), single)
@@ -253,21 +279,22 @@ class Quotas:
                 yield Need(item, key, metric, limit, _total(self.used, item, key, metric), more)
 
     def exceeded(self, usage: Usage, defaults: Quotas) -> Need | None:
-        """Return the first quota that has no room for ``usage``."""
+        """Return the first quota whose limit the additional ``usage`` would exceed, or None."""
         for need in self.needs(usage, defaults):
             if 0 <= Decimal(need.limit) < need.used + need.more:
                 return need
         return None
 
     def _limit(self, item: str, key: str, metric: str) -> str:
+        """Return a quota's limit as text, or ``USE_DEFAULT`` if none is set."""
         return self.limits.get(item, {}).get(key, {}).get(metric, USE_DEFAULT)
 
     def to_xml(self) -> str:
-        """The four sections."""
+        """Render the four sections with their limits and usage, without a root element."""
         return "".join(self.xml_parts())
 
     def xml_parts(self) -> Iterator[str]:
-        """Yield the four sections, one item at a time."""
+        """Yield the XML of the four sections in small pieces, so that the caller can pause."""
         for section in SECTIONS:
             yield f"<{section.element}>"
             if self.used or self.limits.get(section.item):
@@ -283,6 +310,9 @@ class Quotas:
         return f"<{_USAGE}>{''.join(used)}</{_USAGE}>" if used else ""
 
     def _keys(self, section: Section) -> list[str]:
+        """Return the keys to show in a section: those with limits or, except for clusters,
+        usage.
+        """
         limited = self.limits.get(section.item, {})
         used = {key for item, key, _ in self.used if item == section.item and key not in limited}
         if section.key == _CLUSTERS:
@@ -290,6 +320,7 @@ class Quotas:
         return [*limited, *sorted(used, key=int)]
 
     def _item_xml(self, section: Section, key: str) -> str:
+        """Render the element for one key, with each metric's limit and ``*_USED`` amount."""
         parts = {section.key: key} if key else {}
         for name in section.limits:
             parts[name] = self._limit(section.item, key, name)
@@ -300,14 +331,17 @@ class Quotas:
 
 
 def _total(usage: Usage, item: str, key: str, metric: str) -> Decimal | int:
-    """The amount for a quota's key, which may list several clusters."""
+    """Return a quota's amount in ``usage``, summed over the clusters if ``key`` lists several."""
     if "," not in key:
         return usage.get((item, key, metric), 0)
     return sum(usage.get((item, single, metric), 0) for single in key.split(","))
 
 
 def _shown(number: Decimal | int) -> str:
-    """Write a fraction with two decimals, as OpenNebula does, or with more if it has them."""
+    """Format an amount: an integer without decimals, and a fraction with at least two.
+
+    OpenNebula writes two decimals.
+    """
     if number == int(number):
         return str(int(number))
     whole, _, fraction = types.Number().format(Decimal(number)).partition(".")
@@ -315,8 +349,8 @@ def _shown(number: Decimal | int) -> str:
 
 
 def _check_clusters(key: str, known: Iterable[str], is_cluster: Callable[[int], bool]) -> None:
-    """Refuse a quota for clusters that do not exist, or have one."""
-    taken = {each for clusters in known for each in clusters.split(",") if each}
+    """Raise ``QuotaError`` if a cluster in ``key`` does not exist, or is in a ``known`` key."""
+    taken = {cluster_id for clusters in known for cluster_id in clusters.split(",") if cluster_id}
     for cluster in key.split(",") if key else ():
         if not is_cluster(int(cluster)):
             raise QuotaError(f"Cluster {cluster} does not exist", attribute=f"VM/{_CLUSTERS}")
@@ -334,28 +368,31 @@ class Holder:
     defaults: str
 
     def load(self, reader: Reader, oid: int) -> Quotas | None:
-        """The object's own quotas, None while none were ever set."""
+        """Return the stored quotas of the user or group ``oid``, or None if it has no row."""
         body = self.table.body(reader, oid)
         return None if body is None else Quotas.parse(body)
 
     def row(self, oid: int, quotas: Quotas) -> OfUser | OfGroup:
+        """Build the row that stores the limits and usage of the user or group ``oid``."""
         return self.table.row(oid, body(oid, quotas, quotas.usage_xml()))
 
     def load_defaults(self, reader: Reader) -> Quotas | None:
-        """The zone's defaults, None while none were ever set."""
+        """Return the zone's default limits for users or groups, or None if none were ever set."""
         stored = attributes.read(reader, self.defaults)
         return None if stored is None else Quotas.parse(stored)
 
     def defaults_xml(self, quotas: Quotas | None) -> str:
+        """Render default limits as their XML element. None gives empty sections."""
         return f"<{self.defaults}>{(quotas or Quotas()).to_xml()}</{self.defaults}>"
 
 
 def body(oid: int, quotas: Quotas, ending: str = "") -> str:
-    """The quotas of one object, as they are stored and listed."""
+    """Render the QUOTAS element of a user or group, with the XML ``ending`` after the sections."""
     return wrapped(oid, quotas.to_xml() + ending)
 
 
 def wrapped(oid: int, content: str) -> str:
+    """Wrap XML in a QUOTAS element, after the ID of the user or group."""
     return f"<QUOTAS><ID>{oid}</ID>{content}</QUOTAS>"
 
 

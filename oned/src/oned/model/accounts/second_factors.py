@@ -46,8 +46,9 @@ _NO_WEBAUTHN = re.compile(r"""\s*(\{\s*(['"]cs['"]\s*:\s*\[\s*\]\s*)?\}\s*)?""")
 
 
 def _in_sunstone(user: User, item: str) -> str:
+    """Return ``item`` from the user's SUNSTONE vector, or else from FIREEDGE, or else ""."""
     vectors = (user.template.vector(name) for name in SUNSTONE_VECTORS)
-    return next((it[item] for it in vectors if it and it.get(item)), "")
+    return next((vector[item] for vector in vectors if vector and vector.get(item)), "")
 
 
 def has_one(user: User) -> bool:
@@ -60,13 +61,16 @@ def has_one(user: User) -> bool:
 
 
 def secret_of(user: User, cipher: AttributeCipher | None = None) -> str:
-    """Return the secret as it was given. USER_ENCRYPTED_ATTR may name Sunstone's."""
+    """Return the user's TOTP secret, decrypted if ``cipher`` can do so; "" if there is none.
+
+    USER_ENCRYPTED_ATTR may cause Sunstone's secret to be stored encrypted.
+    """
     secret = user.factor.secret or _in_sunstone(user, SUNSTONE_SECRET)
     return (cipher and cipher.open(secret)) or secret
 
 
 def generator(secret: str) -> TOTP | None:
-    """Return what makes the codes of a secret, or None if it is not in base32."""
+    """Return the TOTP generator for a secret, or None unless it has 8 to 256 base32 characters."""
     letters = secret.replace(" ", "").rstrip("=").upper()
     if not _BASE32.fullmatch(letters):
         return None
@@ -76,7 +80,11 @@ def generator(secret: str) -> TOTP | None:
 
 
 def step_of(secret: str, code: str, now: int, *other_times: int) -> int:
-    """Return the time step whose code this is, or 0. Clocks may differ by one step."""
+    """Verify a TOTP code. Return the number of its 30-second time step, or 0 if it is wrong.
+
+    The steps at ``now`` and ``other_times`` are tried, and their neighbours, since clocks may
+    differ.
+    """
     if totp := generator(secret):
         times = (now, *other_times)
         for step in (time // STEP_SECONDS + offset for time in times for offset in (1, 0, -1)):
@@ -86,20 +94,28 @@ def step_of(secret: str, code: str, now: int, *other_times: int) -> int:
 
 
 def is_used(step: int, last_step: int) -> bool:
-    """Whether a code is not newer than the last. One from a wrong date must lock nobody out."""
+    """Return True if a code's time step is not after the last accepted one, so it is a replay.
+
+    A ``last_step`` far in the future is ignored: a wrong date must not lock the user out.
+    """
     return step <= last_step and not is_future(last_step * STEP_SECONDS, step * STEP_SECONDS)
 
 
 def digest(recovery_code: str) -> str:
-    """Return what is stored of a recovery code. Its 80 random bits need no slow hash."""
+    """Return the SHA-256 hash that is stored for a recovery code.
+
+    Its 80 random bits need no slow hash.
+    """
     return hashlib.sha256(_plain(recovery_code)).hexdigest()
 
 
 def _plain(code: str) -> bytes:
+    """Normalize a typed code to lower-case bytes without whitespace and hyphens."""
     return re.sub(r"[\s-]", "", code).lower().encode()
 
 
 def is_required_by(group: Template) -> bool:
+    """Return True if a group's template requires a second factor of its members."""
     return types.BOOLEAN.read(group.get(REQUIRED), default=False)
 
 
@@ -114,9 +130,14 @@ def is_asked(reader: Reader, user: User) -> bool:
 
 
 def needs_token(reader: Reader, user: User) -> bool:
-    """Whether the API refuses the user's password, and tokens that it may have made or read."""
+    """Return True if the API accepts only a verified login token from this user.
+
+    That is so if a group requires a second factor, except for oneadmin and serveradmin. The
+    password is then refused, and so are the tokens that could have been obtained with it.
+    """
     return user.oid != ONEADMIN and user.name != services.NAME and is_required(reader, user)
 
 
 def is_verified(token: LoginToken) -> bool:
+    """Return True if the token was issued while its user's password alone could not obtain one."""
     return token.serial.startswith(VERIFIED)

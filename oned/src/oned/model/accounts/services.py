@@ -24,7 +24,7 @@ FIREEDGE_KEY_LENGTH = 32
 
 
 def kept(password: str) -> Statement:
-    """Store the password that a new zone gives to its services."""
+    """Return the INSERT that stores the services' password in a new zone."""
     return attributes.write(ATTRIBUTE, password, exists=False)
 
 
@@ -42,5 +42,5 @@ def is_right(reader: Reader, given: str) -> bool:
 
 
 def fireedge_key(known: str) -> str:
-    """The key that all FireEdges of a zone share, made from the services' password."""
+    """Derive the key that all FireEdges of a zone share from the services' password ``known``."""
     return hashlib.sha256(f"fireedge_key:{known}".encode()).hexdigest()[:FIREEDGE_KEY_LENGTH]

@@ -44,6 +44,7 @@ class LoginToken:
     serial: str = ""
 
     def is_valid(self, now: float) -> bool:
+        """Return True if the token has not expired at the time ``now``."""
         return self.expires == NEVER or now < self.expires
 
     def to_xml(self) -> str:
@@ -81,14 +82,16 @@ class Factor(NamedTuple):
     step: int = 0
 
     def to_xml(self) -> str:
+        """Render the SECOND_FACTOR element, or "" if all fields are empty."""
         fields = {"secret": self.secret, "recovery": " ".join(self.recovery), "step": self.step}
         return xml.record("SECOND_FACTOR", fields) if any(self) else ""
 
 
 def _read_factor(body: xml.Body) -> Factor:
-    found = body.fields("SECOND_FACTOR") or {}
-    recovery = tuple(found.get("RECOVERY", "").split())
-    return Factor(found.get("SECRET", ""), recovery, int(found.get("STEP") or 0))
+    """Read the second factor from a user's XML; an empty one if there is none."""
+    fields = body.fields("SECOND_FACTOR") or {}
+    recovery = tuple(fields.get("RECOVERY", "").split())
+    return Factor(fields.get("SECRET", ""), recovery, int(fields.get("STEP") or 0))
 
 
 KIND = Kind(
@@ -140,7 +143,7 @@ class User(PoolObject):
     """A user; its own owner. ``gid`` is the primary group and one of ``groups``.
 
     Attributes:
-        stamp: changes with ``credentials``, and never returns. Logins are valid for one stamp.
+        stamp: changes with ``credentials``, and never repeats. Logins are valid for one stamp.
         denied: the IDs of the last ``denials`` that were applied.
         factor: its second factor. Clients see none of these three.
     """
@@ -158,11 +161,11 @@ class User(PoolObject):
 
     @property
     def credentials(self) -> tuple[str, str, bool]:
-        """The state whose change ends the user's logins."""
+        """The driver, password and enabled flag. Changing any of them ends the user's logins."""
         return self.driver, self.password, self.enabled
 
     def admits(self, token: LoginToken) -> bool:
-        """Whether the user is enabled, and in the token's group."""
+        """Return True if the user is enabled, and in the group that limits the token, if any."""
         return self.enabled and (token.egid == NO_EGID or token.egid in self.groups)
 
     def set_password(self, password: str) -> None:
@@ -178,7 +181,10 @@ class User(PoolObject):
         return True
 
     def add_token(self, token: LoginToken, now: float) -> bool:
-        """Keep ``token``, dropping expired ones; False when there are too many."""
+        """Add or replace a token, drop the expired ones, and return True.
+
+        Return False and change nothing if the user has ``TOKENS_MAX`` other valid tokens.
+        """
         kept = [t for t in self.tokens if t.is_valid(now) and t.token != token.token]
         if len(kept) >= TOKENS_MAX:
             return False
@@ -186,23 +192,24 @@ class User(PoolObject):
         return True
 
     def remove_token(self, token: str) -> bool:
+        """Remove a login token, and return True if the user had it."""
         kept = [t for t in self.tokens if t.token != token]
-        found = len(kept) != len(self.tokens)
+        was_present = len(kept) != len(self.tokens)
         self.tokens = kept
-        return found
+        return was_present
 
 
 def stored_password(driver: str, password: str) -> str:
-    """What PASSWORD holds: a SHA-256 for ``core``, the given text for all other drivers."""
+    """Return the value to store as PASSWORD: a SHA-256 for ``core``, else the text unchanged."""
     if driver == CORE_DRIVER:
         return hashlib.sha256(password.encode()).hexdigest()
     return password
 
 
 def body_of(reader: Reader, name: str) -> str | None:
-    """Body of the user called ``name``."""
-    found = reader.rows(*rows.select(KIND.table, "body", "oid", by="name")(name))
-    return str(found[0][0]) if found else None
+    """Return the stored XML of the user called ``name``, or None."""
+    matches = reader.rows(*rows.select(KIND.table, "body", "oid", by="name")(name))
+    return str(matches[0][0]) if matches else None
 
 
 def by_name(reader: Reader, name: str) -> User | None:

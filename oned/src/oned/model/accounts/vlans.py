@@ -30,13 +30,15 @@ class VlanError(ValueError):
 
 
 def written(oid: int, template: Template) -> str:
-    """The rules of group ``oid`` as XML, from a template with any number of them.
+    """Validate the RULE vectors of a template, and return the XML to store for group ``oid``.
 
     Raises:
         VlanError, InvalidAttribute: one is malformed.
     """
     _SCHEMA.check(template)
-    texts = [it.get(name, "") for it in template.vectors("RULE") for name in ("ID", "VNTEMPLATE")]
+    texts = [
+        rule.get(name, "") for rule in template.vectors("RULE") for name in ("ID", "VNTEMPLATE")
+    ]
     if sum(text.count(",") for text in texts) + len(texts) // 2 > SPANS_MAX:
         raise VlanError(f"The VLAN rules of a group name {SPANS_MAX} IDs and ranges at most.")
     rules = Template()
@@ -47,12 +49,16 @@ def written(oid: int, template: Template) -> str:
 
 
 def none(oid: int) -> str:
-    """What a group without rules shows."""
+    """Return the VLAN_RULES element for a group that has no rules."""
     return f"<{_ROOT}><ID>{xml.cdata(str(oid))}</ID></{_ROOT}>"
 
 
 def allowed(reader: Reader, groups: Iterable[int], scope: str, template_id: int) -> list[range]:
-    """Return the IDs that these groups may use in a network from a template, or from none (-1)."""
+    """Return the ranges of VLAN IDs that any of these groups may use for ``scope``.
+
+    ``scope`` is an attribute, such as VLAN_ID. ``template_id`` is the network's template, or -1 for
+    none.
+    """
     bodies = filter(None, (RULES.body(reader, oid) for oid in sorted(groups)))
     return merged(
         span
@@ -60,29 +66,31 @@ def allowed(reader: Reader, groups: Iterable[int], scope: str, template_id: int)
         for rule in xml.Body(body).repeated("RULE")
         if rule["SCOPE"] in (scope, "ANY")
         if rule["VNTEMPLATE"] == _ANY_TEMPLATE
-        or any(template_id in each for each in _spans(rule["VNTEMPLATE"]))
+        or any(template_id in template_ids for template_ids in _spans(rule["VNTEMPLATE"]))
         for span in _spans(rule["ID"])
     )
 
 
 def merged(spans: Iterable[range]) -> list[range]:
     """Sort ranges, and join those that touch."""
-    found: list[range] = []
+    joined: list[range] = []
     for span in sorted(filter(None, spans), key=lambda each: each.start):
-        if found and span.start <= found[-1].stop:
-            found[-1] = range(found[-1].start, max(found[-1].stop, span.stop))
+        if joined and span.start <= joined[-1].stop:
+            joined[-1] = range(joined[-1].start, max(joined[-1].stop, span.stop))
         else:
-            found.append(span)
-    return found
+            joined.append(span)
+    return joined
 
 
 def _spans(text: str) -> list[range]:
+    """Parse a list such as ``1-5,9`` into ranges."""
     bounds = (part.split("-") for part in text.split(","))
     return [range(int(each[0]), int(each[-1]) + 1) for each in bounds]
 
 
-def _checked(given: Vector) -> Vector:
-    vector = {name: types.bare(text).replace(", ", ",") for name, text in given.items()}
+def _checked(rule: Vector) -> Vector:
+    """Validate one rule, and return it in normalized form. Raise ``VlanError`` if it is invalid."""
+    vector = {name: types.bare(text).replace(", ", ",") for name, text in rule.items()}
     scope = vector.get("SCOPE", "").upper()
     _check_ranges("ID", vector.get("ID", ""))
     if scope not in _SCOPES:
@@ -94,6 +102,7 @@ def _checked(given: Vector) -> Vector:
 
 
 def _check_ranges(name: str, text: str) -> None:
+    """Raise ``VlanError`` unless ``text`` is a list of IDs and ranges, such as ``1-5,9``."""
     if not text:
         raise VlanError(f"Missing {name} in rule.")
     if not _RANGES.fullmatch(text):

@@ -1,7 +1,11 @@
-"""The audit trail: who did what, through what, and from where.
+"""The audit trail: who did what, through which interface, and from where.
+
+A *record* describes one call. A *note* is the record of a call that changed nothing, such as a
+login. ``oned.transactions.audit`` creates both. Begin reading at ``records``.
 
 records     how a record is stored and shown
 describing  builds the record of a call, without its secrets
-rates       limits the records of calls that change nothing
-shares      decides whose records go when the trail is full
+rates       limits the rate of notes
+shares      decides whose records are deleted when the trail is full
+histories   keeps the IDs of records unique after a restore
 """

@@ -51,18 +51,22 @@ _ACCOUNTS = ("user_pool", "group_pool", rules.TABLE)
 
 @cache
 def types() -> dict[str, Kind | None]:
-    """Return the types of objects, named as their commands are, with the kinds that have owners."""
+    """Map each type name, such as "vnet", to its ``Kind``; to None if its objects have no owner."""
     kinds = (model.KIND for model in MODELS.values())
     return {_ACL: None} | {type_of(it): it if "UID" in it.tags else None for it in kinds}
 
 
 def type_of(kind: Kind) -> str:
+    """Return a kind's type name in audit records, which is that of its command, such as "vnet"."""
     name = str(kind.type.name).lower()
     return _RENAMED.get(name, name)
 
 
 def type_in(method: str) -> str:
-    """Return the type that a method's name begins with. It need not be one of ``types``."""
+    """Return the type name in a method's name, such as "vnet" for ``one.vn.info``.
+
+    It need not be one of ``types``.
+    """
     noun = method.removeprefix("one.").partition(".")[0]
     return _SYNONYMS.get(noun, noun)
 
@@ -79,31 +83,45 @@ _PLANS: dict[str, _Plan] = {}
 
 
 def _plan(method: Method) -> _Plan:
+    """Return which parameters of a method are recorded, and which are object IDs.
+
+    This is cached.
+    """
     plan = _PLANS.get(method.name)
     if plan is not None and plan.parameters is method.parameters:
         return plan
     plan = _PLANS[method.name] = _Plan(method.parameters, [], [])
     noun = type_in(method.name)
-    for at, each in enumerate(method.parameters):
-        is_text = each.type is Type.STRING
-        if each.secret or each.is_template or (is_text and each.name not in PLAIN_TEXTS):
+    for position, parameter in enumerate(method.parameters):
+        is_text = parameter.type is Type.STRING
+        if (
+            parameter.secret
+            or parameter.is_template
+            or (is_text and parameter.name not in PLAIN_TEXTS)
+        ):
             continue
-        word = noun if each.name == "id" else each.name.removesuffix("_id")
+        word = noun if parameter.name == "id" else parameter.name.removesuffix("_id")
         word = _SYNONYMS.get(word, word)
         is_in_other_zone = noun == "vdc" and word not in ("vdc", "group", "zone")
-        is_object = each.type is Type.INT and word in types() and not is_in_other_zone
+        is_object = parameter.type is Type.INT and word in types() and not is_in_other_zone
         if is_object:
-            plan.objects.append((at, word))
-        if not (is_object and each.name == "id"):
-            plan.kept.append((at, each.name))
+            plan.objects.append((position, word))
+        if not (is_object and parameter.name == "id"):
+            plan.kept.append((position, parameter.name))
     return plan
 
 
 @lru_cache(maxsize=1024)
 def _written(sql: str) -> tuple[str, int, int] | None:
-    """Return the type that a statement writes, and the positions of its ID and its owner, or 0."""
+    """Describe the object that an SQL statement writes; None if it writes no audited object.
+
+    Return its type name, and the positions of its ID and its owner among the parameters. The
+    owner's position is 0 if the statement sets no owner.
+    """
     row = subject(sql)
-    tables = {model.KIND.table: str(each.name).lower() for each, model in MODELS.items()}
+    tables = {
+        model.KIND.table: str(object_type.name).lower() for object_type, model in MODELS.items()
+    }
     name = row and (tables | {rules.TABLE: _ACL, DENIALS.name: _USER}).get(row.table)
     if not (row and name):
         return None
@@ -122,8 +140,11 @@ def changes_accounts(statements: Sequence[Statement]) -> bool:
 def _subjects(
     plan: _Plan, arguments: Sequence[Any], statements: Sequence[Statement], owner: Owner
 ) -> dict[Subject, None]:
-    """List the objects that a call names, and then those that it writes."""
-    found: dict[Subject, None] = {}
+    """Return the objects that a call names or writes, as an ordered set of (type, ID, owner).
+
+    An object whose owner changes is listed with both owners.
+    """
+    subjects: dict[Subject, None] = {}
     named = {(name, arguments[at], NOBODY): 1 for at, name in plan.objects if at < len(arguments)}
     for sql, values in statements:
         if written := _written(sql):
@@ -136,10 +157,10 @@ def _subjects(
         kind = kinds[name]
         former = owner(kind, oid) if kind else oid if name == _USER else NOBODY
         if former != NOBODY or new_owner == NOBODY:
-            found[name, oid, former] = None
+            subjects[name, oid, former] = None
         if new_owner != NOBODY:
-            found[name, oid, new_owner] = None
-    return found
+            subjects[name, oid, new_owner] = None
+    return subjects
 
 
 def describe(
@@ -152,7 +173,10 @@ def describe(
     owner: Owner,
     error: str = "",
 ) -> Record:
-    """Build the record of a call. Without ``statements`` it is a note."""
+    """Build the audit record of a call, with ID 0. ``owner`` looks up an object's owner.
+
+    Without ``statements`` it is marked as a *note*: the record of a call that changed nothing.
+    """
     plan = _plan(method)
     subjects = _subjects(plan, arguments, statements, owner)
     parameters = {
@@ -183,10 +207,14 @@ def describe(
 
 
 def action(name: str, *parameters: Parameter) -> Method:
-    """Declare something that is recorded like a method, but is none."""
+    """Return a dummy ``Method`` under which to record an event that is no API call, like a
+    login.
+    """
     return replace(Method.internal(name, str), parameters=parameters)
 
 
 def by_leader(name: str) -> AuditEvent:
-    """Have one of the leader's own decisions recorded under this name."""
+    """Return the value for ``Call.audit_event`` that records the leader's own change as
+    ``name``.
+    """
     return AuditEvent(SERVER, action(name))

@@ -1,8 +1,9 @@
-"""The audit record with which a new history begins, and the IDs that it skips.
+"""Builds the audit record that begins a new *history*: the zone's life after a restore.
 
-A collector may hold any ID of the abandoned history, which no surviving database need know. So the
-new IDs start at the time in microseconds: no zone writes a million records a second. They stay
-below 2**53, which every JSON parser reads exactly.
+A *collector*, a client that fetches the records in ID order, may hold any ID of the abandoned
+history, even one that no surviving database has. So the new IDs start at the time in microseconds:
+no zone writes a million records a second. They stay below 2**53, which every JSON parser reads
+exactly.
 """
 
 from __future__ import annotations
@@ -25,7 +26,9 @@ _FIRST = "SELECT MIN(id) FROM audit_records WHERE id >= ?"
 
 
 def begin(reader: Reader, cause: str, now: int) -> tuple[Statement, ...]:
-    """Return the insert of a new history's first record, for a stopped zone.
+    """Return the INSERT of a new history's first record, for a stopped zone.
+
+    The result is empty if the zone's level has no audit table.
 
     Args:
         reader: the restored content. It must not remain a standby, which copies its primary's IDs.
@@ -38,7 +41,11 @@ def begin(reader: Reader, cause: str, now: int) -> tuple[Statement, ...]:
 
 
 def begin_in(call: Call, cause: str) -> tuple[Statement, ...]:
-    """Like ``begin``, in a call. The call's own record, and all later ones, follow this one."""
+    """Return the INSERT of a new history's first record, and advance the call's audit ID to it.
+
+    The call's own record, and all later ones, then follow this one. The result is empty if the
+    zone's level has no audit table.
+    """
     if not call.has(RECORDS.level):
         return ()
     record = _build_record(call.reader, cause, call.now)
@@ -63,6 +70,7 @@ def resume_after(reader: Reader, cursor: int) -> int:
 
 
 def _build_record(reader: Reader, cause: str, now: int) -> Record:
+    """Build the ``zone.restore`` record, with a time-based ID above all stored ones."""
     last = records.last_id(reader)
     first = now * IDS_PER_SECOND
     if first <= last:  # A clock is wrong. The leap still grows with each repeated restore.

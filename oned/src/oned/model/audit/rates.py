@@ -53,7 +53,11 @@ class Rates:
         return False
 
     def advance(self, now: float) -> Counter[Source]:
-        """Begin the next window if it is due. Return what was left out of the one that ends."""
+        """Start a new time window if the current one has ended.
+
+        Return how many records of each source were left out in the ended window; empty if it
+        continues.
+        """
         if now < self._ends:
             return Counter()
         ended = self._left_out

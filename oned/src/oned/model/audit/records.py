@@ -85,11 +85,15 @@ DECODER = msgspec.json.Decoder(Details)
 
 
 def last_id(reader: Reader) -> int:
+    """Return the highest ID of a stored record, or 0 if there is none."""
     return int(reader.rows(_LAST.sql)[0][0] or 0)
 
 
 def insert(call: Call, record: Record) -> Statement:
-    """Give a record the next ID. Only a leader's first record needs a read."""
+    """Allocate the next record ID in ``call.ids``, and return the INSERT for ``record``.
+
+    Only a leader's first record needs to read the table.
+    """
     name = RECORDS.name
     last = call.ids.get(name) or call.reader.last_id(name) or last_id(call.reader)
     call.ids[name] = last + 1
@@ -97,7 +101,10 @@ def insert(call: Call, record: Record) -> Statement:
 
 
 def hide_from_tenants(draft: Draft) -> None:
-    """Keep the records so far for administrators, because the IDs of users get another meaning."""
+    """Store a marker in the draft that limits all existing records to administrators.
+
+    This is needed when user IDs get another meaning.
+    """
     reader = draft.call.reader
     if draft.call.has(RECORDS.level):
         last = reader.last_id(RECORDS.name) or last_id(reader)
@@ -105,21 +112,26 @@ def hide_from_tenants(draft: Draft) -> None:
 
 
 def last_hidden(reader: Reader) -> int:
+    """Return the ID up to which only administrators may see records, or 0."""
     return int(attributes.read(reader, _FIRST_FOR_TENANTS) or 0)
 
 
 def pack(subjects: Iterable[Subject]) -> str:
-    """Return text such as ``,vm 5 3,host 0 -1,``, which SQL can search. No user writes into it."""
+    """Encode (type, ID, owner) triples as a text such as ``,vm 5 3,host 0 -1,``.
+
+    SQL can search it safely, because it contains no user's text.
+    """
     return "," + "".join([f"{kind} {oid} {owner}," for kind, oid, owner in subjects])
 
 
 def unpack(text: str) -> list[Subject]:
-    found = [each.split() for each in text.split(",") if each]
-    return [(kind, int(oid), int(owner)) for kind, oid, owner in found]
+    """Decode the result of ``pack`` to (type, ID, owner) triples."""
+    triples = [part.split() for part in text.split(",") if part]
+    return [(kind, int(oid), int(owner)) for kind, oid, owner in triples]
 
 
 def shown(record: Record) -> dict[str, Any]:
-    """Return the fields that administrators and the log get."""
+    """Convert a record to the dictionary that administrators and the log file get as JSON."""
     details = DECODER.decode(record.details)
     fields: dict[str, Any] = {
         "id": record.id or None,
@@ -155,4 +167,5 @@ def line(fields: dict[str, Any]) -> str:
 
 @lru_cache(maxsize=4)
 def _iso(seconds: int) -> str:
+    """Format a Unix time as ISO 8601 in UTC."""
     return datetime.fromtimestamp(seconds, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")

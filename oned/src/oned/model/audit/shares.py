@@ -1,8 +1,9 @@
-"""Decides whose records go when the trail is full: the oldest of those who have the most.
+"""Decides whose audit records are deleted when the trail is full: those of its largest users.
 
-The space is shared equally among groups, and within a group among its users' changes and their
-notes. What one does not need goes to the others. So a flood removes only its own kind, even if a
-group's administrator spreads it over many users.
+The space is divided equally among groups, and within a group among *shares*. Each user has two: one
+for changes, and one for notes, the records of calls that changed nothing. Unused space goes to the
+others. So a flood displaces only its own records, even if a group's administrator spreads it over
+many users.
 """
 
 from __future__ import annotations
@@ -22,17 +23,19 @@ def excess(used: Mapping[Share, int], room: int) -> Counter[Share]:
     groups: defaultdict[int, dict[Share, int]] = defaultdict(dict)
     for share, size in used.items():
         groups[share[0]][share] = size
-    found: Counter[Share] = Counter()
-    for gid, allowed in _divide({it: sum(groups[it].values()) for it in groups}, room).items():
+    surplus: Counter[Share] = Counter()
+    for gid, allowed in _divide(
+        {group_id: sum(groups[group_id].values()) for group_id in groups}, room
+    ).items():
         for share, kept in _divide(groups[gid], allowed).items():
-            found[share] = used[share] - kept
-    return +found
+            surplus[share] = used[share] - kept
+    return +surplus
 
 
 def _divide(wanted: Mapping[K, int], room: int) -> dict[K, int]:
-    """Divide by max-min fairness."""
-    given: dict[K, int] = {}
+    """Divide ``room`` by max-min fairness, and return each key's amount, at most what it wants."""
+    granted: dict[K, int] = {}
     for key in sorted(wanted, key=wanted.__getitem__):
-        given[key] = min(wanted[key], room // (len(wanted) - len(given)))
-        room -= given[key]
-    return given
+        granted[key] = min(wanted[key], room // (len(wanted) - len(granted)))
+        room -= granted[key]
+    return granted

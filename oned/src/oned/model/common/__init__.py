@@ -1,1 +1,17 @@
-"""The methods and checks that resources share, configured by a ``Resource``."""
+"""The methods and checks that resources share.
+
+A *resource* is a kind of API object. It describes itself in a ``Resource``, from which its *verbs*
+are built: common methods such as ``info`` and ``update``. Only administrators may set a
+*restricted* attribute. To *seal* an attribute is to encrypt it.
+
+Begin reading at ``resource``, and then ``verbs``.
+
+verbs          info, lists, update, rename and delete; ``ownership`` has chmod, chown and locks
+lists          selects the objects of a list; ``joins`` adds ID sets to their XML
+checks         validates templates; ``restrictions`` compares restricted attributes
+sealing        encrypts and decrypts secret attributes
+references     resolves the objects that a template names; ``dangling`` warns of unusable ones
+acting         creates objects for other users; ``authorship`` tracks who wrote privileged values
+quotas         sets and shows quotas; ``usage`` enforces them, and ``usage_rows`` stores usage
+footprint      limits the database space of a user or group
+"""

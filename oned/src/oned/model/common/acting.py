@@ -48,9 +48,11 @@ def take_owner(call: Call, template: Template) -> Caller:
 
 
 def check_stored(call: Call, source: PoolObject, extra: Template, *, is_trusted: bool) -> None:
-    """Refuse an owner that another user's template chooses.
+    """Raise ``Failure`` if the untrusted template ``source`` names another AS_UID or AS_GID.
 
-    Its author would get an object that was created with the rights of the caller's groups.
+    Its author would get an object that was created with the rights of the caller's groups. The
+    attribute is accepted if ``extra`` also gives it, or if the caller is an ordinary user who owns
+    ``source``.
     """
     if is_trusted or (source.uid == call.caller.uid and not call.caller.is_admin):
         return
@@ -66,7 +68,10 @@ def check_stored(call: Call, source: PoolObject, extra: Template, *, is_trusted:
 
 @contextmanager
 def as_owner(call: Call, owner: Caller) -> Iterator[None]:
-    """Use an owner's rights, quotas and names inside the block. ``Call.author`` stays."""
+    """Set ``call.caller`` to ``owner`` inside the block, so that their rights and quotas apply.
+
+    ``call.author`` remains the authenticated user.
+    """
     caller = call.caller
     call.caller = owner
     try:

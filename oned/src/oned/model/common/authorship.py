@@ -1,8 +1,9 @@
-"""Records who wrote the privileged values of an object, where its owner does not tell.
+"""Records whether an administrator wrote the privileged values of an object.
 
-Some values act with the rights of their later user, such as a path on a host in a VM
-template. They count only if an administrator wrote them, and neither a copy nor a new owner changes
-that. An object without a row is judged by its owner.
+A *privileged* value acts with the rights of its later user, such as a path on a host in a VM
+template. It is *trusted* only if an administrator wrote it, and neither a copy nor a new owner
+changes that. A row in ``AUTHORS`` is stored only where the object's owner would suggest the wrong
+answer. ``Values`` are pairs of an attribute's path and its value.
 """
 
 from __future__ import annotations
@@ -38,6 +39,7 @@ AUTHORS = Table("text_authors", Author, key=2, level=Level.SAFEGUARDS, shared=Tr
 
 
 def is_of_administrators(found: PoolObject) -> bool:
+    """Return True if the object belongs to user oneadmin or to group oneadmin."""
     return ONEADMIN in (found.uid, found.gid)
 
 
@@ -60,10 +62,11 @@ class Authorship(Generic[T]):
         return bool(row.is_admin) if row else self.by_owner(found)
 
     def after_edit(self, call: Call, former: T, found: T) -> bool:
-        """Whether they are trusted once the caller has changed a stored object.
+        """Return True if the privileged values are trusted after the edit from ``former`` to
+        ``found``.
 
         Raises:
-            Failure: a user adds one to an administrator's text.
+            Failure: an ordinary user has added a privileged value to a trusted object.
         """
         old = self.find(call, former)
         new = self.find(call, found)
@@ -80,7 +83,13 @@ class Authorship(Generic[T]):
         return False
 
     def record(self, draft: Draft, found: T, *, is_trusted: bool) -> None:
-        """Store the author of a new or changed object, with its present owner."""
+        """Write an object's ``AUTHORS`` row to the draft, or delete it if none is needed.
+
+        The object must already have its final owner.
+
+        Raises:
+            Failure: untrusted values need a row, but the zone's level has no such table yet.
+        """
         call = draft.call
         values = self.find(call, found) if is_trusted != self.by_owner(found) else set()
         if not values:
@@ -92,27 +101,33 @@ class Authorship(Generic[T]):
 
 
 def forget(draft: Draft, found: PoolObject) -> None:
+    """Delete the object's ``AUTHORS`` row in the draft, if it has one."""
     key = (int(found.KIND.type), found.oid)
     if draft.call.has(AUTHORS.level) and draft.get(AUTHORS, *key):
         draft.delete(AUTHORS, *key)
 
 
 def first(values: Values) -> str:
-    """The path to name in an error."""
+    """Return the alphabetically first path among the values, for an error message."""
     return min(path for path, _ in values)
 
 
 def owners(template: Template) -> Values:
-    """AS_UID and AS_GID, unless they stand for the caller."""
+    """Return the template's AS_UID and AS_GID, unless they are unset or stand for the caller."""
     return {(name, template.get(name)) for name in acting.NAMES if not is_off(template.get(name))}
 
 
 def host_paths(template: Template) -> Values:
-    """OS/KERNEL and OS/INITRD show a guest any file, so they are privileged in every zone."""
-    found = (
-        (key, it.get(key, "")) for it in template.vectors("OS") for key in ("KERNEL", "INITRD")
+    """Return the template's OS/KERNEL and OS/INITRD values, if they are set.
+
+    They can expose any file of a host to a guest, so they are privileged in every zone.
+    """
+    paths = (
+        (key, vector.get(key, ""))
+        for vector in template.vectors("OS")
+        for key in ("KERNEL", "INITRD")
     )
-    return {(f"OS/{key}", bare(path)) for key, path in found if not is_off(path)}
+    return {(f"OS/{key}", bare(path)) for key, path in paths if not is_off(path)}
 
 
 def user_inputs(call: Call, template: Template) -> Values:
@@ -130,5 +145,8 @@ def user_inputs(call: Call, template: Template) -> Values:
 
 
 def of_vm_template(call: Call, template: Template) -> Values:
-    """All but restricted attributes, which only administrators could ever store in one."""
+    """Return a VM template's privileged values: other owners, host paths and user inputs.
+
+    Restricted attributes are left out, because only administrators could ever store them in one.
+    """
     return owners(template) | host_paths(template) | user_inputs(call, template)

@@ -1,4 +1,10 @@
-"""Checks of the values in a user's template. An empty value counts as not given."""
+"""Validates the values in a user's template. An empty value counts as not given.
+
+An invalid value raises ``Failure``. A value that is accepted but does not apply as written causes a
+*warning*, which an object keeps in its attribute TEMPLATE_WARNING. The arguments ``stored`` hold
+values that were accepted earlier. ``old`` selects the faults that are refused in those, and ``new``
+the faults that are refused in all others.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +27,7 @@ Values = Mapping[str, str] | Template
 def validate(
     schema: Schema, values: Values, *stored: Values, new: Fault = Fault.ANY, old: Fault = Fault.NONE
 ) -> None:
-    """Fail the call if the schema refuses what is not in ``stored``: see ``Schema.check``."""
+    """Raise ``Failure`` if the schema refuses one of ``values``: see ``Schema.check``."""
     try:
         schema.check(values, *stored, new=new, old=old)
     except InvalidAttribute as error:
@@ -29,7 +35,7 @@ def validate(
 
 
 def reviewed(schema: Schema, values: Values, *stored: Values, old: Fault = Fault.NONE) -> list[str]:
-    """Validate, and return the warnings: see ``Schema.review``."""
+    """Validate ``values``, and return the warnings about them: see ``Schema.review``."""
     try:
         return warnings.joined((), list(schema.review(values, *stored, old=old)))
     except InvalidAttribute as error:
@@ -44,34 +50,39 @@ def review(
     new: Fault = Fault.ANY,
     old: Fault = Fault.NONE,
 ) -> None:
-    """Validate input that is no object's template, and tell the caller its warnings."""
+    """Validate input that is not an object's template, and add its warnings to the call's reply."""
     validate(schema, values, *stored, new=new, old=old)
     call.warn(*warnings.joined((), schema.warnings(values, *stored)))
 
 
 def accept(schema: Schema, template: Template) -> None:
-    """Tidy and validate the template of a new object."""
+    """Normalize a new object's template in place, validate it, and store its warnings in it."""
     schema.tidy(template)
     validate(schema, template)
     refresh_warnings(schema, template)
 
 
 def refresh_warnings(schema: Schema, template: Template) -> None:
-    """List in a template which of its attributes do not apply as written."""
+    """Recompute the template's TEMPLATE_WARNING in place, unless the schema has no fields."""
     if schema.fields:
         template.remove(warnings.ATTRIBUTE)
         warn(template, *warnings.joined((), schema.warnings(template)))
 
 
 def warn(template: Template, *texts: str) -> None:
-    """Add warnings to a template, until its next update. The caller gets them too."""
+    """Append warnings to the template's TEMPLATE_WARNING, where they stay until its next update.
+
+    The methods that create or update the object also copy them to their reply.
+    """
     if texts:
         lines = warnings.joined(template.get(warnings.ATTRIBUTE).splitlines(), texts)
         template.set(warnings.ATTRIBUTE, "\n".join(lines))
 
 
 def drop_warnings(template: Template, pattern: str) -> None:
-    """Remove the warnings in which a regular expression is found."""
+    """Remove the lines of the template's TEMPLATE_WARNING in which the regex ``pattern`` is
+    found.
+    """
     lines = template.get(warnings.ATTRIBUTE).splitlines()
     if (kept := [it for it in lines if not re.search(pattern, it)]) != lines:
         template.remove(warnings.ATTRIBUTE)
@@ -92,24 +103,28 @@ def optional(values: Values, key: str, kind: types.Type[T], default: D) -> T | D
 
 
 def _failure(error: InvalidAttribute) -> Failure:
+    """Convert a validation error to a failure: ACTION if unsupported, and otherwise INTERNAL."""
     is_unsupported = isinstance(error, UnsupportedAttribute)
     return from_template(error, Code.ACTION if is_unsupported else Code.INTERNAL)
 
 
 def given(vector: Mapping[str, str] | None, *, without: Iterable[str] = ()) -> dict[str, str]:
-    """The items that have a value: forms send empty ones for fields that nobody filled in."""
+    """Return a vector's non-empty items, except those named in ``without``.
+
+    Forms send empty items for fields that nobody filled in.
+    """
     dropped = frozenset(without)
     return {key: value for key, value in (vector or {}).items() if value and key not in dropped}
 
 
 def is_yes(values: Values, key: str, *, default: bool = False) -> bool:
-    """Read a boolean that is stored, or was validated."""
+    """Read a stored or validated boolean. Return ``default`` if it is missing or invalid."""
     return types.BOOLEAN.read(values.get(key, ""), default)
 
 
 @contextmanager
 def about(attribute: str) -> Iterator[None]:
-    """Say that every failure inside the block is about this attribute."""
+    """Set ``Failure.attribute``, the input at fault, on any failure that the block raises."""
     try:
         yield
     except Failure as failure:
@@ -119,7 +134,11 @@ def about(attribute: str) -> Iterator[None]:
 
 @contextmanager
 def inside(vector: str) -> Iterator[None]:
-    """Say that the failures inside the block are about a vector, or the item of it they name."""
+    """Qualify the ``attribute`` of a failure in the block: ``SIZE`` becomes ``<vector>/SIZE``.
+
+    A failure without an attribute gets ``vector`` itself, as does every failure if ``vector`` is
+    already a path.
+    """
     try:
         yield
     except Failure as failure:
@@ -133,7 +152,11 @@ def inside(vector: str) -> Iterator[None]:
 
 @contextmanager
 def within(place: str, *, is_in_reason: bool = True) -> Iterator[None]:
-    """Say in a failure's text where in the template it is: ``DISK 1: …``."""
+    """Prefix the text of a failure in the block with ``place``, as in ``DISK 1: …``.
+
+    With ``is_in_reason``, its ``reason`` gets the prefix too. Authorization failures are left
+    unchanged.
+    """
     try:
         yield
     except Failure as failure:

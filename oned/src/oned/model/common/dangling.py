@@ -24,32 +24,45 @@ _FINDERS: dict[type[PoolObject], Finder] = {}
 
 
 def declare(model: type[PoolObject], noun: str, find: Finder) -> None:
-    """Warn in ``one.<noun>.info``, and in the answers to the methods that write its template."""
-    _FINDERS[model], methods = find, {f"one.{noun}.{verb}" for verb in _WRITES}
+    """Register ``find`` to detect the unusable references in objects of ``model``.
+
+    Its warnings appear in ``one.<noun>.info``, and in the replies of the methods that write the
+    template.
+    """
+    _FINDERS[model] = find
+    methods = {f"one.{noun}.{verb}" for verb in _WRITES}
 
     @WRITTEN.of(model)
-    def tell_caller(draft: Draft, found: PoolObject) -> None:
+    def tell_caller(draft: Draft, written: PoolObject) -> None:
+        """If the call writes the template, warn the caller of the object's unusable references.
+
+        Earlier warnings of this kind are removed from the template before it is stored.
+        """
         if draft.call.method in methods:
-            _forget_shown(found)
-            draft.call.warn(*_lines(draft.call, model, found.body()))
+            _forget_shown(written)
+            draft.call.warn(*_lines(draft.call, model, written.body()))
 
 
 def shown(call: Call, model: type[PoolObject], body: str) -> str:
-    """Add the warnings to a stored body."""
+    """Return an object's XML with a warning added for each unusable reference."""
     if not (lines := _lines(call, model, body)):
         return body
-    found = model.parse(body)
-    checks.warn(found.template, *lines)
-    return found.body()
+    parsed = model.parse(body)
+    checks.warn(parsed.template, *lines)
+    return parsed.body()
 
 
 def _lines(call: Call, model: type[PoolObject], body: str) -> list[str]:
-    found = _FINDERS[model](call, body) if model in _FINDERS else ()
-    return [_PREFIX + each for each in islice(found, warnings.MOST)]
+    """Return a warning for each unusable reference in an object's XML, up to ``warnings.MOST``."""
+    problems = _FINDERS[model](call, body) if model in _FINDERS else ()
+    return [_PREFIX + problem for problem in islice(problems, warnings.MOST)]
 
 
-def _forget_shown(found: PoolObject) -> None:
-    """Clients send back what they were shown."""
-    if _PREFIX in (text := found.template.get(warnings.ATTRIBUTE)):
-        found.template.remove(warnings.ATTRIBUTE)
-        checks.warn(found.template, *(it for it in text.splitlines() if _PREFIX not in it))
+def _forget_shown(written: PoolObject) -> None:
+    """Remove the warnings about unusable references from an object's template.
+
+    They must not be stored, but clients send back the template that they were shown.
+    """
+    if _PREFIX in (text := written.template.get(warnings.ATTRIBUTE)):
+        written.template.remove(warnings.ATTRIBUTE)
+        checks.warn(written.template, *(line for line in text.splitlines() if _PREFIX not in line))

@@ -40,7 +40,12 @@ T = TypeVar("T", bound=PoolObject)
 def change_all(
     call: Call, model: type[T], oids: Collection[int], change: Callable[[T], None]
 ) -> Steps[None]:
-    """Change objects that must all be in one entry, or refuse the call before any is parsed."""
+    """Return the steps that load each of these objects, and pass it to ``change``.
+
+    Raises:
+        Failure: together they are too large for one log entry. This is checked before any is
+            parsed.
+    """
     kind = model.KIND
     wanted = sorted(oids)
     query = rows.loose(kind.table, _SIZE.format(table=kind.table))
@@ -53,7 +58,11 @@ def change_all(
 
 
 def _usage(reader: Reader, query: Statement) -> tuple[int, int, int | None]:
-    """Return count and bytes of an owner's other objects, and the bytes of this one if owned."""
+    """Run an owner's usage query, which singles out the object that is being checked.
+
+    Return the number and bytes of the owner's other objects, and that object's stored bytes, or
+    None if the owner does not have it yet.
+    """
     ((count, size, own),) = reader.rows(*query)
     if own is None:
         return int(count or 0), int(size or 0), None
@@ -61,8 +70,9 @@ def _usage(reader: Reader, query: Statement) -> tuple[int, int, int | None]:
 
 
 def limit(kind: Kind, call: Call, uid: int, oid: int) -> Callable[[PoolObject], None]:
-    """Return a check of an object against the DOCUMENT_QUOTA of its owner and of its group.
+    """Return a function that raises ``Failure`` if an object exceeds DOCUMENT_QUOTA.
 
+    It checks the user ``uid`` and the object's group, unless the caller is an administrator.
     Concurrent calls are checked independently, so together they can exceed the quota.
     """
     quota = call.config.document_quota
@@ -70,23 +80,29 @@ def limit(kind: Kind, call: Call, uid: int, oid: int) -> Callable[[PoolObject], 
     if not is_limited or call.caller.is_admin:
         return lambda _found: None
 
-    def check(found: PoolObject) -> None:
-        now = len(found.body().encode())
+    def check(candidate: PoolObject) -> None:
+        """Raise ``Failure`` if storing the object would exceed its user's or its group's quota."""
+        new_size = len(candidate.body().encode())
         if uid != ONEADMIN:
-            check_owner("user", uid, _OF_USER, 1, now)
-        if quota.group_factor >= 0 and found.gid != ONEADMIN:
-            check_owner("group", found.gid, _OF_GROUP, quota.group_factor, now)
+            check_owner("user", uid, _OF_USER, 1, new_size)
+        if quota.group_factor >= 0 and candidate.gid != ONEADMIN:
+            check_owner("group", candidate.gid, _OF_GROUP, quota.group_factor, new_size)
 
-    def check_owner(word: str, owner: int, sql: str, factor: int, now: int) -> None:
+    def check_owner(word: str, owner: int, sql: str, factor: int, new_size: int) -> None:
+        """Raise ``Failure`` if an object of ``new_size`` bytes takes ``owner`` over its limits.
+
+        These are ``factor`` times the quota. ``word`` is "user" or "group", and ``sql`` reads its
+        usage. An object that the owner already has always passes, unless it grows.
+        """
         query = rows.loose(kind.table, sql.format(table=kind.table))
         count, size, before = _usage(call.reader, query(oid, owner))
-        if before is not None and now <= before:
+        if before is not None and new_size <= before:
             return
-        for used, each, name, unit in (
+        for used, base_limit, name, unit in (
             (count + 1, quota.documents, f"{kind.type.name}S", ""),
-            ((size + now) / 2**20, quota.size_mb, "SIZE", " MB"),
+            ((size + new_size) / 2**20, quota.size_mb, "SIZE", " MB"),
         ):
-            if each >= 0 and (most := each * factor) < used:
+            if base_limit >= 0 and (most := base_limit * factor) < used:
                 whose = "your" if word == "user" else "the group's"
                 raise Failure(
                     Code.AUTHORIZATION,
@@ -100,14 +116,18 @@ def limit(kind: Kind, call: Call, uid: int, oid: int) -> Callable[[PoolObject], 
 
 
 def within(kind: Kind, most: int) -> Callable[[Call, int, int], Callable[[PoolObject], None]]:
-    """The quota of objects that count in DOCUMENT_QUOTA, and have ``most`` characters at most."""
+    """Return a ``Resource.quota`` that enforces DOCUMENT_QUOTA, and ``most`` characters an
+    object.
+    """
 
     def quota(call: Call, uid: int, oid: int) -> Callable[[PoolObject], None]:
+        """Return a function that checks the object ``oid`` of user ``uid`` against both limits."""
         checks = at_most(most)(call, uid, oid), limit(kind, call, uid, oid)
 
-        def check(found: PoolObject) -> None:
-            for each in checks:
-                each(found)
+        def check(candidate: PoolObject) -> None:
+            """Raise ``Failure`` if the object is too large, or exceeds DOCUMENT_QUOTA."""
+            for check_limit in checks:
+                check_limit(candidate)
 
         return check
 

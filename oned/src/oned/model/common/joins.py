@@ -1,4 +1,4 @@
-"""Puts an object's reference rows into its XML."""
+"""Adds the ID sets that are stored as separate rows, such as an image's VMs, to an object's XML."""
 
 from __future__ import annotations
 
@@ -12,8 +12,10 @@ def joined(reader: Reader, kind: Kind, oid: int, body: str) -> str:
     """Return a stored body with all members of its reference sets, without parsing it."""
     for relation, element in kind.relations.items():
         if members := reference_sets.members(reader, relation, oid):
-            written = [each for each in kind.elements if each.name == element.name]
+            written = [other for other in kind.elements if other.name == element.name]
             members.update(map(int, path_in(kind.type, f"{element.tag}/ID").texts(body)))
-            for each in written:  # the ids, and an element that counts them
-                body = path_in(kind.type, each.tag).replace(body, each.write(ReferenceSet(members)))
+            for related in written:  # the ids, and an element that counts them
+                body = path_in(kind.type, related.tag).replace(
+                    body, related.write(ReferenceSet(members))
+                )
     return body

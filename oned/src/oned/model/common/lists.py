@@ -38,12 +38,13 @@ class Chosen(NamedTuple):
     index_suffix: str = "access"
 
     def only_live(self) -> Chosen:
-        """Leave out the objects that have ended, without visiting them."""
+        """Return a selection that skips ended objects, such as terminated VMs, through an index."""
         condition = f"{self.condition or ' WHERE 1'} AND {self.kind.live}"
         return self._replace(condition=condition, index_suffix="live") if self.kind.live else self
 
     @property
     def _rows(self) -> str:
+        """The SQL after FROM: the table, its index and the WHERE clause."""
         return f"{self.kind.table} INDEXED BY {self.kind.table}_{self.index_suffix}{self.condition}"
 
     def objects(self) -> Statement:
@@ -58,7 +59,10 @@ class Chosen(NamedTuple):
         )
 
     def starting_at(self, first: Value) -> Chosen:
-        """Replace a page's offset, which takes time to count, by the id that it has led to."""
+        """Return a selection whose page starts at the ID ``first``, instead of at a slow OFFSET.
+
+        A selection without a page is returned unchanged.
+        """
         if self.page != _PAGE:
             return self
         *others, limit, _offset = self.parameters
@@ -83,8 +87,9 @@ class Chosen(NamedTuple):
         )
 
 
-def _as_stored(found: list[Row]) -> str:
-    return "".join([str(row[1]) for row in found])
+def _as_stored(rows: list[Row]) -> str:
+    """Concatenate the XML of (ID, body) rows, unchanged."""
+    return "".join([str(row[1]) for row in rows])
 
 
 @dataclass(frozen=True, slots=True)
@@ -106,7 +111,10 @@ class Listing:
     joined: Callable[[list[int]], Mapping[int, int]] | None = None
 
     def runs(self, found: list[Row], characters: int) -> Iterator[list[Row]]:
-        """Cut rows after each that brings them to so many characters, with what is joined."""
+        """Split (ID, body) rows into batches that render to about ``characters`` each.
+
+        If other tables add nothing to these objects, all rows are one batch.
+        """
         added = self.joined([int(row[0] or 0) for row in found]) if self.joined and found else {}
         start = size = 0
         for end, row in enumerate(found[:-1] if added else (), 1):
@@ -182,12 +190,13 @@ def choose(
 
 
 def _order(call: Call) -> str:
+    """Return "ASC" or "DESC": the caller's preferred order of lists, or else the configured one."""
     order = call.caller.list_order or call.config.api_list_order
     return "ASC" if order == "ASC" else "DESC"
 
 
 def by_filter(call: Call, filter_flag: int) -> Condition:
-    """Build the condition on ``uid`` and ``gid`` that a pool's filter stands for."""
+    """Build the SQL condition on owner and group for a list's filter, or raise ``Failure``."""
     caller = call.caller
     if filter_flag == ALL:
         return Condition()

@@ -32,11 +32,15 @@ _ADMIN_BITS = (2, 5, 8)
 
 
 def _manage(resource: Resource[T]) -> tuple[str]:
+    """Return the MANAGE right on the resource, formatted for a method's declaration."""
     return (f"MANAGE {resource.kind.type.name}",)
 
 
 def set_permissions(call: Call, found: PoolObject, given: Sequence[int]) -> None:
-    """Change the nine bits; it takes ADMIN for the admin bits, MANAGE for all others."""
+    """Apply a chmod's nine numbers to the object in memory, or raise ``Failure``. -1 keeps a bit.
+
+    The caller needs the ADMIN right to change an admin bit, and otherwise MANAGE.
+    """
     old = found.permissions
     bits = [
         KEEP if bit == (old.mode >> (8 - position) & 1) else bit
@@ -58,12 +62,13 @@ def set_permissions(call: Call, found: PoolObject, given: Sequence[int]) -> None
 
 
 def register_chmod(registry: Registry, resource: Resource[T]) -> None:
-    """``chmod(id, nine bits)``."""
+    """Register the method ``one.<noun>.chmod(id, nine bits)``."""
 
-    def chmod(call: Call, oid: int, *given: int) -> int:
-        found = call.load(resource.model, oid)
-        set_permissions(call, found, given)
-        save(call, found)
+    def chmod(call: Call, oid: int, *bits: int) -> int:
+        """Change and store an object's permissions, if the caller may. Return its ID."""
+        target = call.load(resource.model, oid)
+        set_permissions(call, target, bits)
+        save(call, target)
         return oid
 
     registry.write(
@@ -78,49 +83,57 @@ def register_chmod(registry: Registry, resource: Resource[T]) -> None:
 
 
 def set_owner(draft: Draft, resource: Resource[T], oid: int, uid: int, gid: int) -> T:
-    """Give an object to another user or group, if the caller may."""
+    """Give an object to another user or group in the draft, and return it. -1 keeps either.
+
+    Its quota usage moves along, and the ``CHOWNED`` callbacks run if anything changed.
+
+    Raises:
+        Failure: an object or a right is missing, the user has an object of this name, or a quota
+            would be exceeded.
+    """
     call = draft.call
     user = call.load(User, uid) if uid >= 0 else None
     group = call.load(Group, gid) if gid >= 0 else None
-    found = call.load(resource.model, oid)
-    wanted = [needs(Right.MANAGE, found, resource.kind)]
-    if user and uid != found.uid:
+    target = call.load(resource.model, oid)
+    wanted = [needs(Right.MANAGE, target, resource.kind)]
+    if user and uid != target.uid:
         wanted.append(needs(Right.MANAGE, user, User.KIND))
-    if group and gid != found.gid:
+    if group and gid != target.gid:
         wanted.append(needs(Right.USE, group, Group.KIND))
     call.authorize(*wanted)
     kind = resource.kind
-    old = (found.uid, found.gid)
-    is_trusted = bool(resource.authorship and resource.authorship.is_trusted(call, found))
+    old = (target.uid, target.gid)
+    is_trusted = bool(resource.authorship and resource.authorship.is_trusted(call, target))
     if user:
-        taken = objects.named(call.reader, kind, found.name, uid) if kind.per_owner else None
+        taken = objects.named(call.reader, kind, target.name, uid) if kind.per_owner else None
         if taken not in (None, oid):
             raise internal_error(
-                f"USER [{uid}] already owns {kind.type.name} [{taken}] with NAME {found.name}",
+                f"USER [{uid}] already owns {kind.type.name} [{taken}] with NAME {target.name}",
                 attribute="USER_ID",
             )
-        if uid != found.uid:
-            resource.handed_over(found)
-        found.uid = uid
-        found.uname = user.name
+        if uid != target.uid:
+            resource.handed_over(target)
+        target.uid = uid
+        target.uname = user.name
     if group:
-        found.gid = gid
-        found.gname = group.name
+        target.gid = gid
+        target.gname = group.name
     if user or group:
-        resource.quota(call, found.uid, oid)(found)
-    usage.move(draft, resource.usage(found), old=old, new=(found.uid, found.gid))
+        resource.quota(call, target.uid, oid)(target)
+    usage.move(draft, resource.usage(target), old=old, new=(target.uid, target.gid))
     if resource.authorship:
-        resource.authorship.record(draft, found, is_trusted=is_trusted)
-    draft.update(found)
-    if old != (found.uid, found.gid):
-        CHOWNED.run(draft, found)
-    return found
+        resource.authorship.record(draft, target, is_trusted=is_trusted)
+    draft.update(target)
+    if old != (target.uid, target.gid):
+        CHOWNED.run(draft, target)
+    return target
 
 
 def register_chown(registry: Registry, resource: Resource[T]) -> None:
-    """``chown(id, uid, gid)``, -1 keeps; quota usage moves with the object."""
+    """Register the method ``one.<noun>.chown(id, uid, gid)``."""
 
     def chown(call: Call, oid: int, uid: int, gid: int) -> int:
+        """Move an object and its quota usage to a user or group (-1 keeps it). Return its ID."""
         with Draft(call) as draft:
             set_owner(draft, resource, oid, uid, gid)
         return oid
@@ -138,30 +151,40 @@ def register_chown(registry: Registry, resource: Resource[T]) -> None:
 
 
 def register_lock(registry: Registry, resource: Resource[T]) -> None:
-    """``lock(id, level, test=false)`` and ``unlock(id)``."""
+    """Register the methods ``one.<noun>.lock(id, level, test=false)`` and ``unlock(id)``."""
 
     def lock(call: Call, oid: int, level: int, test: bool) -> int:
-        found = call.load_authorized(resource.model, oid, Right.MANAGE, lock=False)
+        """Lock an object at ``level``, and return its ID. With ``test``, fail if it is locked.
+
+        Only an administrator may replace another user's lock.
+        """
+        target = call.load_authorized(resource.model, oid, Right.MANAGE, lock=False)
         stored = LOCK_LEVELS.get(level)
         if stored is None:
             raise action_error("Wrong lock level specified", attribute="LEVEL")
-        if found.lock and test:
+        if target.lock and test:
             raise action_error("The resource is already locked")
-        if found.lock and found.lock.owner != call.caller.uid and not call.caller.is_admin:
+        if target.lock and target.lock.owner != call.caller.uid and not call.caller.is_admin:
             raise action_error("Error trying to lock the resource.")
-        found.lock = Lock(stored, call.caller.uid, call.now)
-        save(call, found)
+        target.lock = Lock(stored, call.caller.uid, call.now)
+        save(call, target)
         return oid
 
     def unlock(call: Call, oid: int) -> int:
-        found = call.load_authorized(resource.model, oid, Right.MANAGE, lock=False)
-        if found.lock is None:
+        """Remove an object's lock, if it has one, and run the ``UNLOCKED`` callbacks.
+
+        Return its ID.
+
+        Only an administrator may remove another user's lock.
+        """
+        target = call.load_authorized(resource.model, oid, Right.MANAGE, lock=False)
+        if target.lock is None:
             return oid
-        if found.lock.owner != call.caller.uid and not call.caller.is_admin:
+        if target.lock.owner != call.caller.uid and not call.caller.is_admin:
             raise action_error("Cannot unlock: Lock is owned by another user")
-        found.lock = None
+        target.lock = None
         with Draft(call) as draft:
-            UNLOCKED.run(draft, draft.update(found))
+            UNLOCKED.run(draft, draft.update(target))
         return oid
 
     assert LOCK in resource.kind.elements

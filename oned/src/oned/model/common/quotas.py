@@ -31,25 +31,32 @@ T = TypeVar("T", bound=PoolObject)
 
 @dataclass(frozen=True, slots=True)
 class Limits:
-    """The quotas that are shown with users or groups, and the defaults."""
+    """The ``SideTable`` that shows quotas, and the default limits, with users or groups."""
 
     holder: Holder
 
     def in_info(self, call: Call, oid: int) -> str:
+        """Return the XML that ``info`` adds to a user or group: its quotas, then the defaults."""
         return self.own(call, oid) + self.at_end(call)
 
     def own(self, call: Call, oid: int) -> str:
+        """Return the XML of the quotas of one user or group, without the defaults."""
         return self._sections(call, [oid])[0]
 
     def in_list(self, call: Call, oids: Sequence[int]) -> list[str]:
+        """Return the QUOTAS element that follows each of these users or groups in a list."""
         return list(map(quotas.wrapped, oids, self._sections(call, oids)))
 
     def _sections(self, call: Call, oids: Sequence[int]) -> list[str]:
-        """Render in slices, since each image and network in use is an item."""
+        """Return the XML of the limits and usage of each of these users or groups.
+
+        The work may pause, since each image and network in use adds an element.
+        """
 
         def render(own: Call) -> Steps[list[str]]:
+            """Return each account's quota XML, and yield the cost of each step on the way."""
             stored = self.holder.table.read_all(own.reader, oids)
-            found = []
+            rendered = []
             for oid in oids:
                 limits = usage_rows.joined(own.reader, self.holder, oid, stored.get(oid))
                 yield len(stored.get(oid, ""))
@@ -57,27 +64,31 @@ class Limits:
                 for part in limits.xml_parts():
                     parts.append(part)
                     yield len(part)
-                found.append("".join(parts))
-            return found
+                rendered.append("".join(parts))
+            return rendered
 
         return call.sliced((self.holder.table.name, *oids), render)
 
     def sizes(self, call: Call, oids: Sequence[int]) -> Counter[int]:
+        """Estimate the characters of each user's or group's quota XML, by ID."""
         stored = self.holder.table.sizes(call.reader, oids)
         return stored + usage_rows.sizes(call.reader, self.holder, oids)
 
     def at_end(self, call: Call) -> str:
+        """Return the XML of the default limits, which ends a list of users or groups."""
         return self.holder.defaults_xml(self.holder.load_defaults(call.reader))
 
     def cascade(self, draft: Draft, oid: int) -> None:
+        """Delete the limits and usage of a deleted user or group in the draft."""
         usage_rows.remove(draft, self.holder, oid)
 
 
 def register(registry: Registry, resource: Resource[T], holder: Holder) -> None:
-    """Declare ``quota`` and the two methods of the defaults."""
+    """Register ``one.<noun>.quota``, and the methods that read and update the default limits."""
     noun = resource.noun
 
     def set_quota(call: Call, oid: int, given: TemplateArgument) -> int:
+        """Store the template's limits for a user or group, if the caller may. Return its ID."""
         call.load_authorized(resource.model, oid, Right.ADMIN)
         if oid == ONEADMIN:
             raise action_error(f"Cannot set quotas for oneadmin {noun}")
@@ -87,15 +98,17 @@ def register(registry: Registry, resource: Resource[T], holder: Holder) -> None:
                 "Quotas of users who set quotas are a matter of group oneadmin",
             )
         limits = holder.load(call.reader, oid) or Quotas()
-        _take_over(call, limits, given, default=False)
+        _apply_limits(call, limits, given, default=False)
         with Draft(call) as draft:
             draft.put(holder.table, holder.row(oid, limits))
         return oid
 
     def defaults_info(call: Call) -> str:
+        """Return the default limits of users or groups as XML."""
         return holder.defaults_xml(holder.load_defaults(call.reader))
 
     def update_defaults(call: Call, given: TemplateArgument) -> str:
+        """Store new default limits, and return their XML. Only group oneadmin may do this."""
         if call.caller.gid != ONEADMIN:
             raise Failure(
                 Code.AUTHORIZATION,
@@ -103,7 +116,7 @@ def register(registry: Registry, resource: Resource[T], holder: Holder) -> None:
                 " the oneadmin group.",
             )
         limits = holder.load_defaults(call.reader) or Quotas()
-        _take_over(call, limits, given, default=True)
+        _apply_limits(call, limits, given, default=True)
         body = holder.defaults_xml(limits)
         with Draft(call) as draft:
             draft.put(attributes.ROWS, attributes.Attribute(holder.defaults, body))
@@ -132,8 +145,12 @@ def register(registry: Registry, resource: Resource[T], holder: Holder) -> None:
     )
 
 
-def _take_over(call: Call, limits: Quotas, given: TemplateArgument, *, default: bool) -> None:
-    """Put the limits of a quota template into ``limits``, or fail with OpenNebula's text."""
+def _apply_limits(call: Call, limits: Quotas, given: TemplateArgument, *, default: bool) -> None:
+    """Set a quota template's limits in ``limits``, and add its warnings to the call's reply.
+
+    ``default`` says that these are the zone's defaults. An invalid template raises ``Failure``,
+    with OpenNebula's text.
+    """
 
     def is_cluster(oid: int) -> bool:
         return objects.exists(call.reader, MODELS[ObjectType.CLUSTER].KIND, oid)

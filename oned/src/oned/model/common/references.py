@@ -20,7 +20,14 @@ _NAMING = {
 
 
 def find_id(call: Call, kind: Kind, device: Mapping[str, str], uid: int) -> int:
-    """Resolve a device's reference. A name's default owner is ``uid``. No right is checked."""
+    """Return the ID of the image, network or VM group that a vector such as DISK refers to.
+
+    A name is looked up among the objects of user ``uid``, unless the vector names an owner. Neither
+    rights nor the existence of a given ID are checked.
+
+    Raises:
+        Failure: an ID is malformed, or a name is unknown.
+    """
     key, called, vector = _NAMING[kind.root]
     if device.get(f"{key}_ID"):
         return _id(device, f"{key}_ID")
@@ -45,6 +52,7 @@ def find_id(call: Call, kind: Kind, device: Mapping[str, str], uid: int) -> int:
 
 
 def _id(device: Mapping[str, str], key: str) -> int:
+    """Parse the item ``key`` as an ID, or raise ``Failure``."""
     if not device[key].isdecimal() or len(device[key]) > _ID_DIGITS_MAX:
         raise internal_error(f"Wrong ID set in {key}", attribute=key)
     return int(device[key])

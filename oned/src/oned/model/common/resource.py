@@ -31,18 +31,22 @@ Verb = Literal[
 
 
 def _no_delete_blocker(_call: Call, _found: PoolObject) -> str | None:
+    """Return None, which allows the deletion. This is the default of ``delete_blocker``."""
     return None
 
 
 def _nothing_else(_draft: Draft, _found: PoolObject) -> None:
-    return None
+    """Do nothing. This is the default of ``Resource.cascade``."""
+    return
 
 
 def _no_action(_call: Call, _found: PoolObject, _template: Template) -> None:
-    return None
+    """Do nothing. This is the default of ``before_update`` and ``after_update``."""
+    return
 
 
 def _no_quota(_call: Call, _uid: int, _oid: int) -> Callable[[PoolObject], None]:
+    """Return a check that accepts every object. This is the default of ``Resource.quota``."""
     return lambda _found: None
 
 
@@ -51,10 +55,12 @@ def _no_usage(_found: PoolObject) -> Usage:
 
 
 def _unchanged(_found: PoolObject) -> None:
-    return None
+    """Do nothing. This is the default of ``handed_over`` and ``normalize_template``."""
+    return
 
 
 def _as_stored(_call: Call, _oid: int, body: str) -> str:
+    """Return the XML unchanged. This is the default of ``Resource.show``."""
     return body
 
 
@@ -91,24 +97,29 @@ class SideTable(Protocol):
         ...
 
     def cascade(self, draft: Draft, oid: int) -> None:
-        """Delete an object's data."""
+        """Delete this table's data about an object that is being deleted."""
         ...
 
 
 def at_most(most: int) -> Callable[[Call, int, int], Callable[[PoolObject], None]]:
-    """The quota of a resource whose objects have ``most`` characters at most."""
+    """Return a ``Resource.quota`` that limits each object's XML to ``most`` characters."""
 
-    def check(call: Call, oid: int, found: PoolObject) -> None:
-        if (size := len(found.body())) <= most:
+    def check(call: Call, oid: int, candidate: PoolObject) -> None:
+        """Raise ``Failure`` if the object exceeds the size limit, and is new or its template grew.
+
+        An object that an early release stored above the limit may grow to the limit's next
+        multiple.
+        """
+        if (size := len(candidate.body())) <= most:
             return
-        if stored := found.load(call.reader, oid):
+        if stored := candidate.load(call.reader, oid):
             before = len(stored.template.to_xml())
             # Objects of the first level may have been stored without this limit.
-            has_room = found.KIND.level == levels.FIRST and size <= ceiling(before, most)
-            if has_room or len(found.template.to_xml()) <= before:
+            has_room = candidate.KIND.level == levels.FIRST and size <= ceiling(before, most)
+            if has_room or len(candidate.template.to_xml()) <= before:
                 return
         raise internal_error(
-            f"A {found.KIND.word} has {most >> 10} KiB at most: shorten its template"
+            f"A {candidate.KIND.word} has {most >> 10} KiB at most: shorten its template"
         )
 
     return lambda call, _uid, oid: partial(check, call, oid)

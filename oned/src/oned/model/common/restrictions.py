@@ -1,4 +1,7 @@
-"""Finds and compares the restricted attributes of templates. A path is NAME or VECTOR/ITEM."""
+"""Finds and compares *restricted* attributes, which only administrators may set in a template.
+
+They are named by *paths*: NAME, VECTOR/ITEM, or ``VECTOR/*`` for an entire vector.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,10 @@ _CHOOSING = ("NETWORK_ID", "NETWORK", "NETWORK_UID", "NETWORK_UNAME", "SCHED_REQ
 
 
 def paths(call: Call, prefix: str) -> tuple[str, ...]:
-    """The paths in ``<prefix>_RESTRICTED_ATTR``, also for an administrator."""
+    """Return the paths in the setting ``<prefix>_RESTRICTED_ATTR``, and those that they imply.
+
+    The result is the same for administrators.
+    """
     names = call.config.restricted_attributes.get(prefix, ())
     return (*names, *[implied for name, implied in IMPLIED.items() if name in names])
 
@@ -36,20 +42,23 @@ def values(template: Template, path: str) -> list[Value]:
 
 
 def present(guarded: Collection[str], *templates: Template) -> list[str]:
-    """The paths whose attribute one of the templates has. No other can have a value."""
+    """Return the paths in ``guarded`` whose top-level attribute is in one of the templates."""
     names = {name for template in templates for name in template.names()}
     return [path for path, name in _attribute_names(tuple(guarded)) if name in names]
 
 
 @lru_cache(maxsize=64)
 def _attribute_names(guarded: tuple[str, ...]) -> list[tuple[str, str]]:
+    """Pair each path with the upper-case name of its top-level attribute."""
     return [(path, path.partition("/")[0].upper()) for path in guarded]
 
 
 def added(call: Call, guarded: Collection[str], new: Template, old: Template) -> Iterator[str]:
-    """Yield the paths at which ``new`` has a value that is not in the same place in ``old``.
+    """Yield restricted paths at which ``new`` has a value that ``old`` lacks in the same place.
 
-    An administrator sets the items of a vector together, and those of a NIC for its network.
+    The restricted items of a vector must all come from one old vector, because an administrator set
+    them together. Some items of a NIC must also keep their network. Of such items, one path is
+    yielded for each vector name.
     """
     by_vector: dict[str, list[str]] = {}
     for path in guarded:
@@ -59,29 +68,37 @@ def added(call: Call, guarded: Collection[str], new: Template, old: Template) ->
         elif not set(values(new, path)) <= set(values(old, path)):
             yield path
     for name, keys in by_vector.items():
-        known = [it for it in old.vectors(name) if not it.keys().isdisjoint(keys)]
+        known = [original for original in old.vectors(name) if not original.keys().isdisjoint(keys)]
         for vector in new.vectors(name):
             own = {key: vector[key] for key in keys if key in vector}
-            alike = (it for it in known if own.items() <= it.items())
+            alike = (original for original in known if own.items() <= original.items())
             bound = name in _NICS and any(_is_for_one_network(own, key) for key in own)
-            if own and not any(not bound or _has_network_of(call, vector, it) for it in alike):
-                missing = [key for key in own if all(it.get(key) != own[key] for it in known)]
+            if own and not any(
+                not bound or _has_network_of(call, vector, original) for original in alike
+            ):
+                missing = [
+                    key for key in own if all(original.get(key) != own[key] for original in known)
+                ]
                 yield f"{name}/{(missing or list(own))[0]}"
                 break
 
 
 def _is_for_one_network(nic: Mapping[str, str], key: str) -> bool:
-    """A filter that is on grants nothing."""
+    """Return True if a NIC's restricted item is only permitted on its original network.
+
+    An enabled spoofing filter is permitted anywhere, because it grants nothing.
+    """
     return key in _FOR_ONE_NETWORK and not (key in FILTERS and checks.is_yes(nic, key))
 
 
 def _has_network_of(call: Call, nic: Mapping[str, str], original: Mapping[str, str]) -> bool:
+    """Return True if ``nic`` selects the same network as ``original``, or that selects none."""
     wanted = _network(call, original)
     return wanted == {} or wanted == _network(call, nic)
 
 
 def _network(call: Call, nic: Mapping[str, str]) -> int | dict[str, str]:
-    """The ID of a NIC's network, or else the items that limit its choice."""
+    """Return the ID of a NIC's network or, if it cannot be resolved, the items that select it."""
     with suppress(Failure):
         return references.find_id(call, MODELS[ObjectType.NET].KIND, nic, call.caller.uid)
     return {key: nic[key] for key in _CHOOSING if nic.get(key)}

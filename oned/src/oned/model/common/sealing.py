@@ -1,8 +1,8 @@
-"""Attributes that are stored encrypted, with a key that every server of a zone has a copy of.
+"""Encrypts (*seals*) secret attributes with the zone's key, of which every server has a copy.
 
-The database never holds the key, only a constant encrypted with it. A server with the wrong key
-detects that, and refuses to write values that no other server could read. The keys that it has
-replaced are stored encrypted with it, so that nothing has to be encrypted again.
+The database never holds the key, only its *mark*: a constant encrypted with it. A server with the
+wrong key detects that, and refuses to write values that no other server could read. Former keys are
+stored encrypted with the current one, so that nothing has to be encrypted again.
 """
 
 from __future__ import annotations
@@ -61,33 +61,33 @@ def redacted(call: Call, kind: Kind, template: Template) -> Template:
 
 
 def seal(draft: Draft, kind: Kind, new: Template, *, old: Template) -> None:
-    """Encrypt a new template's secrets in place.
+    """Encrypt the secrets of ``new`` in place, and store the key's mark if the key is new.
 
     Raises:
         Failure: there is something new to encrypt, and this server cannot do it.
     """
     call = draft.call
     paths = encrypted_paths(call, kind)
-    given = encryption.values(new, paths)
-    if not given:
+    secrets = encryption.values(new, paths)
+    if not secrets:
         return
-    right = find_key(call)
+    zone_cipher = find_key(call)
     mark = attributes.read(call.reader, _MARK)
-    cipher = right or call.reader.cipher
-    is_right = right is not None
-    if not is_right and given == encryption.values(old, paths):
+    cipher = zone_cipher or call.reader.cipher
+    has_zone_key = zone_cipher is not None
+    if not has_zone_key and secrets == encryption.values(old, paths):
         return
     if cipher is None:
         raise internal_error(
             f"Cannot encrypt {', '.join(paths)}: the file one_key is missing on this server"
         )
-    if not is_right and not (call.caller.is_admin and _is_unused(call)):
+    if not has_zone_key and not (call.caller.is_admin and _is_unused(call)):
         raise internal_error(
             f"Cannot encrypt {', '.join(paths)}: the file one_key of this server is not the one"
             " that this zone's attributes were encrypted with"
         )
     encryption.seal(new, paths, cipher)
-    if mark is None or not is_right:
+    if mark is None or not has_zone_key:
         draft.put(attributes.ROWS, key_mark(cipher))
 
 
@@ -102,9 +102,10 @@ def former_keys(cipher: AttributeCipher) -> attributes.Attribute:
 
 
 def shown(call: Call, model: type[T], body: str, *, clear: bool = False) -> str:
-    """The body of an object with its attributes encrypted; oneadmin's group may ask for clear text.
+    """Return an object's XML with its secrets encrypted, even those stored before there was a key.
 
-    What was stored before there was a key is encrypted on the way out.
+    With ``clear``, an administrator gets them decrypted, which is recorded in the audit trail.
+    Without the zone's key, the XML is returned as stored.
     """
     paths = encrypted_paths(call, model.KIND)
     values = stored_values(call, model.KIND, body)
@@ -115,36 +116,41 @@ def shown(call: Call, model: type[T], body: str, *, clear: bool = False) -> str:
     change = encryption.unseal if clear and call.caller.is_admin else encryption.seal
     if change is encryption.seal and all(cipher.open(it) is not None for it in values):
         return body
-    found = model.parse(body)
-    changed = [change(part, paths, cipher) for part in _templates(found)]
+    parsed = model.parse(body)
+    changed = [change(part, paths, cipher) for part in _templates(parsed)]
     if change is encryption.unseal and any(changed):
         call.reveal()
-    return found.body() if any(changed) else body
+    return parsed.body() if any(changed) else body
 
 
 def may_have_secrets(call: Call, kind: Kind, bodies: list[str]) -> bool:
-    """Whether ``shown`` has to look at these bodies one by one."""
+    """Return False if a quick search proves that none of the bodies has a secret attribute."""
     paths = encrypted_paths(call, kind)
     return bool(paths) and _places(paths).may_be_in("".join(bodies))
 
 
 def stored_values(call: Call, kind: Kind, body: str) -> list[str]:
-    """Find the values of a body's encrypted attributes without parsing it, and their namesakes."""
+    """Return the values of the secret attributes in an object's XML, without parsing it.
+
+    Elements of the same name elsewhere in the XML are included.
+    """
     paths = encrypted_paths(call, kind)
     return list(_places(paths).texts(body)) if paths else []
 
 
 @lru_cache(maxsize=64)
 def _places(paths: tuple[str, ...]) -> BodyPath:
+    """Return a ``BodyPath`` that matches the last name of any of these paths, at any depth."""
     return BodyPath(None, f"**/{'|'.join({it.rpartition('/')[2]: 1 for it in paths})}")
 
 
-def _templates(found: PoolObject) -> list[Template]:
-    return [getattr(found, each.name) for each in found.KIND.elements if each.is_template]
+def _templates(owner: PoolObject) -> list[Template]:
+    """Return all templates of an object, such as a VM's TEMPLATE and USER_TEMPLATE."""
+    return [getattr(owner, element.name) for element in owner.KIND.elements if element.is_template]
 
 
 def unseal(call: Call, kind: Kind, template: Template) -> None:
-    """Decrypt attributes for their use.
+    """Decrypt the template's secret attributes in place.
 
     Raises:
         Failure: there are some, and this server does not have their key.
@@ -171,7 +177,7 @@ def find_key(call: Call) -> AttributeCipher | None:
 
 
 def completed(reader: Reader, cipher: AttributeCipher | None) -> AttributeCipher | None:
-    """Add the zone's former keys to a cipher; None if it does not have the present one."""
+    """Return ``cipher`` extended by the zone's former keys; None if it lacks the current key."""
     if cipher is None or not _fits(cipher, attributes.read(reader, _MARK)):
         return None
     former = attributes.read(reader, _FORMER)
@@ -180,11 +186,12 @@ def completed(reader: Reader, cipher: AttributeCipher | None) -> AttributeCipher
 
 @lru_cache(maxsize=4)
 def _with_former(cipher: AttributeCipher, sealed: str) -> AttributeCipher:
+    """Return a cipher with the same main key, plus the former keys encrypted in ``sealed``."""
     return AttributeCipher(cipher.keys[0], map(bytes.fromhex, (cipher.open(sealed) or "").split()))
 
 
 def is_zones_key(reader: Reader, cipher: AttributeCipher | None) -> bool:
-    """Whether a key, or none, is enough for all that the zone has encrypted."""
+    """Return True if ``cipher`` has the zone's key, or if the zone has no mark of a key yet."""
     mark = attributes.read(reader, _MARK)
     return mark is None or (cipher is not None and _fits(cipher, mark))
 
@@ -195,13 +202,16 @@ def _fits(cipher: AttributeCipher, mark: str | None) -> bool:
 
 
 def _is_unused(call: Call) -> bool:
-    """Whether no object has an encrypted attribute, so that the key can safely change."""
+    """Return True if the key can safely change: no object has a secret, and there is no
+    federation.
+    """
     if call.membership.epoch:  # The key of the zone's certificate is encrypted too.
         return False
 
-    def has_secrets(found: PoolObject) -> bool:
-        paths = encrypted_paths(call, found.KIND)
-        return any(encryption.values(each, paths) for each in _templates(found))
+    def has_secrets(candidate: PoolObject) -> bool:
+        """Return True if the object has a value in an attribute that is stored encrypted."""
+        paths = encrypted_paths(call, candidate.KIND)
+        return any(encryption.values(template, paths) for template in _templates(candidate))
 
     return not any(
         any(search.matching(call.reader, model, path.rpartition("/")[2], has_secrets))

@@ -36,14 +36,17 @@ _COUNTED = {
 
 
 def wait_for_quotas(call: Call) -> None:
-    """Read the caller's quotas first, so that a costly decision is not repeated for their sake."""
+    """Read the quota rows of the caller's user and group, to detect a pending change early.
+
+    A conflict restarts the handler, which is cheaper before its costly work than after it.
+    """
     for holder, oid in ((GROUPS, call.caller.gid), (USERS, call.caller.uid)):
         if oid != ONEADMIN:
             holder.table.body(call.reader, oid)
 
 
 def charge(draft: Draft, uid: int, gid: int, usage: Usage, *, check: bool = True) -> None:
-    """Add to what a user and a group use; negative amounts give back, and are never refused.
+    """Add ``usage`` to a user's and a group's quotas. Negative amounts are never refused.
 
     Nothing is counted for oneadmin, its group, or an owner who was deleted.
 
@@ -65,13 +68,14 @@ def charge(draft: Draft, uid: int, gid: int, usage: Usage, *, check: bool = True
 
 
 def quota_name(call: Call, need: Need) -> str:
-    """Name a quota that a call is charged to, with the name of its network or other place."""
+    """Return a quota's name for messages, such as "addresses in network public"."""
     model = MODELS[_PLACES[need.item]]
     place = model.load(call.reader, int(need.key)) if need.key.isdecimal() else None
     return wording.quota_name(need.item, place.name if place else need.key, need.metric)
 
 
 def _over_quota(call: Call, word: str, oid: int, need: Need) -> Failure:
+    """Build the failure for an exceeded quota of the user or group (``word``) with ID ``oid``."""
     uid = call.caller.uid
     limit = float(need.limit)
     whose = "your" if (word, oid) == (User.KIND.word, uid) else f"the {word}'s"
@@ -87,12 +91,15 @@ def _over_quota(call: Call, word: str, oid: int, need: Need) -> Failure:
 
 
 def refund(draft: Draft, uid: int, gid: int, usage: Usage) -> None:
-    """Give back what was charged."""
+    """Subtract ``usage`` from a user's and a group's quotas in the draft."""
     charge(draft, uid, gid, {metric: -amount for metric, amount in usage.items()}, check=False)
 
 
 def move(draft: Draft, usage: Usage, *, old: tuple[int, int], new: tuple[int, int]) -> None:
-    """Move usage to another user or group. An unchanged owner's limit is not checked."""
+    """Move ``usage`` from the ``old`` (user ID, group ID) to the ``new`` one in the draft.
+
+    Raise ``Failure`` if a new owner's limit is exceeded. An unchanged owner's limit is not checked.
+    """
     (old_uid, new_uid), (old_gid, new_gid) = (
         (NO_OID, NO_OID) if before == after else (before, after)
         for before, after in zip(old, new, strict=True)
@@ -104,6 +111,11 @@ def move(draft: Draft, usage: Usage, *, old: tuple[int, int], new: tuple[int, in
 def _accounts(
     draft: Draft, uid: int, gid: int, usage: Usage
 ) -> Iterator[tuple[tuple[str, int], Holder, Quotas]]:
+    """Open the quotas of a user and a group for editing in the draft, and yield them.
+
+    Each item is (("user" or "group", ID), holder, quotas). oneadmin and missing accounts are
+    skipped.
+    """
     for kind, holder, oid in ((User.KIND, USERS, uid), (Group.KIND, GROUPS, gid)):
         if oid not in (NO_OID, ONEADMIN) and objects.exists(draft.call.reader, kind, oid):
             yield (kind.word, oid), holder, usage_rows.edit(draft, holder, oid, usage)

@@ -39,7 +39,7 @@ _SHOWN = 100
 
 
 def joined(reader: Reader, holder: Holder, oid: int, body: str | None) -> Quotas:
-    """Return the quotas in a stored body with all their usage, for display."""
+    """Parse a user's or group's quota XML, and add the usage from its rows, for display."""
     if body is None:
         return Quotas()
     quotas = Quotas.parse(body)
@@ -49,17 +49,20 @@ def joined(reader: Reader, holder: Holder, oid: int, body: str | None) -> Quotas
 
 
 def sizes(reader: Reader, holder: Holder, oids: Sequence[int]) -> Counter[int]:
-    """Estimate the characters that the rows add to these owners' quotas."""
-    found = reader.rows(
+    """Estimate how many characters the usage rows add to each owner's quota XML, by ID."""
+    counts = reader.rows(
         "SELECT owner_id, count(*) FROM quota_usage WHERE holder = ?"
         " AND owner_id IN (SELECT value FROM json_each(?)) GROUP BY owner_id",
         (holder.table.name, str(list(oids))),
     )
-    return Counter({int(oid or 0): int(count or 0) * _SHOWN for oid, count in found})
+    return Counter({int(oid or 0): int(count or 0) * _SHOWN for oid, count in counts})
 
 
 def edit(draft: Draft, holder: Holder, oid: int, metrics: Iterable[tuple[str, str, str]]) -> Quotas:
-    """Return quotas to modify. Their usage is complete only for ``metrics``."""
+    """Return the quotas of a user or group to modify. The draft stores them at commit.
+
+    Their usage is complete only for ``metrics``.
+    """
     quotas, in_rows = draft.row(
         (holder, oid),
         lambda: (holder.load(draft.call.reader, oid) or Quotas(), set[tuple[str, str]]()),
@@ -76,6 +79,11 @@ def edit(draft: Draft, holder: Holder, oid: int, metrics: Iterable[tuple[str, st
 def _write(
     draft: Draft, holder: Holder, oid: int, quotas: Quotas, in_rows: set[tuple[str, str]]
 ) -> None:
+    """Put edited quotas into the draft.
+
+    The usage of the images and networks in ``in_rows`` goes into separate rows, which are deleted
+    at zero. Everything else goes into the owner's quota XML.
+    """
     rest = dict(quotas.used)
     for item, item_id in sorted(in_rows):
         key = holder.table.name, oid, item, int(item_id)

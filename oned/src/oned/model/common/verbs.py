@@ -1,6 +1,8 @@
-"""The methods that resources have in common, built from a ``Resource``.
+"""The methods (*verbs*) that resources have in common, built from a ``Resource``.
 
-Parameter order, codes and texts are OpenNebula's (``SharedAPI.cc``).
+Parameter order, codes and texts are OpenNebula's (``SharedAPI.cc``). Handlers refuse a call by
+raising ``Failure``. Those that return ``Steps`` are generators, so that the server can pause long
+work. A *restricted* attribute is one that only administrators may set.
 """
 
 from __future__ import annotations
@@ -97,6 +99,7 @@ def check_free_name(
 
 
 def _taken(kind: Kind) -> str:
+    """Return the message that a name is taken by another object of this kind."""
     return f"This name is taken by another {wording.noun(kind.word)}"
 
 
@@ -113,21 +116,25 @@ def creating(kind: Kind) -> Iterator[None]:
 def register_info(
     registry: Registry, resource: Resource[T], *, where: Where = Where.ANYWHERE
 ) -> None:
-    """``info(id, decrypt=false)``."""
+    """Register the method ``one.<noun>.info(id, decrypt=false)``."""
 
     def info(call: Call, oid: int, decrypt: bool) -> str:
+        """Return an object's XML with its data from other tables, if the caller may use it.
+
+        With ``decrypt``, an administrator gets secret attributes in clear text.
+        """
         if oid == NO_OID and resource.self_id:
             oid = resource.self_id(call)
-        found = objects.read_body(call.reader, resource.kind, oid) if oid >= 0 else None
-        if found is None:
+        stored = objects.read_body(call.reader, resource.kind, oid) if oid >= 0 else None
+        if stored is None:
             if oid < 0:
                 call.authorize(AccessCheck(Right.USE, resource.kind.type))
             raise not_found(resource.kind.word, oid)
-        header, body = found
+        header, body = stored
         if resource.kind.type in IN_CLUSTERS and not call.caller.is_admin:
-            whole = resource.model.parse(body)
-            header.cluster_ids = whole.cluster_ids
-            header.is_private = whole.is_private
+            parsed = resource.model.parse(body)
+            header.cluster_ids = parsed.cluster_ids
+            header.is_private = parsed.is_private
         call.authorize(needs(Right.USE, header, resource.kind, lock=False))
         body = dangling.shown(call, resource.model, body)
         body = resource.show(call, oid, sealing.shown(call, resource.model, body, clear=decrypt))
@@ -148,7 +155,7 @@ def register_info(
 
 
 def show_pool(call: Call, resource: Resource[T], found: list[Row]) -> str:
-    """Render objects for a list."""
+    """Render (ID, body) rows as the XML of a list, as the caller may see it, without the root."""
     oids = [int(oid or 0) for oid, _ in found]
     kind = resource.kind
     shown = [str(body) for _, body in found]
@@ -167,11 +174,16 @@ def show_pool(call: Call, resource: Resource[T], found: list[Row]) -> str:
 
 
 def listing(call: Call, resource: Resource[T], chosen: Chosen, *, has_parts: bool) -> Listing:
-    """Build the list of these objects, with what other tables add to them."""
+    """Build the streamed answer that lists the ``chosen`` objects, with data from other tables.
+
+    ``has_parts`` says that the client could ask for ranges or pages, so an overlong list may be
+    refused.
+    """
     side_table = resource.side_table
     relations = resource.kind.relations
 
     def joined(oids: list[int]) -> Counter[int]:
+        """Estimate the characters that other tables add to each object's XML, by ID."""
         sizes = side_table.sizes(call, oids) if side_table else Counter()
         for relation in relations:
             sizes += reference_sets.sizes(call.reader, relation, oids)
@@ -183,9 +195,10 @@ def listing(call: Call, resource: Resource[T], chosen: Chosen, *, has_parts: boo
 
 
 def register_pool_info(registry: Registry, resource: Resource[T]) -> None:
-    """``pool.info()``: all that the caller may see."""
+    """Register ``one.<noun>pool.info()``, which lists all objects that the caller may see."""
 
     def pool_info(call: Call) -> Listing:
+        """List all objects that the caller may see."""
         return listing(call, resource, lists.choose(call, resource.kind), has_parts=False)
 
     registry.read(
@@ -196,9 +209,12 @@ def register_pool_info(registry: Registry, resource: Resource[T]) -> None:
 
 
 def register_filtered_pool_info(registry: Registry, resource: Resource[T]) -> None:
-    """``pool.info(filter, start, end)``: see ``lists.choose``."""
+    """Register the method ``one.<noun>pool.info(filter, start, end)``: see ``lists.choose``."""
 
     def pool_info(call: Call, flag: int, start: int, end: int) -> Listing:
+        """List the visible objects that match the owner filter ``flag``, in an ID range or a
+        page.
+        """
         chosen = lists.choose(call, resource.kind, filter_flag=flag, start=start, end=end)
         return listing(call, resource, chosen, has_parts=True)
 
@@ -213,12 +229,20 @@ def register_filtered_pool_info(registry: Registry, resource: Resource[T]) -> No
 def register_update(
     registry: Registry, resource: Resource[T], *, right: Callable[[Call, str], Right] | None = None
 ) -> None:
-    """``update(id, template, append=0)``; ``right`` overrides the right that it needs."""
+    """Register the method ``one.<noun>.update(id, template, append=0)``.
+
+    ``right`` computes the required right, instead of ``resource.update_right``.
+    """
 
     def update(call: Call, oid: int, given: TemplateArgument, how: int) -> Steps[None]:
+        """Replace an object's template or, if ``how`` is APPEND, merge into it, and store it.
+
+        This checks rights, restricted attributes, the schema and the quota, encrypts secrets, and
+        runs the ``UPDATED`` callbacks.
+        """
         required = right(call, "update") if right else resource.update_right
-        found = call.load_authorized(resource.model, oid, required)
-        check_quota = resource.quota(call, found.uid, oid)
+        target = call.load_authorized(resource.model, oid, required)
+        check_quota = resource.quota(call, target.uid, oid)
         if how not in (REPLACE, APPEND):
             raise wrong_parameter("Wrong update type", attribute="APPEND")
         new = given.accept(prefix="Cannot update template. ")
@@ -226,12 +250,12 @@ def register_update(
             new = _last_ones(new)
         if how == APPEND:
             added = new
-            new = Template.stored(found.template)
+            new = Template.stored(target.template)
             new.merge(added)
-        resource.schema.tidy(new, found.template)
-        _keep_restricted(call, resource.kind, new, found.template)
-        resource.before_update(call, found, new)
-        path = _changed_restricted(call, resource, found.template, new)
+        resource.schema.tidy(new, target.template)
+        _keep_restricted(call, resource.kind, new, target.template)
+        resource.before_update(call, target, new)
+        path = _changed_restricted(call, resource, target.template, new)
         if path:
             wrong = "User Template includes a" if how == APPEND else "Tried to change"
             colon = "" if how == APPEND else ":"
@@ -239,20 +263,20 @@ def register_update(
                 f"Cannot update template. {wrong} restricted attribute{colon} {path}",
                 attribute=path,
             )
-        checks.validate(resource.schema, new, found.template)
+        checks.validate(resource.schema, new, target.template)
         checks.refresh_warnings(resource.schema, new)
-        old = found.template
-        found.template = new
-        resource.normalize_template(found)
-        resource.after_update(call, found, old)
+        old = target.template
+        target.template = new
+        resource.normalize_template(target)
+        resource.after_update(call, target, old)
         sealing.seal(draft := Draft(call), resource.kind, new, old=old)
-        check_quota(found)
+        check_quota(target)
         if authors := resource.authorship:
             former = call.load(resource.model, oid)
-            authors.record(draft, found, is_trusted=authors.after_edit(call, former, found))
-        yield from UPDATED.steps(draft, draft.update(found))
+            authors.record(draft, target, is_trusted=authors.after_edit(call, former, target))
+        yield from UPDATED.steps(draft, draft.update(target))
         yield from draft.commit_in_steps()
-        call.warn_of(found.template)
+        call.warn_of(target.template)
 
     registry.write(
         f"one.{resource.noun}.update",
@@ -267,7 +291,7 @@ def register_update(
 
 
 def _last_ones(template: Template) -> Template:
-    """The last attribute of each name."""
+    """Return a template with only the last attribute of each name."""
     return Template.stored(template.attributes(name)[-1] for name in template.names())
 
 
@@ -285,16 +309,21 @@ def check_restricted(
 def _changed_restricted(
     call: Call, resource: Resource[T], old: Template, new: Template
 ) -> str | None:
-    """Return the first restricted attribute that differs between the templates, if any."""
+    """Return the path of the first attribute that differs although the caller may not set it.
+
+    Return None if there is none.
+    """
     if not (guarded := restricted(call, resource.kind)):
         return None
     paths = restrictions.present(guarded, new, old)
-    changed = (it for it in paths if restrictions.values(new, it) != restrictions.values(old, it))
+    changed = (
+        path for path in paths if restrictions.values(new, path) != restrictions.values(old, path)
+    )
     return next(chain(changed, restrictions.added(call, paths, new, old)), None)
 
 
 def restricted(call: Call, kind: Kind) -> tuple[str, ...]:
-    """The attributes that the caller may not set."""
+    """Return the paths of the attributes that the caller may not set; none for an administrator."""
     return () if call.caller.is_admin else restrictions.paths(call, kind.setting_prefix)
 
 
@@ -302,9 +331,9 @@ def check_restricted_over(call: Call, kind: Kind, extra: Template, base: Templat
     """Refuse restricted attributes in ``extra``, unless ``base`` has the same values."""
     paths = restrictions.present(restricted(call, kind), extra)
     changed = (
-        it
-        for it in paths
-        if restrictions.values(extra, it) not in ([], restrictions.values(base, it))
+        guarded
+        for guarded in paths
+        if restrictions.values(extra, guarded) not in ([], restrictions.values(base, guarded))
     )
     for path in chain(changed, restrictions.added(call, paths, extra, base)):
         raise unauthorized(
@@ -313,7 +342,10 @@ def check_restricted_over(call: Call, kind: Kind, extra: Template, base: Templat
 
 
 def _keep_restricted(call: Call, kind: Kind, new: Template, old: Template) -> None:
-    """Put back the restricted attributes that an update leaves out, except for items of vectors."""
+    """Copy the attributes that the caller may not set from ``old`` to ``new``, if it omits them.
+
+    Restricted items inside vectors are not copied.
+    """
     for name in restricted(call, kind):
         if name not in new:
             for value in old.values(name):
@@ -323,17 +355,24 @@ def _keep_restricted(call: Call, kind: Kind, new: Template, old: Template) -> No
 def register_rename(
     registry: Registry, resource: Resource[T], *, right: Callable[[Call, str], Right] | None = None
 ) -> None:
-    """``rename(id, name)``; the same name is accepted without any right."""
+    """Register the method ``one.<noun>.rename(id, name)``.
+
+    ``right`` computes the required right, instead of ``resource.rename_right``.
+    """
 
     def rename(call: Call, oid: int, name: str) -> Steps[None]:
-        found = call.load(resource.model, oid)
-        if found.name == name:
+        """Validate and store an object's new name, and run the callbacks for a rename.
+
+        Giving the current name changes nothing, and needs no right.
+        """
+        target = call.load(resource.model, oid)
+        if target.name == name:
             return
         required = right(call, "rename") if right else resource.rename_right
-        call.authorize(needs(required, found, resource.kind))
+        call.authorize(needs(required, target, resource.kind))
         kind = resource.kind
         word = resource.kind.word
-        taken = objects.named(call.reader, kind, name, found.uid) if kind.taken_by else None
+        taken = objects.named(call.reader, kind, name, target.uid) if kind.taken_by else None
         if taken is not None:
             raise action_error(
                 f"{word} cannot be renamed to {name} because it collides with {word} {taken}",
@@ -343,10 +382,10 @@ def register_rename(
         fault = resource.name_fault(name)
         if fault:
             raise action_error(fault, attribute="NAME", reason=fault.reason)
-        found.name = name
+        target.name = name
         draft = Draft(call)
-        yield from UPDATED.steps(draft, draft.update(found))
-        yield from RENAMED.steps(draft, found)
+        yield from UPDATED.steps(draft, draft.update(target))
+        yield from RENAMED.steps(draft, target)
         yield from draft.commit_in_steps()
 
     registry.write(
@@ -361,15 +400,16 @@ def register_rename(
 
 
 def register_delete(registry: Registry, resource: Resource[T]) -> None:
-    """``delete(id)``, with the rules that name the object."""
+    """Register the method ``one.<noun>.delete(id)``."""
 
     def delete(call: Call, oid: int) -> Steps[None]:
-        found = call.load_authorized(resource.model, oid, resource.delete_right)
-        reason = resource.delete_blocker(call, found)
+        """Delete an object with its ACL rules and dependent data, unless something blocks that."""
+        target = call.load_authorized(resource.model, oid, resource.delete_right)
+        reason = resource.delete_blocker(call, target)
         if reason:
-            without_id = re.sub(rf"^\w+ +{found.oid} ", "It ", reason)
+            without_id = re.sub(rf"^\w+ +{target.oid} ", "It ", reason)
             raise action_error(f"Cannot delete {resource.kind.word}. {reason}", reason=without_id)
-        yield from _remove(draft := Draft(call), resource, found)
+        yield from _remove(draft := Draft(call), resource, target)
         yield from draft.commit_in_steps()
 
     registry.write(
@@ -383,12 +423,17 @@ def register_delete(registry: Registry, resource: Resource[T]) -> None:
 
 
 def remove(draft: Draft, resource: Resource[T], found: T) -> None:
-    """Delete an object and everything that names it."""
+    """Delete an object, its ACL rules and its dependent data in the draft. No right is checked."""
     for _ in _remove(draft, resource, found):
         pass
 
 
 def _remove(draft: Draft, resource: Resource[T], found: T) -> Steps[None]:
+    """Delete an object, its ACL rules and its dependent data in the draft, in steps.
+
+    The ``DELETED`` callbacks run too. A zone that may not change the federation's ACL rules records
+    their deletion for later.
+    """
     call = draft.call
     kind = resource.kind.type
     for rule in scopes.rules_naming(call.rules.rules, call.membership, kind, found.oid):

@@ -31,20 +31,21 @@ class Attached(Table[OfUser | OfGroup]):
     """A table with at most one XML body for each user, or for each group."""
 
     def body(self, reader: Reader, oid: int) -> str | None:
-        found = self.get(reader, oid)
-        return found.body if found else None
+        """Return the XML stored for a user or group, or None."""
+        row = self.get(reader, oid)
+        return row.body if row else None
 
     def read_all(self, reader: Reader, oids: Iterable[int]) -> dict[int, str]:
         """Return the bodies that exist, by id."""
         numbers = ", ".join([str(int(oid)) for oid in oids])
-        found = reader.rows(f"{self._select} WHERE {self.key[0]} IN ({numbers})")
-        return {int(row[0] or 0): str(row[1]) for row in found}
+        rows = reader.rows(f"{self._select} WHERE {self.key[0]} IN ({numbers})")
+        return {int(row[0] or 0): str(row[1]) for row in rows}
 
     def sizes(self, reader: Reader, oids: Iterable[int]) -> Counter[int]:
-        """Return the bytes of the bodies, by id."""
+        """Return the size in bytes of the XML stored for each of these users or groups, by ID."""
         key = self.key[0]
         numbers = ", ".join([str(int(oid)) for oid in oids])
-        found = reader.rows(
+        rows = reader.rows(
             f"SELECT {key}, length(CAST(body AS BLOB)) FROM {self.name} WHERE {key} IN ({numbers})"  # noqa: S608
         )
-        return Counter({int(oid or 0): int(size or 0) for oid, size in found})
+        return Counter({int(oid or 0): int(size or 0) for oid, size in rows})

@@ -22,21 +22,22 @@ ROWS = Table(TABLE, Attribute, level=1, shared=True)
 
 def read(reader: Reader, name: str) -> str | None:
     """Return the value called ``name``; None if there is none."""
-    found = ROWS.get(reader, name)
-    return found.body if found else None
+    row = ROWS.get(reader, name)
+    return row.body if row else None
 
 
 def write(name: str, body: str, *, exists: bool) -> Statement:
-    """Update the value called ``name``, or insert it."""
+    """Return the statement that sets a value: an UPDATE if its row ``exists``, else an INSERT."""
     if exists:
         return rows.update(TABLE, "body", by="name")(body, name)
     return rows.insert(TABLE, "name", "body")(name, body)
 
 
 def put(name: str, body: str) -> tuple[Statement, ...]:
-    """Set the value called ``name``, without reading whether it exists."""
+    """Return a DELETE and an INSERT, which set a value whether or not its row exists."""
     return delete(name), write(name, body, exists=False)
 
 
 def delete(name: str) -> Statement:
+    """Return the statement that deletes the value called ``name``."""
     return rows.delete(TABLE, by="name")(name)

@@ -23,12 +23,16 @@ class BackupReport(NamedTuple):
 
 
 def attribute(reader: Reader, report: BackupReport) -> attributes.Attribute:
+    """Build the row that stores a report, tagged so that a restored copy of the zone ignores it."""
     body = f"{report.deadline} {report.failed:d} {zone_history.read(reader)}"
     return attributes.Attribute(NAME, body)
 
 
 def read(reader: Reader) -> BackupReport:
-    """Return the report, unless it came with a restored database and so describes another zone."""
+    """Return the stored report, or the default one if there is none.
+
+    A report that came with a restored database is ignored, because it describes another zone.
+    """
     if body := attributes.read(reader, NAME):
         deadline, failed, history = body.split(" ", 2)
         if history == zone_history.read(reader):

@@ -20,22 +20,25 @@ _RAISE = rows.loose(
 
 def last_oid(reader: Reader, table: str) -> int:
     """Return the last ID allocated; -1 if there is none yet."""
-    found = reader.rows(*rows.select("pool_control", "last_oid", by="tablename")(table))
-    return int(found[0][0] or 0) if found else -1
+    stored = reader.rows(*rows.select("pool_control", "last_oid", by="tablename")(table))
+    return int(stored[0][0] or 0) if stored else -1
 
 
 def raise_to(table: str, oid: int) -> Statement:
-    """Record that ``oid`` was allocated. Changes may be applied out of the order of their ids."""
+    """Return the UPDATE that raises a table's counter to ``oid``.
+
+    It never lowers the counter, because changes may be applied out of the order of their IDs.
+    """
     return _RAISE(oid, table, oid)
 
 
 def raised(statement: Statement) -> tuple[str, int] | None:
-    """Return the arguments of ``raise_to``, if it has made the statement."""
+    """Return (table, ID) if the statement raises a counter, as built by ``raise_to``; else None."""
     if statement.sql != _RAISE.sql:
         return None
     return str(statement.parameters[1]), int(statement.parameters[0] or 0)
 
 
 def start(table: str, oid: int) -> Statement:
-    """The counter's row, made once at bootstrap."""
+    """Return the INSERT that creates a table's counter, with ``oid`` as the last allocated ID."""
     return rows.insert("pool_control", "tablename", "last_oid")(table, oid)

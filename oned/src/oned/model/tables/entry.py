@@ -32,7 +32,7 @@ class Reader(Protocol):
         ...
 
     def scan(self, sql: str, parameters: tuple[Value, ...] = ()) -> Generator[Row, None, None]:
-        """Yield them one by one, from a snapshot that lasts however long that takes.
+        """Yield the rows of a SELECT one by one, all from the same snapshot.
 
         Close it when you are done: the database keeps the snapshot until then.
         """
@@ -78,7 +78,10 @@ STAMP_BYTES = 80
 
 
 def encode(change: Change, stamp: Stamp | None = None) -> bytes:
-    """The change as JSON text: ``[1,[["INSERT …",["a",1]],…]]``; readable in the log."""
+    """Encode a change as readable JSON, such as ``[1,[["INSERT …",["a",1]],…]]``.
+
+    A ``stamp``, the metadata for the log's archive, is appended as a statement without effect.
+    """
     statements = change.statements
     if stamp is not None:
         statements += (Statement(_STAMP_SQL, (f"ONED_STAMP {stamp.time_us} {stamp.archived}",)),)
@@ -86,9 +89,12 @@ def encode(change: Change, stamp: Stamp | None = None) -> bytes:
 
 
 def stamp_of(data: bytes) -> Stamp | None:
-    """The stamp of a log entry, if it has one. Only the entry's end is read."""
-    found = _STAMP.search(data[-STAMP_BYTES:])
-    return Stamp(int(found[1]), int(found[2])) if found else None
+    """Return the proposal time and archive index that a log entry is stamped with, or None.
+
+    Only the entry's end is read.
+    """
+    match = _STAMP.search(data[-STAMP_BYTES:])
+    return Stamp(int(match[1]), int(match[2])) if match else None
 
 
 _DECODER = msgspec.json.Decoder(tuple[int, tuple[Statement, ...]])
@@ -96,7 +102,7 @@ _ANY = msgspec.json.Decoder(list[Any])
 
 
 def decode(data: bytes) -> Change:
-    """The change in a log entry.
+    """Decode a log entry to its change, without any ``Stamp``.
 
     Raises:
         NewerRelease: it has a newer format.
@@ -118,4 +124,5 @@ def decode(data: bytes) -> Change:
 
 
 def _newer(version: int) -> NewerRelease:
+    """Build the error for a log entry whose format ``version`` this release cannot read."""
     return NewerRelease(f"the log holds a change of format {version}, this release knows {FORMAT}")

@@ -1,4 +1,7 @@
-"""The leader that an administrator has chosen despite its impairments."""
+"""Stores the leader that an administrator has chosen despite its *impairments*.
+
+These are the health problems that would otherwise move leadership to another server.
+"""
 
 from __future__ import annotations
 
@@ -12,15 +15,19 @@ NAME = "ONED_KEPT_LEADER"
 
 
 def attribute(reader: Reader, server: ServerId, despite: Iterable[str]) -> attributes.Attribute:
+    """Build the row that keeps ``server`` as the leader despite the named impairments."""
     return attributes.Attribute(NAME, f"{','.join(despite)} {_identity(reader, server)}")
 
 
 def despite(reader: Reader, server: ServerId) -> tuple[str, ...]:
-    """Return the impairments that are accepted in this server."""
+    """Return the names of the impairments accepted for ``server``; none unless it was chosen."""
     names, _, kept = (attributes.read(reader, NAME) or "").partition(" ")
     return tuple(names.split(",")) if kept and kept == _identity(reader, server) else ()
 
 
 def _identity(reader: Reader, server: ServerId) -> str:
-    """A replacement of the server has another ID, and a restored zone another history."""
+    """Return a text that identifies the server by its ID and the zone's history.
+
+    So the choice applies neither to a replacement of the server, nor in a restored zone.
+    """
     return f"{server} {zone_history.read(reader)}"

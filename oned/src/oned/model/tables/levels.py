@@ -57,19 +57,19 @@ def is_held(reader: Reader) -> bool:
 
 
 def supports(latest: int) -> tuple[str, ...]:
-    """Return the capability by which a server announces its level to peers."""
+    """Return the handshake capabilities that announce the level ``latest``; none for the first."""
     return (f"level-{latest}",) if latest > FIRST else ()
 
 
 @lru_cache(maxsize=16)  # asked for every message
 def supported(names: tuple[str, ...]) -> int:
     """Read the level that a server supports from its handshake."""
-    found = (_SUPPORTED.fullmatch(name) for name in names)
-    return max((int(match[1]) for match in found if match), default=FIRST)
+    matches = (_SUPPORTED.fullmatch(name) for name in names)
+    return max((int(match[1]) for match in matches if match), default=FIRST)
 
 
 def lagging(known: Mapping[str, int], wanted: int) -> tuple[str, ...]:
-    """The servers, by name, that do not know a level."""
+    """Return the sorted names of the servers whose level in ``known`` is below ``wanted``."""
     return tuple(sorted(name for name, level in known.items() if level < wanted))
 
 

@@ -55,7 +55,10 @@ class OpenOrder(NamedTuple):
         return cls(**fields | {"target": Target(*fields["target"])})
 
     def row(self, key: str) -> Attribute:
-        """Build its row. Unused fields are left out: a server of level 3 refuses them."""
+        """Encode the order as a JSON row named ``key``.
+
+        Unused operation fields are left out, because a server of level 3 refuses them.
+        """
         fields = self._asdict()
         if self.host_id == -1:
             del fields["operation"], fields["step"], fields["host_id"]
@@ -63,10 +66,11 @@ class OpenOrder(NamedTuple):
 
 
 def name(kind: str, oid: int) -> str:
-    """The key of an object's open order."""
+    """Return the row key of an object's open order, such as "image-3"."""
     return f"{kind.lower()}-{oid}"
 
 
 def load(reader: Reader, kind: str, oid: int) -> OpenOrder | None:
-    found = ROWS.get(reader, name(kind, oid))
-    return OpenOrder.parse(found.body) if found else None
+    """Return the open order that is stored under an object's key, or None."""
+    row = ROWS.get(reader, name(kind, oid))
+    return OpenOrder.parse(row.body) if row else None

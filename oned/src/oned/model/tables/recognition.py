@@ -41,13 +41,16 @@ def read(reader: Reader) -> tuple[bytes, ...]:
 
 
 def with_key(known: tuple[bytes, ...], key: str) -> attributes.Attribute:
-    """Return the row with a new ``key`` (hexadecimal), which no removed server knows."""
-    keys = (key, *(each.hex() for each in known[: KEPT - 1]))
+    """Build the row with the new hexadecimal ``key``, followed by the newest ``known`` keys."""
+    keys = (key, *(known_key.hex() for known_key in known[: KEPT - 1]))
     return attributes.Attribute(ATTRIBUTE, " ".join(keys))
 
 
 def renewed(known: tuple[bytes, ...], key: str) -> tuple[Statement, ...]:
-    """Render ``with_key`` for an entry that no call makes."""
+    """Return the statements that store a new ``key`` ahead of the newest ``known`` ones.
+
+    This is for log entries that are built without a ``Draft``.
+    """
     return attributes.put(*with_key(known, key))
 
 

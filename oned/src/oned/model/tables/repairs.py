@@ -1,7 +1,8 @@
 """The repairs that ``oned.fsck`` proposes, and that the leader carries out.
 
-A repair is worked out on a snapshot and applied later. So it either names the rows that it rests
-on, or adds a difference, which stays right whatever other calls add meanwhile.
+A repair is worked out on a snapshot and applied later. So it either has *guards*, which name the
+rows that must not have changed, or adds a difference, which stays right whatever other calls add
+meanwhile.
 """
 
 from __future__ import annotations
@@ -25,6 +26,7 @@ EXISTS = "exists"
 
 
 def digest(rows: Iterable[Row | str]) -> str:
+    """Return a hash of these rows, by which a guard detects that they have changed."""
     return hashlib.sha256(msgspec.json.encode(list(rows))).hexdigest()[:32]
 
 

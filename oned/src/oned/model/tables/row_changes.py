@@ -40,7 +40,9 @@ class Subject(NamedTuple):
 
 @lru_cache(1024)
 def subject(sql: str) -> Subject | None:
-    """Which row a statement writes; None for SQL that no server generates.
+    """Return the table, column and parameter index that identify the row a statement writes.
+
+    Return None for any SQL but the INSERT, UPDATE and DELETE statements that servers generate.
 
     All of them are made by ``oned.model.tables.rows``, and name the row in the same places.
     """

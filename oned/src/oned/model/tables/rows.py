@@ -1,7 +1,8 @@
-"""Statements on single rows, and which rows each one is about.
+"""Builds SQL statements, and tracks which rows each one reads or writes.
 
-A decision must be made again when a row that it read changes. So the statements are made here, of
-a table and its columns, and each text is remembered with the columns that identify a row: nothing
+A call must be repeated when a row that it read changes. So every statement is made from a *form*:
+its SQL text, registered together with the columns that identify its rows. Calling a form with
+values gives the statement. A read and a write conflict if they have a ``Key`` in common, so nothing
 has to parse SQL.
 """
 
@@ -65,7 +66,11 @@ def register(form: Form) -> Form:
 
 
 def places(columns: Sequence[str], lookups: Iterable[Sequence[str]]) -> _Places:
-    """Build a getter for each group of columns in ``lookups`` that ``columns`` contains."""
+    """Return (comma-joined names, getter) for each column group in ``lookups``.
+
+    The getter extracts the group's values from a tuple ordered like ``columns``. Groups with other
+    columns are skipped.
+    """
     return tuple(
         (",".join(lookup), itemgetter(*map(columns.index, lookup)))
         for lookup in lookups
@@ -74,12 +79,13 @@ def places(columns: Sequence[str], lookups: Iterable[Sequence[str]]) -> _Places:
 
 
 def _places(columns: Sequence[str]) -> _Places:
+    """Return (name, getter of its value in a tuple) for each column that identifies a row."""
     return places(columns, [(column,) for column in columns if column in IDENTIFYING])
 
 
 @cache
 def insert(table: str, *columns: str) -> Form:
-    """``INSERT``: its values are those of the columns."""
+    """Return the form of an INSERT, whose parameters are the values of ``columns``."""
     marks = ", ".join("?" * len(columns))
     sql = f"INSERT INTO {table} ({', '.join(columns)}) VALUES ({marks})"  # noqa: S608  # constants
     return register(Form(sql, table, _places(columns)))
@@ -87,7 +93,7 @@ def insert(table: str, *columns: str) -> Form:
 
 @cache
 def update(table: str, *columns: str, by: str) -> Form:
-    """``UPDATE`` of the row with a value in the column ``by``, which comes last."""
+    """Return the form of an UPDATE. Its parameters are the new ``columns``, then the key ``by``."""
     changes = ", ".join(f"{column} = ?" for column in columns)
     sql = f"UPDATE {table} SET {changes} WHERE {by} = ?"  # noqa: S608  # constants
     return register(Form(sql, table, _places((*columns, by))))
@@ -95,23 +101,24 @@ def update(table: str, *columns: str, by: str) -> Form:
 
 @cache
 def delete(table: str, by: str) -> Form:
-    """``DELETE`` of the row with a value in the column ``by``."""
+    """Return the form that deletes the rows with a given value in the column ``by``."""
     sql = f"DELETE FROM {table} WHERE {by} = ?"  # noqa: S608  # constants
     return register(Form(sql, table, _places((by,))))
 
 
 @cache
 def select(table: str, *columns: str, by: str) -> Form:
-    """``SELECT`` of the row with a value in the column ``by``."""
+    """Return the form that selects ``columns`` of the rows with a given value in column ``by``."""
     sql = f"SELECT {', '.join(columns)} FROM {table} WHERE {by} = ?"  # noqa: S608  # constants
     return register(Form(sql, table, _places((by,)), _places(columns)))
 
 
 @cache
 def select_owned(table: str) -> Form:
-    """``SELECT`` of the id of the row with a name and an owner.
+    """Return the form that selects an object's ID by its name and owner.
 
-    It depends on that name whoever owns it: every write that could match names it.
+    It conflicts with writes of that name for any owner: every write that could match includes the
+    name.
     """
     sql = f"SELECT oid FROM {table} WHERE name = ? AND uid = ?"  # noqa: S608  # constants
     return register(Form(sql, table, _places(("name",)), _places(("oid",))))
@@ -119,20 +126,26 @@ def select_owned(table: str) -> Form:
 
 @cache
 def select_all(table: str) -> Form:
-    """``SELECT`` of id and body of the objects in a JSON list of ids; they are known to exist."""
+    """Return the form that selects ID and body of the objects in a JSON list of IDs.
+
+    Only the rows that it finds are tracked for conflicts, so the objects must be known to exist.
+    """
     sql = f"SELECT oid, body FROM {table} WHERE oid IN (SELECT value FROM json_each(?)) ORDER BY 1"  # noqa: S608
     return register(Form(sql, table, found=_places(("oid",))))
 
 
 @cache
 def search(table: str, sql: str) -> Form:
-    """A ``SELECT`` that looks at the whole table."""
+    """Return the form of a SELECT that conflicts with every write to the table."""
     return register(Form(sql, table, whole=True))
 
 
 @cache
 def loose(table: str, sql: str) -> Form:
-    """Build an untracked statement: it conflicts with no other, so no call waits for it."""
+    """Return a form whose rows are not tracked for conflicts.
+
+    Such a read never waits. Such a write delays only the reads of the entire table.
+    """
     return register(Form(sql, table))
 
 
@@ -142,7 +155,7 @@ def foreign(table: str, sql: str) -> Form:
 
 
 def written(statement: Statement) -> list[Key]:
-    """What a statement of this module changes."""
+    """Return the keys that a statement writes: its table's, and those that identify its row."""
     sql, parameters = statement
     form = _FORMS[sql]
     keys = [Key(form.table)]
@@ -152,7 +165,10 @@ def written(statement: Statement) -> list[Key]:
 
 
 def read(question: tuple[str, Row], answer: Iterable[Row]) -> list[Key]:
-    """What a ``SELECT`` of this module looked at: the rows asked for, and those found."""
+    """Return the keys that a SELECT depends on: the rows asked for, and those found.
+
+    ``question`` is its SQL and parameters, and ``answer`` its result.
+    """
     sql, parameters = question
     form = _FORMS[sql]
     keys = [Key(form.table)] if form.whole else []

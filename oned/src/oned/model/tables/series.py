@@ -16,6 +16,7 @@ READ_MAX = 5000
 
 
 def key(oid: int, number: int) -> int:
+    """Combine a VM's ID and a row's sequence number into the row's primary key."""
     return oid * _NUMBERS + number
 
 
@@ -34,16 +35,17 @@ class Series:
         self.rows = Table(table, Piece, level=Level.VMS, has_counter=has_counter, shared=False)
 
     def row(self, oid: int, number: int, body: str) -> Piece:
+        """Build the row that stores the XML ``body`` as entry ``number`` of VM ``oid``."""
         return Piece(key(oid, number), body)
 
     def read(self, reader: Reader, oid: int, having: str = "", most: int = READ_MAX) -> str:
         """Return a VM's newest pieces of XML that contain ``having``, oldest first."""
-        found = reader.rows(
+        rows = reader.rows(
             f"SELECT body FROM {self.table} WHERE oid >= ? AND oid < ?"  # noqa: S608  # a constant
             " AND instr(body, ?) ORDER BY oid DESC LIMIT ?",
             (oid * _NUMBERS, (oid + 1) * _NUMBERS, having, most),
         )
-        return "".join([str(body) for (body,) in reversed(found)])
+        return "".join([str(body) for (body,) in reversed(rows)])
 
 
 HISTORY = Series("vm_history")

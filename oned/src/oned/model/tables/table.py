@@ -1,4 +1,8 @@
-"""Declares a replicated table once, for its schema, its reads and the SQL of its changes."""
+"""Declares a replicated table once, for its schema, its reads and the SQL of its changes.
+
+Each statement is registered as a ``Form``: its SQL text, with the columns by which conflicts
+between reads and writes are detected. Methods that return a ``Statement`` do not execute it.
+"""
 
 # ruff: noqa: S608  # names of tables and columns are constants
 
@@ -49,7 +53,8 @@ class Layout:
         self.columns = columns
         self.level = level
         self.shared = shared
-        self.key, rest = columns[:key], columns[key:]
+        self.key = columns[:key]
+        rest = columns[key:]
         self._lookups = tuple(dict.fromkeys((self.key, *lookups)))
         self._select = f"SELECT {', '.join(columns)} FROM {name}"
         where = _where(self.key)
@@ -73,13 +78,17 @@ class Layout:
             OF_OBJECTS.update(dict.fromkeys((self.select_one, self.update_body, *others), self))
 
     def _form(self, sql: str, parameters: Names, lookups: Sequence[Names] = ()) -> Form:
+        """Register and return the form of ``sql``, whose parameters are the given columns.
+
+        Conflicts are detected on the column groups ``lookups``, by default on all of the table's.
+        """
         given = rows.places(parameters, lookups or self._lookups)
         return rows.register(Form(sql, self.name, given))
 
     def read(self, reader: Reader, key: Row) -> Row | None:
         """Return the columns of the row with this key, if there is one."""
-        found = reader.rows(self.select_one, key)
-        return found[0] if found else None
+        matches = reader.rows(self.select_one, key)
+        return matches[0] if matches else None
 
     def insert(self, row: Row) -> Statement:
         return Statement(self._insert.sql, tuple(row))
@@ -93,14 +102,17 @@ class Layout:
         return Statement(self._update.sql, row[width:] + row[:width])
 
     def delete(self, key: Row) -> Statement:
+        """Render a DELETE of the rows whose primary key begins with ``key``."""
         return Statement(self._deletes[len(key)].sql, key)
 
     def written(self, reader: Reader, statement: Statement) -> tuple[Row, Row | None]:
-        """Return the key that one of this table's statements names, and the row after it.
+        """Return the key that one of this table's statements writes, and the resulting row.
 
-        A DELETE has no row, and may name only the beginning of a key.
+        For a DELETE the row is None, and the key may be only a prefix.
         """
-        (sql, values), width, at = statement, len(self.key), self.body_at
+        sql, values = statement
+        width = len(self.key)
+        at = self.body_at
         if sql == self._insert.sql:
             return values[:width], values
         if sql == self._update.sql:
@@ -171,7 +183,7 @@ class Table(Layout, Generic[R]):
     ) -> None:
         columns: Names = cast("Any", row)._fields
         prefixes = [
-            each[: end + 1] for each in (columns[:key], *indexes) for end in range(len(each))
+            index[: end + 1] for index in (columns[:key], *indexes) for end in range(len(index))
         ]
         super().__init__(name, columns, key=key, lookups=prefixes, level=level, shared=shared)
         self.row = row
@@ -187,20 +199,27 @@ class Table(Layout, Generic[R]):
         DECLARED[name] = self
 
     def _finder(self, by: Names) -> Form:
+        """Register and return a SELECT by the columns ``by``, in key order, with a LIMIT
+        parameter.
+        """
         return self._lookup(
             f"{self._select}{_where(by)} ORDER BY {', '.join(self.key)} LIMIT ?", by
         )
 
     def _lookup(self, sql: str, by: Names) -> Form:
+        """Register and return the form of a SELECT that filters on the columns ``by``.
+
+        Without any columns, it conflicts with every write to the table.
+        """
         # Every write names its key, but not the former values of its other columns.
-        found = () if set(by) <= set(self.key) else rows.places(self.columns, [self.key])
-        given = rows.places(by, [by]) if by else ()
-        return rows.register(Form(sql, self.name, given, found, whole=not by))
+        in_results = () if set(by) <= set(self.key) else rows.places(self.columns, [self.key])
+        in_parameters = rows.places(by, [by]) if by else ()
+        return rows.register(Form(sql, self.name, in_parameters, in_results, whole=not by))
 
     def get(self, reader: Reader, *key: Value) -> R | None:
         """Return the row with this key, if there is one."""
-        found = self.read(reader, key)
-        return None if found is None else self._make(found)
+        values = self.read(reader, key)
+        return None if values is None else self._make(values)
 
     def find(self, reader: Reader, /, *, limit: int | None = None, **where: Value) -> list[R]:
         """Return the rows that match a prefix of the key or of an index, in key order."""
@@ -218,4 +237,5 @@ class Table(Layout, Generic[R]):
 
 
 def _where(columns: Names) -> str:
+    """Return a WHERE clause that compares each column with a parameter; "" for no columns."""
     return " WHERE " + " AND ".join(f"{column} = ?" for column in columns) if columns else ""

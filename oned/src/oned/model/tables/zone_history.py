@@ -1,5 +1,8 @@
 """The history of a zone's content: its bootstrap, and each rebuild or revert since.
 
+In a *rebuild*, one server continues with some content, without the other servers. In a *revert*,
+all servers go back to earlier content together. Each such event has a short hash as its name.
+
 Two databases with equal histories are copies of one zone at different moments. The history is in
 ``db_versioning``, which is replicated, so every member, snapshot and backup has it, even on a
 server that does not read it.
@@ -26,7 +29,7 @@ _BEGINNINGS = rows.loose(
 
 
 def read(reader: Reader) -> str:
-    """The history of the content: a name for the bootstrap and each rebuild, joined by dots."""
+    """Return the history: the names of the bootstrap and all later events, joined by dots."""
     return ".".join(name for name, _ in _names(reader))
 
 
@@ -44,6 +47,7 @@ def last_revert(reader: Reader) -> str:
 
 
 def _names(reader: Reader) -> list[tuple[str, bool]]:
+    """Return (name, whether it is a revert) for each event of the history, oldest first."""
     return [
         (f"{zlib.crc32(f'{timestamp} {comment}'.encode()):08x}", str(comment).startswith(_REVERTED))
         for timestamp, comment in reader.rows(*_BEGINNINGS())
@@ -51,33 +55,37 @@ def _names(reader: Reader) -> list[tuple[str, bool]]:
 
 
 def begun(now: int, token: Callable[[int], str]) -> Statement:
-    """Record the bootstrap of a new zone."""
+    """Return the INSERT that records a new zone's bootstrap. ``token`` makes random digits."""
     return _INSERT(0, OPENNEBULA_VERSION, now, _unique("Database created by oned", token))
 
 
 def rebuilt(reader: Reader, now: int, token: Callable[[int], str]) -> Statement:
-    """Record a rebuild: one server continues with this content, without the other servers."""
+    """Return the INSERT that records a rebuild. ``token`` makes random digits."""
     return _appended(reader, now, _unique(_REBUILT, token))
 
 
 def reverted(reader: Reader, now: int, unique: str) -> Statement:
-    """Record a revert: all servers went back to this content, and continue together."""
+    """Return the INSERT that records a revert. ``unique`` distinguishes it from all others."""
     return _appended(reader, now, f"{_REVERTED}, history {unique}")
 
 
 def _appended(reader: Reader, now: int, comment: str) -> Statement:
+    """Return the INSERT of the next row of ``db_versioning``, with this time and comment."""
     ((last,),) = reader.rows(*_LAST())
     return _INSERT(int(last or 0) + 1, OPENNEBULA_VERSION, now, comment)
 
 
 def rebuilt_at(reader: Reader) -> int | None:
-    """Return the time of the last rebuild in seconds since 1970, or None if there was none."""
+    """Return the Unix time of the last rebuild or revert, or None if there was none."""
     rebuilds = reader.rows(*_BEGINNINGS())[1:]
     return int(rebuilds[-1][0] or 0) if rebuilds else None
 
 
 def began(reader: Reader) -> int:
-    """Return when this history began. It is later than its ancestors, whatever the clocks said."""
+    """Return the Unix time of the history's last event.
+
+    If the clocks were wrong, it is adjusted to be later than all earlier events.
+    """
     latest = -1
     for timestamp, _ in reader.rows(*_BEGINNINGS()):
         latest = max(int(timestamp or 0), latest + 1)
@@ -85,11 +93,12 @@ def began(reader: Reader) -> int:
 
 
 def _unique(comment: str, token: Callable[[int], str]) -> str:
+    """Append random digits to a comment, so that the event gets a unique name."""
     return f"{comment}, history {token(4)}"
 
 
 def was_rebuilt(history: str) -> bool:
-    """Whether there may be servers with an older history of the same zone."""
+    """Return True if the history goes beyond the bootstrap, so servers may have an older one."""
     return "." in history
 
 
