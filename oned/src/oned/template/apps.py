@@ -27,7 +27,7 @@ _OF_APP = ("NAME", "APP", POSITION, *NAMING_IMAGE)
 
 
 def decoded(app: _Element, path: str) -> str:
-    """A template that an app has in base64; empty if it has none or a damaged one."""
+    """Decode the base64 text at ``path`` in an app's XML; "" if it is missing or invalid."""
     try:
         return base64.b64decode(app.findtext(path) or "").decode(errors="replace")
     except ValueError:
@@ -35,7 +35,9 @@ def decoded(app: _Element, path: str) -> str:
 
 
 def parsed(app: _Element, path: str) -> Template:
-    """Like ``decoded``, and parse it or raise ``TemplateError``."""
+    """Decode and parse the base64 template at ``path`` in an app's XML, or raise
+    ``TemplateError``.
+    """
     try:
         return Template.parse(decoded(app, path))
     except TemplateError as error:
@@ -46,11 +48,17 @@ def parsed(app: _Element, path: str) -> Template:
 
 
 def disks(app: _Element) -> list[dict[str, str]]:
-    """The disks of a VM template app. APP names an image app of the same owner."""
-    return [{str(it.tag): it.text or "" for it in each} for each in app.iterfind("TEMPLATE/DISK")]
+    """Return the items of each DISK of a VM template app.
+
+    APP names an image app of the same owner.
+    """
+    return [
+        {str(item.tag): item.text or "" for item in disk} for disk in app.iterfind("TEMPLATE/DISK")
+    ]
 
 
 def image_template(app: _Element, name: str) -> Template:
+    """Build the template that creates an image called ``name`` from an app."""
     template = parsed(app, "APPTEMPLATE64")
     template.set("NAME", name)
     template.set("FROM_APP", app.findtext("ID", ""))
@@ -63,7 +71,11 @@ def is_file(image: Template) -> bool:
 
 
 def attach(template: Template, oid: int, image: Template, disk: dict[str, str]) -> None:
-    """Make a VM template use the new image ``oid``, as its type and the app's DISK say."""
+    """Add the new image ``oid`` to a VM template, in place.
+
+    By the TYPE in ``image``, it becomes the kernel, the ramdisk, a context file or a disk. A disk
+    takes its position and other items from the app's ``disk``.
+    """
     kind = image.get("TYPE").upper()
     file = f"$FILE[IMAGE_ID={oid}]"
     if kind in _OF_OS:
@@ -73,21 +85,24 @@ def attach(template: Template, oid: int, image: Template, disk: dict[str, str]) 
         context["FILES_DS"] = f"{context.get('FILES_DS', '')} {file}".lstrip()
         template.set("CONTEXT", Vector(context))
     else:
-        found = template.vectors("DISK")
+        vm_disks = template.vectors("DISK")
         position = disk.get(POSITION, "")
-        items = {key: it for key, it in disk.items() if key not in _OF_APP} | {"IMAGE_ID": str(oid)}
-        found.insert(int(position[:4]) if position.isdecimal() else len(found), Vector(items))
+        items = {key: value for key, value in disk.items() if key not in _OF_APP} | {
+            "IMAGE_ID": str(oid)
+        }
+        vm_disks.insert(int(position[:4]) if position.isdecimal() else len(vm_disks), Vector(items))
         template.remove("DISK")
-        for each in found:
-            template.add("DISK", each)
+        for vm_disk in vm_disks:
+            template.add("DISK", vm_disk)
 
 
 def drop_unusable_groups(
     template: Template, usable: Callable[[], Collection[str | None]]
 ) -> list[str]:
-    """Drop the security groups with which the VM would not start, and return a note on each.
+    """Remove the security groups that ``usable()`` does not list from the template's NICs.
 
-    Without a group, a NIC only passes less traffic. ``usable`` lists the IDs of the user's groups.
+    Return a message about each removal. The VM would not start with such a group, whereas without
+    it a NIC only passes less traffic.
     """
     nics = template.vectors("NIC")
     notes = []
@@ -96,15 +111,18 @@ def drop_unusable_groups(
         items = dict(nic)
         if named := nic.get(_GROUPS, "").replace(",", " ").split():
             allowed = usable()
-            items[_GROUPS] = ",".join(it for it in named if it in allowed)
-            lost = [it for it in named if it not in allowed]
+            items[_GROUPS] = ",".join(group_id for group_id in named if group_id in allowed)
+            lost = [group_id for group_id in named if group_id not in allowed]
             notes += [f"Left out security group {oid}, which you cannot use." for oid in lost]
         template.add("NIC", Vector(items))
     return notes
 
 
 def foreign_references(template: Template, app: _Element, zone: Callable[[], int]) -> list[str]:
-    """Return a note if an app's own template names objects of a zone other than ``zone()``."""
+    """Return one warning if the template names images, networks or security groups of another zone.
+
+    ``zone`` returns the local zone's ID. The list is empty if the app is local, or names none.
+    """
     named = [
         f"{key} = {one_line(vector[key][:128])}"
         for name in ("DISK", "NIC", "NIC_ALIAS")

@@ -1,4 +1,7 @@
-"""Attributes and vectors, and the validation of their names and values."""
+"""Attributes and vectors, and the validation of their names and values.
+
+A *vector* is an attribute that holds named *items*, as in ``DISK = [ SIZE = 10 ]``.
+"""
 
 from __future__ import annotations
 
@@ -46,6 +49,10 @@ class Vector(Mapping[str, str]):
         *,
         lines: Mapping[str, int] | None = None,
     ) -> None:
+        """Validate the items, and upper-case their names.
+
+        ``lines`` has their source line numbers.
+        """
         pairs = [*(values.items() if isinstance(values, _MAPPINGS) else values)]
         check_value(" ".join([value for _, value in pairs]))
         self._values: dict[str, str] = {normal_item_name(name): value for name, value in pairs}
@@ -70,7 +77,7 @@ class Vector(Mapping[str, str]):
             return self._values.get(name.upper(), default)
 
     def pick(self, names: Iterable[str]) -> tuple[str | None, ...]:
-        """Like ``get`` for each of several upper-case names."""
+        """Return the value of each of these upper-case names, with None for a missing one."""
         return tuple(map(self._values.get, names))
 
     def keys(self) -> KeysView[str]:
@@ -104,7 +111,7 @@ class Vector(Mapping[str, str]):
         """The items as elements with CDATA, in alphabetical order."""
         if not self._xml:
             items = sorted(self._values.items())
-            self._xml = "".join([f"<{key}><![CDATA[{it}]]></{key}>" for key, it in items])
+            self._xml = "".join([f"<{key}><![CDATA[{value}]]></{key}>" for key, value in items])
         return self._xml
 
     def line(self, name: str) -> int:
@@ -131,16 +138,20 @@ class Attribute(NamedTuple):
 
 @lru_cache(maxsize=2048)
 def normal_name(name: str) -> str:
-    """An attribute's name upper-cased, and prefixed where OpenNebula does so."""
+    """Return an attribute's name in upper case, or raise ``TemplateError`` if it is invalid.
+
+    As in OpenNebula, a name that starts with a digit or with XML gets the prefix ``ONE_``.
+    """
     name = normal_item_name(name)
     return f"ONE_{name}" if name.startswith("XML") else name
 
 
 @lru_cache(maxsize=2048)
 def normal_item_name(name: str) -> str:
-    """An item's name upper-cased, and prefixed where it could not name an XML element.
+    """Return an item's name in upper case, or raise ``TemplateError`` if it is invalid.
 
-    Items may begin with XML: RAFT/XMLRPC_TIMEOUT_MS does.
+    A name that starts with a digit gets the prefix ``ONE_``, to be a valid XML tag. Items may begin
+    with XML: RAFT/XMLRPC_TIMEOUT_MS does.
     """
     if not NAME.fullmatch(name):
         raise TemplateError(
@@ -155,13 +166,14 @@ def normal_item_name(name: str) -> str:
 
 
 def too_many_names() -> TemplateError:
+    """Build the error for a template with more than ``NAMES_MAX`` attributes and items."""
     return TemplateError(
         f"Parse error: a template has {NAMES_MAX} attributes at most, items of vectors included"
     )
 
 
 def check_value(value: str) -> None:
-    """Refuse what could not be put into a CDATA section."""
+    """Raise ``TemplateError`` if a value contains ``]]>``, or a character that XML forbids."""
     if "]]>" in value:
         raise _not_allowed("]]>")
     if value.isprintable() if len(value) < _LONG_VALUE else _is_surely_representable(value):
@@ -172,6 +184,7 @@ def check_value(value: str) -> None:
 
 
 def _not_allowed(what: str) -> TemplateError:
+    """Build the error for a value that contains ``what``."""
     reason = f"a value may not contain {what}"
     return TemplateError(f"Parse error: {reason}", reason=reason)
 

@@ -1,4 +1,8 @@
-"""The template: an ordered multi-map of attributes."""
+"""The template: an ordered multi-map of attributes.
+
+A name is case-insensitive, and may occur several times. A value is either *plain* text, or a
+*vector* of named items.
+"""
 
 from __future__ import annotations
 
@@ -94,6 +98,7 @@ class Template:
 
     @cached_property
     def _attributes(self) -> dict[str, list[Attribute]]:
+        """The attributes by name. A stored template's XML is parsed at the first access."""
         self._searches_left = 0
         return Template.stored(parse_stored(self._xml or ""))._attributes  # noqa: SLF001
 
@@ -103,6 +108,10 @@ class Template:
         return set()
 
     def _named(self, name: str) -> Sequence[Attribute]:
+        """Return the attributes called ``name``.
+
+        The first few lookups search the unparsed XML, and avoid parsing it if the name is absent.
+        """
         name = name.upper()
         if self._searches_left:
             self._searches_left -= 1
@@ -123,12 +132,14 @@ class Template:
         return chain.from_iterable(self._attributes.values())
 
     def __len__(self) -> int:
+        """Count the attributes, including repeated names, but not the items of vectors."""
         return sum(map(len, self._attributes.values()))
 
     def __repr__(self) -> str:
         return f"Template({self._content()!r})"
 
     def _content(self) -> dict[str, list[Value]]:
+        """Return the values by name, without line numbers, for comparison."""
         return {name: self.values(name) for name in self._attributes}
 
     def names(self) -> list[str]:
@@ -137,8 +148,8 @@ class Template:
 
     def values(self, name: str) -> list[Value]:
         """All values of ``name``, plain and vector, in their order."""
-        found = self._named(name)
-        return [attribute.value for attribute in found] if found else []
+        attributes = self._named(name)
+        return [attribute.value for attribute in attributes] if attributes else []
 
     def attributes(self, name: str) -> list[Attribute]:
         """All attributes called ``name``, with their lines."""
@@ -152,7 +163,10 @@ class Template:
         return default
 
     def pick(self, names: Iterable[str]) -> dict[str, str]:
-        """Like ``get`` for many upper-case names, of which few occur. Empty values are left out."""
+        """Return the first plain value of each of these upper-case names, unless missing or empty.
+
+        This is faster than ``get`` for many names, of which few occur.
+        """
         present = filter(self._attributes.__contains__, names)
         return {name: value for name in present if (value := self.get(name))}
 
@@ -165,8 +179,12 @@ class Template:
 
     def vectors(self, name: str) -> list[Vector]:
         """All vectors of ``name``."""
-        found = self._named(name)
-        return [value for _, value, _ in found if not isinstance(value, str)] if found else []
+        attributes = self._named(name)
+        return (
+            [value for _, value, _ in attributes if not isinstance(value, str)]
+            if attributes
+            else []
+        )
 
     def line(self, name: str) -> int:
         """Return the line of the first ``name`` in the parsed text, or 0 if it is unknown."""
@@ -184,12 +202,13 @@ class Template:
         self._append(Attribute(normal_name(name), value, line))
 
     def _append(self, attribute: Attribute) -> None:
-        if (found := self._attributes.get(name := attribute.name)) is None:
+        """Add an attribute without validating it, and drop the cached XML."""
+        if (existing := self._attributes.get(name := attribute.name)) is None:
             self._attributes[name] = [attribute]
         elif name in self._unshared:
-            found.append(attribute)
+            existing.append(attribute)
         else:
-            self._attributes[name] = [*found, attribute]
+            self._attributes[name] = [*existing, attribute]
             self._unshared.add(name)
         self._xml = None
 
@@ -247,7 +266,11 @@ class Template:
         if self._xml is None:
             by_name = self._attributes
             self._xml = "".join(
-                [element(name, each.value) for name in sorted(by_name) for each in by_name[name]]
+                [
+                    element(name, attribute.value)
+                    for name in sorted(by_name)
+                    for attribute in by_name[name]
+                ]
             )
         return f"<{root}>{self._xml}</{root}>"
 

@@ -1,5 +1,6 @@
 """Rank expressions, such as ``FREE_CPU - 50 * RUNNING_VMS``.
 
+An expression is compiled to a ``Rank``: a function from an object's attributes to a number.
 A missing attribute, one that is not a number, and a division by zero all count as 0.
 """
 
@@ -32,6 +33,7 @@ class Expression(Type[str]):
     """The text of a valid expression, or nothing."""
 
     def parse(self, text: str) -> str:
+        """Return ``text`` unchanged if it is a valid expression, or raise ``BadValue``."""
         parse(text)
         return text
 
@@ -51,6 +53,7 @@ def parse(text: str) -> Rank:
 
 
 def _chain(tokens: deque[str], level: int = 0) -> Rank:
+    """Consume and compile a sum (``level`` 0), a product (1) or a single factor (2)."""
     if level == len(_BY_PRECEDENCE):
         return _factor(tokens)
     left = _chain(tokens, level + 1)
@@ -61,10 +64,12 @@ def _chain(tokens: deque[str], level: int = 0) -> Rank:
 
 
 def _combine(function: Callable[[float, float], float], left: Rank, right: Rank) -> Rank:
+    """Return the rank that applies a binary operator to the results of two ranks."""
     return lambda attributes: function(left(attributes), right(attributes))
 
 
 def _factor(tokens: deque[str]) -> Rank:
+    """Consume and compile a number, attribute name, negation or parenthesized expression."""
     token = tokens.popleft() if tokens else ""
     if token == "-":  # noqa: S105
         return _combine(operator.sub, lambda _: 0, _factor(tokens))
@@ -82,8 +87,10 @@ def _factor(tokens: deque[str]) -> Rank:
 
 
 def _number(values: Sequence[str] | None) -> float:
+    """Return an attribute's first value as a number; 0 if it is missing or not numeric."""
     return float(values[0]) if values and _NUMBER.fullmatch(values[0]) else 0
 
 
 def _unexpected(token: str) -> BadValue:
+    """Build the error for an unexpected token. An empty one means the expression's end."""
     return BadValue(f"arithmetic such as FREE_CPU - RUNNING_VMS (unexpected {token[:20] or 'end'})")

@@ -4,6 +4,10 @@ An attribute is applied, kept with a warning, or refused. Only what a call adds 
 refused, so objects with invalid stored values can still be updated. Values are stored as they were
 sent, since clients compare them; ``Schema.tidy`` makes the few exceptions. Readers therefore take
 the first value of an attribute, through ``Type.read`` or ``canonical``.
+
+Validation yields *findings*. Each is either a *fault*, which can be refused, or only a warning. A
+value's *shape* is plain text or vector. In the private functions, ``old`` has the values that the
+object already stores, and ``skips_stored`` says not to validate those again.
 """
 
 from __future__ import annotations
@@ -38,7 +42,7 @@ class UnsupportedAttribute(InvalidAttribute):
 
 
 def refusal(name: str, error: BadValue) -> InvalidAttribute:
-    """Turn a type's error into a sentence about the attribute ``name``."""
+    """Convert a type's error to an exception whose message names the attribute."""
     if not isinstance(error, NotSupported):
         return InvalidAttribute(
             f"{name} must be {error}", attribute=name, reason=f"{name} must be {error.brief}"
@@ -86,6 +90,9 @@ class _Finding(NamedTuple):
 
     @property
     def sentence(self) -> str:
+        """The finding's text, with a final full stop unless it ends in one or in a question
+        mark.
+        """
         return self.text if self.text.endswith((".", "?")) else f"{self.text}."
 
 
@@ -117,7 +124,7 @@ class Schema:
     def check(
         self, given: Values, *stored: Values, new: Fault = Fault.ANY, old: Fault = Fault.NONE
     ) -> None:
-        """Refuse the faults of ``given``. Empty values always pass.
+        """Validate ``given``, and raise an error at the first fault. Empty values always pass.
 
         Args:
             given: the input.
@@ -129,30 +136,33 @@ class Schema:
             InvalidAttribute: for the first one.
         """
         if self.fields or self.closed:
-            for each in self._findings(given, self._by_name(stored), skips_stored=not old):
-                if each.fault & (old if each.is_stored else new):
-                    raise each.error(each.text, attribute=each.attribute)
+            for finding in self._findings(given, self._by_name(stored), skips_stored=not old):
+                if finding.fault & (old if finding.is_stored else new):
+                    raise finding.error(finding.text, attribute=finding.attribute)
 
     def review(self, given: Values, *stored: Values, old: Fault = Fault.NONE) -> Iterator[str]:
-        """Do ``check``, and yield the ``warnings``, in one pass. With ``old``, yield all."""
-        for each in self._findings(given, self._by_name(stored), skips_stored=not old):
-            if each.fault & (old if each.is_stored else Fault.ANY):
-                raise each.error(each.text, attribute=each.attribute)
-            if each.fault in Fault.NAME and (old or not each.is_stored):
-                yield each.sentence
+        """Yield the warnings about ``given``, and raise ``InvalidAttribute`` as ``check`` does.
+
+        Values that are in ``stored`` are skipped, unless ``old`` names faults to refuse in them.
+        """
+        for finding in self._findings(given, self._by_name(stored), skips_stored=not old):
+            if finding.fault & (old if finding.is_stored else Fault.ANY):
+                raise finding.error(finding.text, attribute=finding.attribute)
+            if finding.fault in Fault.NAME and (old or not finding.is_stored):
+                yield finding.sentence
 
     def concerns(self, name: str) -> bool:
         """Whether an attribute of this name may be refused, or get a warning."""
         return self.closed or name in self.fields or bool(self._meant(name))
 
     def warnings(self, given: Values, *stored: Values, also: Fault = Fault.NAME) -> Iterator[str]:
-        """Describe what does not apply as written, except for what one of ``stored`` has.
+        """Yield a warning for each attribute that does not apply as written, unless it is stored.
 
-        ``also`` are the faults to describe, since the caller does not refuse all of them.
+        The faults in ``also`` are yielded as warnings too, for callers that do not refuse them.
         """
-        for each in self._findings(given, self._by_name(stored), skips_stored=True):
-            if each.fault in also and not each.is_stored:
-                yield each.sentence
+        for finding in self._findings(given, self._by_name(stored), skips_stored=True):
+            if finding.fault in also and not finding.is_stored:
+                yield finding.sentence
 
     def lenient(self) -> Schema:
         """A copy that refuses no value and no name. Its readers must use ``Type.read``."""
@@ -160,16 +170,24 @@ class Schema:
         return Schema(lenient(self.fields), hinted=known, rewritten=self.rewritten)
 
     def canonical(self, values: Mapping[str, str]) -> dict[str, str]:
-        """Rewrite declared items with ``Type.canonical``; others stay as they are."""
+        """Return a copy of ``values`` with each declared one in its type's standard spelling.
+
+        If ``is_idle`` says that the vector is not in use, invalid values become empty.
+        """
         if self.is_idle and self.is_idle(values):
-            values = {key: "" if self._refuses(key, it) else it for key, it in values.items()}
+            values = {
+                key: "" if self._refuses(key, value) else value for key, value in values.items()
+            }
         return {
             name: kind.canonical(text) if isinstance(kind := self.fields.get(name), Type) else text
             for name, text in values.items()
         }
 
     def tidy(self, template: Template, stored: Template | None = None) -> None:
-        """Apply ``tidied`` to the value that readers take of each attribute that has changed."""
+        """Normalize the first value of each declared plain attribute in place: see ``tidied``.
+
+        Attributes that are equal in ``stored`` are left alone.
+        """
         for name in filter(template.__contains__, self.fields):
             first, *others = values = template.values(name)
             if isinstance(first, str) and (stored is None or stored.values(name) != values):
@@ -178,7 +196,11 @@ class Schema:
                     template.add(name, value)
 
     def tidied(self, name: str, text: str) -> str:
-        """The value to store: without stray quotes and blanks, and canonical if ``rewritten``."""
+        """Return the value to store for an attribute, without stray quotes and blanks.
+
+        A valid value of a name in ``rewritten`` gets its standard spelling. Free text and
+        undeclared attributes stay unchanged.
+        """
         kind = self.fields.get(name)
         if not isinstance(kind, Type) or isinstance(kind, Text):
             return text
@@ -188,40 +210,49 @@ class Schema:
         return kind.canonical(text) if is_rewritten else bare(text)
 
     def _refuses(self, name: str, text: str) -> bool:
+        """Return True if ``name`` has a declared type that can neither read ``text`` nor
+        tolerate it.
+        """
         kind = self.fields.get(name)
         if not isinstance(kind, Type):
             return False
         return kind.read(text, None) is None and kind.fallback(text) is None
 
     def _by_name(self, sources: Iterable[Values]) -> _Stored:
-        """Look up the stored values that readers use.
+        """Return a function that gives an attribute's effective values in the stored ``sources``.
 
-        Others were never checked, so they excuse nothing.
+        Of an attribute that is not ``Repeated``, only the first plain value and the first vector
+        count. Later ones were never validated, so they exempt no new input from validation.
         """
         sources = tuple(sources)
-        found = dict[str, Counter[Value]]()
+        cached = dict[str, Counter[Value]]()
 
         def values_of(name: str) -> Counter[Value]:
-            if name not in found:
-                found[name], is_repeated = (
-                    Counter(),
-                    isinstance(self.fields.get(name), Repeated),
-                )
+            """Return the effective stored values of the attribute ``name``, with counts.
+
+            This is cached.
+            """
+            if name not in cached:
+                cached[name] = Counter()
+                is_repeated = isinstance(self.fields.get(name), Repeated)
                 for source in filter(lambda it: name in it, sources):
                     values = _values(source, name)
-                    found[name].update(values if is_repeated else _firsts(values))
-            return found[name]
+                    cached[name].update(values if is_repeated else _firsts(values))
+            return cached[name]
 
         return values_of if sources else lambda _name: _NOTHING
 
     @cached_property
     def _meant(self) -> Callable[[str], str | None]:
-        """Finds the known name that a name misspells, unless it is probably the user's own."""
+        """A function that returns the guarded or hinted name that its argument misspells, or
+        None.
+        """
         return _misspellings(self.guarded + self.hinted)
 
     def _findings(
         self, given: Values, stored: _Stored, *, skips_stored: bool
     ) -> Iterator[_Finding]:
+        """Yield the faults and warnings for all attributes of ``given``."""
         for name in filter(self.concerns, given.names() if isinstance(given, Template) else given):
             values = _values(given, name)
             if (field := self.fields.get(name)) is None:
@@ -229,15 +260,21 @@ class Schema:
                     yield self._unknown(name)._replace(is_stored=bool(stored(name)), attribute=name)
                 continue
             if isinstance(field, Repeated):
-                found = _of_repeated(name, field, values, stored(name), skips_stored=skips_stored)
-            else:
-                found = self._of_single(
+                findings = _of_repeated(
                     name, field, values, stored(name), skips_stored=skips_stored
                 )
-            for each in found:
-                yield each if each.attribute else each._replace(attribute=name)
+            else:
+                findings = self._of_single(
+                    name, field, values, stored(name), skips_stored=skips_stored
+                )
+            for finding in findings:
+                yield finding if finding.attribute else finding._replace(attribute=name)
 
     def _unknown(self, name: str) -> _Finding:
+        """Build the finding for an undeclared name, which suggests a similar name if there is one.
+
+        It is a fault, unless the schema is open and the similar name is only ``hinted``.
+        """
         meant = near_miss(name, self.fields) if self.closed else self._meant(name)
         if not meant:
             known = ", ".join(self.fields)
@@ -255,6 +292,9 @@ class Schema:
         *,
         skips_stored: bool,
     ) -> Iterator[_Finding]:
+        """Yield the findings for an attribute that should occur once, including conflicting
+        repeats.
+        """
         for value in _firsts(values):
             if _is_empty(value) or (skips_stored and value in old):
                 continue
@@ -271,10 +311,12 @@ class Schema:
 
 
 def lenient(fields: Fields) -> Fields:
-    """Declare that the bad values of all these attributes are ignored, with a warning."""
+    """Return a copy of the field declarations that ignores bad values, with a warning."""
     return {
-        name: replace(it, each=it.each.lenient()) if isinstance(it, Repeated) else it.lenient()
-        for name, it in fields.items()
+        name: replace(field, each=field.each.lenient())
+        if isinstance(field, Repeated)
+        else field.lenient()
+        for name, field in fields.items()
     }
 
 
@@ -282,6 +324,7 @@ _NOTHING = Counter[Value]()
 
 
 def _values(source: Values, name: str) -> Sequence[Value]:
+    """Return all values of ``name`` in a template, or its single value in a mapping."""
     return source.values(name) if isinstance(source, Template) else (source[name],)
 
 
@@ -293,19 +336,24 @@ def _firsts(values: Sequence[Value]) -> Sequence[Value]:
 
 
 def _is_empty(value: Value) -> bool:
+    """Return True if a text, or every item of a vector, is empty apart from blanks and quotes."""
     return not bare(value) if isinstance(value, str) else not any(map(bare, value.values()))
 
 
 @lru_cache(maxsize=64)
 def _misspellings(known: tuple[str, ...]) -> Callable[[str], str | None]:
+    """Return a cached function that maps a misspelt name to the ``known`` one, or to None."""
+
     @lru_cache(maxsize=2 * NAMES_MAX if known else 0)
     def meant(name: str) -> str | None:
+        """Return the known name that ``name`` misspells; None if it is probably the user's own."""
         return near_miss(name, known) if known and not _OWN_NAME.search(name) else None
 
     return meant
 
 
 def _wrong_shape(name: str, kind: Type[Any] | Schema, value: Value) -> str:
+    """Return an error message if a vector is given for a plain value or vice versa; else ""."""
     if isinstance(kind, Schema):
         is_plain = isinstance(value, str)
         return f"{name} must be a vector: {name} = [ KEY = value, ... ]" if is_plain else ""
@@ -315,11 +363,14 @@ def _wrong_shape(name: str, kind: Type[Any] | Schema, value: Value) -> str:
 
 
 def _label(shape: str) -> _Finding:
+    """Build a warning that a value has no effect, from the message about its wrong shape."""
     return _Finding(f"{shape}. It has no effect")
 
 
 def _differ(name: str, kind: Type[Any] | Schema, values: Sequence[Value]) -> bool:
-    """Whether a later value says something other than the one that counts."""
+    """Return True if a later non-empty value differs from the first, which is the one that
+    counts.
+    """
     shaped = list(dict.fromkeys(it for it in values if not _wrong_shape(name, kind, it)))
     others = [value for value in shaped[1:] if not _is_empty(value)]
     if len(others) == 1 and isinstance(kind, Type):  # 2G and 2048; more are not worth parsing
@@ -335,26 +386,28 @@ def _of_repeated(
     *,
     skips_stored: bool,
 ) -> Iterator[_Finding]:
-    given = [(number, value) for number, value in enumerate(values) if not _is_empty(value)]
-    if field.most is not None and len(given) > field.most:
+    """Yield the findings for a repeatable attribute: too many values, and those of each value."""
+    non_empty = [(number, value) for number, value in enumerate(values) if not _is_empty(value)]
+    if field.most is not None and len(non_empty) > field.most:
         text = f"Too many {name} attributes: {field.most} at most"
-        yield _Finding(text, Fault.VALUE, len(given) <= old.total())
+        yield _Finding(text, Fault.VALUE, len(non_empty) <= old.total())
     items: _Stored | None = None
-    for position, (number, value) in enumerate(given):
+    for position, (number, value) in enumerate(non_empty):
         if skips_stored and value in old:
             continue
         if shape := _wrong_shape(name, field.each, value):
             yield _label(shape) if field.has_labels else _Finding(shape, Fault.VALUE, value in old)
         elif isinstance(field.each, Schema) and isinstance(value, Vector):
             items = items or _items(field.each, old)
-            for each in _of_vector(f"{name} {number}", field.each, value, items, skips_stored):
-                vector = nth(name, position, len(given))
-                yield each._replace(attribute=f"{vector}/{each.attribute}")
+            for finding in _of_vector(f"{name} {number}", field.each, value, items, skips_stored):
+                vector = nth(name, position, len(non_empty))
+                yield finding._replace(attribute=f"{vector}/{finding.attribute}")
         else:
             yield from _of_value(name, field.each, value, old, skips_stored=skips_stored)
 
 
 def _items(schema: Schema, old: Iterable[Value]) -> _Stored:
+    """Return a function that gives an item's values in the stored vectors ``old``, by its name."""
     return schema._by_name(it for it in old if isinstance(it, Vector))  # noqa: SLF001
 
 
@@ -366,10 +419,11 @@ def _of_value(
     *,
     skips_stored: bool,
 ) -> Iterator[_Finding]:
+    """Yield the findings for one value of the right shape, checked against its type or schema."""
     if isinstance(kind, Schema):
         assert isinstance(value, Vector)
-        for each in _of_vector(name, kind, value, _items(kind, old), skips_stored):
-            yield each._replace(attribute=f"{name}/{each.attribute}")
+        for finding in _of_vector(name, kind, value, _items(kind, old), skips_stored):
+            yield finding._replace(attribute=f"{name}/{finding.attribute}")
         return
     text = value if isinstance(value, str) else "[]"  # a vector asks for an unsupported feature
     try:
@@ -379,7 +433,7 @@ def _of_value(
             refused = refusal(name, error)
             yield _Finding(str(refused), Fault.VALUE, value in old, type(refused))
         else:
-            yield _Finding(_doubt(name, error, text, fallback))
+            yield _Finding(_tolerance_warning(name, error, text, fallback))
 
 
 def _of_vector(
@@ -389,14 +443,19 @@ def _of_vector(
     old: _Stored,
     skips_stored: bool,
 ) -> Iterator[_Finding]:
-    for each in schema._findings(vector, old, skips_stored=skips_stored):  # noqa: SLF001
-        if each.fault is Fault.VALUE and schema.is_idle and schema.is_idle(vector):
-            yield _Finding(f"{place}: {each.text}. It is ignored")
+    """Yield the findings for a vector's items, with ``place`` before each text.
+
+    Bad values are only warnings if ``schema.is_idle`` says that the vector is not in use.
+    """
+    for finding in schema._findings(vector, old, skips_stored=skips_stored):  # noqa: SLF001
+        if finding.fault is Fault.VALUE and schema.is_idle and schema.is_idle(vector):
+            yield _Finding(f"{place}: {finding.text}. It is ignored")
         else:
-            yield each._replace(text=f"{place}: {each.text}")
+            yield finding._replace(text=f"{place}: {finding.text}")
 
 
-def _doubt(name: str, error: BadValue, text: str, fallback: str) -> str:
+def _tolerance_warning(name: str, error: BadValue, text: str, fallback: str) -> str:
+    """Return the warning for the invalid value ``text``, which is accepted as ``fallback``."""
     if isinstance(error, NotSupported):
         return f"{refusal(name, error)}, and has no effect"
     if fallback.lower() in {text.lower(), bare(text).lower()}:
@@ -405,24 +464,36 @@ def _doubt(name: str, error: BadValue, text: str, fallback: str) -> str:
 
 
 def near_miss(name: str, known: Iterable[str]) -> str | None:
-    """The known name that ``name`` misspells: by underscores, and by one letter or one swap."""
+    """Return the first known name that ``name`` may misspell, or None.
+
+    They may differ in underscores, and by one letter or one swap of adjacent letters.
+    """
     letters = _letters(name)
     similar = _of_length(tuple(known), len(letters))
-    return next((each for each, theirs in similar if _within_one_edit(letters, theirs)), None)
+    return next(
+        (candidate for candidate, theirs in similar if _within_one_edit(letters, theirs)), None
+    )
 
 
 @lru_cache(maxsize=1024)
 def _of_length(known: tuple[str, ...], length: int) -> list[tuple[str, str]]:
-    """The names that have about ``length`` letters. Cached: a template has thousands of names."""
-    return [(each, _letters(each)) for each in known if abs(len(_letters(each)) - length) <= 1]
+    """Return (name, normalized name) for the known names within one letter of ``length``.
+
+    This is cached, because a template may have thousands of names.
+    """
+    return [(name, _letters(name)) for name in known if abs(len(_letters(name)) - length) <= 1]
 
 
 def _letters(name: str) -> str:
+    """Normalize a name for comparison: shorten ``_MEMORY`` to ``_MEM``, and drop underscores."""
     # OpenNebula's own names are not consistent: RESERVED_MEM, but RUNNING_MEMORY.
     return name.replace("_MEMORY", "_MEM").replace("_", "")
 
 
 def _within_one_edit(one: str, other: str) -> bool:
+    """Return True if the texts differ by at most one insertion, deletion, change or adjacent
+    swap.
+    """
     if len(one) > 3 and one[0] != other[:1] and one[-1] != other[-1:]:  # noqa: PLR2004
         return False  # the usual case: one edit cannot change both ends
     while one and other and one[0] == other[0]:

@@ -1,8 +1,11 @@
-r"""The text form: ``NAME = VALUE`` and ``NAME = [ NAME = VALUE, … ]``.
+r"""Parses and writes templates as text: ``NAME = VALUE`` and ``NAME = [ NAME = VALUE, … ]``.
 
 OpenNebula's only escape is ``\"``, so it cannot quote a value that ends in a backslash. Such
 values, and those with control characters, are written as ``NAME := "JSON string"``. A parser
 without that form refuses it rather than misreading it.
+
+The parser's methods consume text at its current position, and raise ``TemplateError`` at a syntax
+error. Their argument ``expected`` names the expected tokens, for that error's message.
 """
 
 from __future__ import annotations
@@ -86,7 +89,7 @@ _HINTS = (
 
 
 def assignment(name: str, value: str) -> str:
-    """``NAME="value"``, written so that it reads back unchanged whatever follows it."""
+    """Format ``NAME="value"``, quoted so that it reads back unchanged whatever follows it."""
     if not CONTROLS.search(value):
         if not value.endswith("\\"):
             escaped = value.replace('"', '\\"')
@@ -118,9 +121,10 @@ def repeated_item(vector: str, name: str) -> str:
 def parse_text(
     text: str, *, literal: bool = False, notes: list[str] | None = None
 ) -> Iterator[Attribute]:
-    """Attributes in the order of the text. Warnings about its spelling are added to ``notes``.
+    """Yield the attributes of a text in order, and append warnings about it to ``notes``.
 
-    Line ends are folded as XML readers fold them, so that a value does not depend on its form.
+    ``literal`` reads quotes and ``#`` exactly as OpenNebula does. Line ends are normalized as in
+    XML, so that a value is the same in both forms.
 
     Raises:
         TemplateError: with what was found and expected, line and columns.
@@ -143,20 +147,21 @@ def with_attributes(text: str, source: str, names: Iterable[str]) -> str:
     for attribute, start, end in _TextParser(source, literal=True).spans():
         if (name := attribute.name.upper()) in kept:
             wanted[name] += f"{source[start:end]}\n"
-    made = []
+    parts = []
     at = 0
     for attribute, start, end in _TextParser(text, literal=True).spans():
         if (name := attribute.name.upper()) in kept:
-            made += [text[at:start], wanted.pop(name, "").removesuffix("\n")]
+            parts += [text[at:start], wanted.pop(name, "").removesuffix("\n")]
             at = end
-    missing = [given for given in wanted.values() if given]
+    missing = [copied for copied in wanted.values() if copied]
     rest = text[at:]
     if missing and rest and not rest.endswith("\n"):
         rest += "\n"
-    return "".join([*made, rest, *missing])
+    return "".join([*parts, rest, *missing])
 
 
 def _folded(text: str) -> str:
+    """Convert CR LF and CR line ends to LF."""
     return text.replace("\r\n", "\n").replace("\r", "\n") if "\r" in text else text
 
 
@@ -164,6 +169,10 @@ class _TextParser:
     """Recursive descent over the text form; one instance reads one text."""
 
     def __init__(self, text: str, *, literal: bool, notes: list[str] | None = None) -> None:
+        """Prepare to parse ``text``. Warnings are appended to ``notes``.
+
+        ``literal`` reads quotes and ``#`` exactly as OpenNebula does.
+        """
         self._text = text
         self._notes = [] if notes is None else notes
         self._literal = literal
@@ -177,10 +186,12 @@ class _TextParser:
         return ((each, self._start, self._at) for each in self.attributes())
 
     def attributes(self) -> Iterator[Attribute]:
+        """Parse the text, and yield each attribute with its line number."""
         self._skip_blanks()
         while self._at < len(self._text):
             # Take the line now, because lines are counted forward only once.
-            self._start, line = self._at, self._line(self._at)
+            self._start = self._at
+            line = self._line(self._at)
             value: Value
             if simple := self._simple():
                 name, value = simple
@@ -191,16 +202,20 @@ class _TextParser:
             self._skip_blanks()
 
     def _simple(self) -> tuple[str, str] | None:
-        """Read a name and a value that need no further checks, if they come next."""
-        found = _SIMPLE.match(self._text, self._at)
-        if not found or self._names >= NAMES_MAX:
+        """Consume a short ASCII assignment, and return (name, value). This is the fast path.
+
+        Return None and consume nothing if the next text needs the full parser.
+        """
+        match = _SIMPLE.match(self._text, self._at)
+        if not match or self._names >= NAMES_MAX:
             return None
         self._names += 1
-        self._at = found.end()
-        self._last_value = slice(found.start(2), self._at)
-        return found[1], found[2].strip('"')
+        self._at = match.end()
+        self._last_value = slice(match.start(2), self._at)
+        return match[1], match[2].strip('"')
 
     def _value(self, name: str) -> Value:
+        """Consume the equal sign after ``name``, and return the text or vector that follows."""
         is_json = self._equal("EQUAL or EQUAL_EMPTY")
         if self._text[self._at : self._at + 1] in {"", "\n"}:
             return ""
@@ -221,6 +236,10 @@ class _TextParser:
         return Vector(items, lines=lines)
 
     def _vector_item(self, vector: str, items: dict[str, str], lines: dict[str, int]) -> None:
+        """Consume one item of a vector, and add its value to ``items`` and its line to ``lines``.
+
+        A repeated item keeps its first value, with a warning if the values differ.
+        """
         line = self._line(self._at)
         if simple := self._simple():
             name = normal_item_name(simple[0])
@@ -234,6 +253,7 @@ class _TextParser:
         self._skip_blanks()
 
     def _plain_value(self, name: str, expected: str, *, is_json: bool) -> str:
+        """Consume, validate and return a quoted or unquoted value. ``is_json`` follows ``:=``."""
         start = self._at
         first = self._text[start : start + 1]
         if first == '"':
@@ -254,6 +274,10 @@ class _TextParser:
         return value
 
     def _bare_value(self, name: str, expected: str) -> str:
+        """Consume and return an unquoted value.
+
+        Except in literal mode, refuse an attached ``#`` that is probably part of the value.
+        """
         bare = BARE.match(self._text, self._at)
         if not bare:
             raise self._unexpected(expected)
@@ -273,10 +297,13 @@ class _TextParser:
         return bare[0].rstrip(_INVISIBLE)
 
     def _quoted_value(self) -> str:
-        r"""Read up to the closing quote; ``\"`` is a quote, and closes only when none follows."""
+        r"""Consume a double-quoted value, and return its content.
+
+        ``\"`` stands for a quote. The last one ends the value only if no unescaped quote follows.
+        """
         start = self._at + 1
-        found = _CLOSING_QUOTE.search(self._text, start)
-        close = found.start() if found else self._text.rfind('"', start)
+        closing = _CLOSING_QUOTE.search(self._text, start)
+        close = closing.start() if closing else self._text.rfind('"', start)
         if close == -1:
             hint = _hint(self._text[self._at :])
             raise self._error("syntax error, unterminated string", self._at, start, hint)
@@ -284,6 +311,7 @@ class _TextParser:
         return self._text[start:close].replace('\\"', '"')
 
     def _json_value(self) -> str:
+        """Consume a JSON string, and return it decoded."""
         try:
             value, self._at = _JSON.raw_decode(self._text, self._at)
         except json.JSONDecodeError as error:
@@ -291,7 +319,10 @@ class _TextParser:
         return str(value)
 
     def _value_in_other_quotes(self, name: str, expected: str) -> str:
-        """Read a value in single or typographic quotes, which have no escapes."""
+        """Consume and return a value in single or typographic quotes, which have no escapes.
+
+        Without a closing quote it is read as unquoted, with a warning.
+        """
         start = self._at + 1
         close = _OTHER_QUOTES[self._text[self._at]].search(self._text, start)
         if not close or not _VALUE_END.match(self._text, close.end()):
@@ -301,6 +332,9 @@ class _TextParser:
         return self._text[start : close.start()]
 
     def _name(self, expected: str) -> str:
+        """Consume and return the name of an attribute or item, and count it against
+        ``NAMES_MAX``.
+        """
         match = NAME.match(self._text, self._at)
         if not match:
             raise self._unexpected(expected)
@@ -320,6 +354,7 @@ class _TextParser:
         return bool(equal["json"])
 
     def _skip_blanks(self) -> None:
+        """Advance past whitespace and comments."""
         text = self._text
         while text[self._at : self._at + 1] in _BLANK_STARTS and (
             blanks := _BLANKS.match(text, self._at)
@@ -327,19 +362,20 @@ class _TextParser:
             self._at = blanks.end()
 
     def _line(self, position: int) -> int:
-        """Line of ``position``, counted on from the last one asked for."""
+        """Return the line number of an offset. Counting resumes where the previous call ended."""
         known, line = self._counted if position >= self._counted[0] else (0, 1)
         line += self._text.count("\n", known, position)
         self._counted = (position, line)
         return line
 
     def _unexpected(self, expected: str) -> TemplateError:
+        """Build the syntax error for the token at the current position."""
         found, end = self._token()
         message = f"syntax error, unexpected {found}, expecting {expected}"
         return self._error(message, self._at, end, _hint(self._text[self._last_value]))
 
     def _token(self) -> tuple[str, int]:
-        """Return the name and the end of the unexpected token."""
+        """Return a description of the next token for an error message, and its end offset."""
         if self._at >= len(self._text):
             return "end of file", self._at
         names = {"=": "EQUAL", ",": "COMMA", "[": "OBRACKET", "]": "CBRACKET", "\n": "end of line"}
@@ -356,6 +392,7 @@ class _TextParser:
         return repr(character), self._at + 1
 
     def _error(self, message: str, start: int, end: int, hint: str = "") -> TemplateError:
+        """Build a parse error with the line and columns of the offsets ``start`` to ``end``."""
         line_start = self._text.rfind("\n", 0, start) + 1
         first = start - line_start + 1
         last = end - line_start + 1
@@ -363,7 +400,7 @@ class _TextParser:
         advice = f". {hint}" if hint else ""
         plain = message.removeprefix("syntax error, ")
         if plain != message:  # Other messages quote the user.
-            plain = _TOKEN_NAMES.sub(lambda it: _TOKENS[it[0]], plain)
+            plain = _TOKEN_NAMES.sub(lambda token: _TOKENS[token[0]], plain)
         return TemplateError(
             f"Parse error: {message} at line {line}, columns {first}:{last}{advice}",
             reason=f"Line {line}, column {first}: {plain}{advice}",
@@ -371,4 +408,5 @@ class _TextParser:
 
 
 def _hint(source: str) -> str:
+    """Return advice on a likely quoting mistake in a value's source text, or ""."""
     return next((hint for pattern, hint in _HINTS if pattern.search(source)), "")

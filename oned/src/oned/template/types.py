@@ -1,8 +1,9 @@
 """Types of attribute values, shared by templates, quotas and oned.conf.
 
-A type reads text as its author obviously meant it, or not at all. It never rounds, cuts or guesses.
-Other text is refused, unless the declaration says what becomes of it: see ``Type.lenient``.
-``oned.template.schema`` applies types to whole templates.
+A type's ``parse`` converts text to a value, or raises ``BadValue``. It never rounds, cuts or
+guesses. ``format`` writes a value in its standard spelling. Invalid text is refused, unless the
+type has a *fallback* for it: see ``Type.lenient``. ``oned.template.schema`` applies types to whole
+templates.
 """
 
 from __future__ import annotations
@@ -69,8 +70,8 @@ def bare(text: str) -> str:
 
 def is_off(text: str) -> bool:
     """Whether a value is empty, zero or a spelling of NO."""
-    given = bare(text)
-    return not given or given.lower() in _NO or _number(given) == 0
+    word = bare(text)
+    return not word or word.lower() in _NO or _number(word) == 0
 
 
 class Type(ABC, Generic[T]):
@@ -81,7 +82,7 @@ class Type(ABC, Generic[T]):
 
     @abstractmethod
     def parse(self, text: str) -> T:
-        """Read new input.
+        """Validate a text, and convert it to a value.
 
         Raises:
             BadValue: with the allowed forms.
@@ -96,14 +97,19 @@ class Type(ABC, Generic[T]):
         return not bare(text)
 
     def read(self, text: str, default: D) -> T | D:
-        """Read a stored value. It may never have been validated, so a bad one gives ``default``."""
+        """Parse a stored text, which may never have been validated; ``default`` if empty or
+        invalid.
+        """
         try:
             return default if self.is_empty(text) else self.parse(text)
         except BadValue:
             return default
 
     def canonical(self, text: str) -> str:
-        """Rewrite the text with ``format``, or give its ``fallback``. A refused one stays."""
+        """Return the text in its standard spelling.
+
+        Invalid text gives its ``fallback``, or stays unchanged if there is none.
+        """
         try:
             return "" if self.is_empty(text) else self.format(self.parse(text))
         except BadValue:
@@ -126,7 +132,9 @@ class Type(ABC, Generic[T]):
         return kind
 
     def fallback(self, text: str) -> str | None:
-        """What a value that ``parse`` rejects counts as; None if it is refused."""
+        """Return the text to use instead of one that ``parse`` rejects; None if it must be
+        refused.
+        """
         if self._wider is not None and self._wider.read(text, None) is not None:
             return self._wider.canonical(text)
         return self._instead
@@ -139,6 +147,7 @@ class Text(Type[str]):
     most: int | None = None
 
     def parse(self, text: str) -> str:
+        """Return the text unchanged. Raise ``BadValue`` if it is longer than ``most`` bytes."""
         if self.most is not None and len(text.encode()) > self.most:
             raise BadValue(f"at most {self.most} bytes long")
         return text
@@ -156,6 +165,10 @@ class Pattern(Type[str]):
     lower: bool = False
 
     def parse(self, text: str) -> str:
+        """Return the unquoted text, lower-cased if ``lower``.
+
+        Raise ``BadValue`` unless it matches.
+        """
         word = bare(text).lower() if self.lower else bare(text)
         if not re.fullmatch(self.expression, word, re.ASCII):
             raise BadValue(self.meaning)
@@ -177,11 +190,13 @@ class Boolean(Type[bool]):
 
 
 def _number(text: str) -> Decimal | None:
+    """Parse a decimal number, which may be quoted or have an exponent; None if it is invalid."""
     word = bare(text)
     return Decimal(word) if re.fullmatch(_NUMBER, word) else None
 
 
 def _whole(text: str) -> int | None:
+    """Parse a whole number, such as 4 or 4.0; None for others, and for the ambiguous 2.000."""
     number = _number(text)
     # In much of the world 2.000 is two thousand.
     if number is None or number != int(number) or re.fullmatch(r"[1-9]\d{0,2}\.000", bare(text)):
@@ -190,11 +205,14 @@ def _whole(text: str) -> int | None:
 
 
 def _is_far(most: int, given: Decimal | int | None) -> bool:
-    """Whether an upper limit is only that of the storage, and the value is not above it."""
+    """Return True if a message can omit the limit ``most``: it is ``INT_MAX``, and not exceeded."""
     return most == INT_MAX and (given or 0) <= most
 
 
 def _span(least: int, most: int, given: int | None) -> str:
+    """Describe a range for a message: "from 1 to 8", or "from 1 up" if the maximum is
+    irrelevant.
+    """
     return f"from {least} up" if _is_far(most, given) else f"from {least} to {most}"
 
 
@@ -252,10 +270,11 @@ class Size(Type[int]):
     unit: Literal["B", "KB", "MB", "GB"] = "MB"
 
     def parse(self, text: str) -> int:
+        """Convert a size such as 512 or 2G to a whole number of ``unit``, and check its range."""
         size = _whole(text)
-        if found := re.fullmatch(rf"({_NUMBER})[{_BLANKS}]?(B|[KMGTP]I?B?)", bare(text).upper()):
-            steps = _UNITS.index(found[2][0]) - _UNITS.index(self.unit[0])
-            exact = Fraction(Decimal(found[1])) * Fraction(1024) ** steps
+        if match := re.fullmatch(rf"({_NUMBER})[{_BLANKS}]?(B|[KMGTP]I?B?)", bare(text).upper()):
+            steps = _UNITS.index(match[2][0]) - _UNITS.index(self.unit[0])
+            exact = Fraction(Decimal(match[1])) * Fraction(1024) ** steps
             size = int(exact) if exact.denominator == 1 else None
         if size is None or not self.least <= size <= self.most:
             unit = "bytes" if self.unit == "B" else self.unit
@@ -276,15 +295,17 @@ class Choice(Type[str]):
     """
 
     def __init__(self, *words: str, later: tuple[str, ...] = ()) -> None:
+        """Accept ``words``. Those in ``later`` are refused as not supported yet."""
         self.words = words
         self.later = later
 
     def parse(self, text: str) -> str:
-        given = bare(text).lower()
+        """Return the declared word that matches the text in any case, or raise ``BadValue``."""
+        lowered = bare(text).lower()
         for word in self.words:
-            if word.lower() == given:
+            if word.lower() == lowered:
                 return word
-        if given in map(str.lower, self.later):
+        if lowered in map(str.lower, self.later):
             raise NotSupported(self.words)
         raise BadValue(self.words[0] if len(self.words) == 1 else f"one of {', '.join(self.words)}")
 
@@ -297,14 +318,16 @@ class Unsupported(Type[str]):
     """
 
     def __init__(self, *neutral: str) -> None:
+        """Accept only the ``neutral`` values, which leave the feature off; by default, any NO."""
         self.neutral = neutral
 
     def parse(self, text: str) -> str:
-        given = bare(text)
-        if not given or (not self.neutral and is_off(given)):
-            return given
+        """Return a value that leaves the feature off. Raise ``NotSupported`` for any other."""
+        value = bare(text)
+        if not value or (not self.neutral and is_off(value)):
+            return value
         for word in self.neutral:
-            if word.upper() in {given.upper(), BOOLEAN.canonical(given)}:
+            if word.upper() in {value.upper(), BOOLEAN.canonical(value)}:
                 return word
         raise NotSupported(self.neutral)
 
@@ -316,9 +339,11 @@ class Misplaced(Type[str]):
     home: str
 
     def parse(self, text: str) -> str:  # noqa: ARG002
+        """Always raise ``BadValue``, naming the objects on which the attribute belongs."""
         raise BadValue(f"set on {self.home}")
 
     def fallback(self, text: str) -> str:  # noqa: ARG002
+        """Return "", so that the misplaced attribute is ignored with a warning."""
         return ""
 
 
@@ -326,6 +351,7 @@ class Never(Unsupported):
     """An unsupported feature that any value asks for, even the id 0."""
 
     def parse(self, text: str) -> str:
+        """Return "" for an empty text. Raise ``NotSupported`` for any other."""
         if bare(text):
             raise NotSupported
         return ""
@@ -367,6 +393,7 @@ class Mask(Type[IPv4Address]):
     """An IPv4 network mask: 255.255.252.0, /22 or 22."""
 
     def parse(self, text: str) -> IPv4Address:
+        """Parse an IPv4 network mask, written as 255.255.252.0, /22 or 22."""
         word = bare(text).removeprefix("/")
         try:
             mask = IPv4Network(f"0.0.0.0/{word}").netmask
@@ -387,6 +414,7 @@ class ListOf(Type[tuple[T, ...]]):
     most: int = 1024
 
     def parse(self, text: str) -> tuple[T, ...]:
+        """Split the text at commas, semicolons and blanks, and parse each item."""
         if len(text) > LIST_LENGTH_MAX:
             raise BadValue(f"a list of at most {LIST_LENGTH_MAX} characters")
         words = [word for word in re.split(r"[\s,;]+", bare(text), maxsplit=self.most + 1) if word]

@@ -46,5 +46,7 @@ class UserInput(NamedTuple):
         return bool(word)
 
     def encode(self, word: str) -> str:
-        """Return an answer as the template's attribute takes it."""
+        """Return a user's answer as it is stored: in base64 for the type ``text64``, else
+        unchanged.
+        """
         return base64.b64encode(word.encode()).decode() if self.kind == "text64" else word

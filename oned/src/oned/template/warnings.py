@@ -15,7 +15,7 @@ ATTRIBUTE = "TEMPLATE_WARNING"
 """Has one warning in each line. Not WARNING, which a host's reports overwrite."""
 
 MOST = 16
-"""For one object or call."""
+"""The most warnings for one object or call."""
 
 HEADER = "Warning"
 
@@ -26,7 +26,10 @@ _HEADERS_BYTES = 3000
 
 
 def joined(known: Iterable[str], new: Iterable[str]) -> list[str]:
-    """Add warnings to others: each once, as one short line, and ``MOST`` in all."""
+    """Return ``known`` followed by the ``new`` warnings, without duplicates, up to ``MOST``.
+
+    Each new warning is shortened to one line.
+    """
     lines = dict.fromkeys(known)
     for text in new:
         if len(lines) >= MOST:
@@ -36,7 +39,10 @@ def joined(known: Iterable[str], new: Iterable[str]) -> list[str]:
 
 
 def to_headers(lines: Iterable[str]) -> list[str]:
-    """The values of ``HEADER``, in ASCII."""
+    """Encode warnings as ASCII values of the HTTP header ``Warning``.
+
+    Those beyond the size limit are replaced by one notice.
+    """
     values = list[str]()
     room = _HEADERS_BYTES
     for line in lines:
@@ -49,7 +55,7 @@ def to_headers(lines: Iterable[str]) -> list[str]:
 
 
 def from_headers(values: Iterable[str]) -> list[str]:
-    """The reverse of ``to_headers``. It skips what a proxy has added."""
+    """Decode the warnings in ``Warning`` headers. Skip other forms, such as a proxy's."""
     lines = []
     for value in values:
         if value.startswith(f'{_PREFIX}"'):

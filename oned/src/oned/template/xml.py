@@ -1,4 +1,8 @@
-"""The XML form: children with text, or with one level of elements."""
+"""Parses and writes templates as XML.
+
+Each child of the root is an attribute. It holds either text, or one level of elements, which makes
+it a *vector*. Stored XML is trusted, whereas invalid user input raises ``TemplateError``.
+"""
 
 from __future__ import annotations
 
@@ -52,7 +56,10 @@ def parse_stored(content: str) -> tuple[Attribute, ...]:
 
 
 def _read_stored(content: str) -> tuple[Attribute, ...]:
-    """An XML parser takes several times as long, so it reads only the unusual forms."""
+    """Parse stored attributes with a regular expression, or with ``_read_any`` if they are unusual.
+
+    An XML parser takes several times as long.
+    """
     if "\r" in content:  # which XML reads as a line feed
         return _read_any(content)
     attributes = []
@@ -75,6 +82,7 @@ def _read_stored(content: str) -> tuple[Attribute, ...]:
 
 
 def _read_any(content: str) -> tuple[Attribute, ...]:
+    """Parse stored attributes with the XML parser, which handles every form."""
     attributes = []
     for child in etree.fromstring(f"<T>{content}</T>", _STORED_PARSER):
         value = (
@@ -90,7 +98,7 @@ _read_cached = lru_cache(maxsize=64)(_read_stored)
 
 
 def parse_xml(text: str, notes: list[str] | None = None) -> Iterator[Attribute]:
-    """Attributes of an XML template: children with text, or with one level of elements."""
+    """Parse a user's XML template, yield its attributes, and append warnings to ``notes``."""
     notes = [] if notes is None else notes
     root = _document(text)
     _refuse_unread(root, has_value=False)
@@ -105,6 +113,7 @@ def parse_xml(text: str, notes: list[str] | None = None) -> Iterator[Attribute]:
 
 
 def _document(text: str) -> etree._Element:
+    """Parse untrusted XML and return its root. Refuse bad syntax, a DOCTYPE or too many tags."""
     # Nothing may precede an XML declaration. Blank lines move behind it to keep line numbers.
     body = stripped(text)
     blank_lines = "\n" * text.count("\n", 0, len(text) - len(body))
@@ -136,6 +145,10 @@ def _document(text: str) -> etree._Element:
 
 
 def _vector(parent: etree._Element, notes: list[str]) -> Vector:
+    """Convert an element's children to a vector.
+
+    A repeated item keeps its first value, with a warning in ``notes`` if the values differ.
+    """
     _refuse_unread(parent, has_value=False)
     items: dict[str, str] = {}
     for item in parent:
@@ -147,7 +160,7 @@ def _vector(parent: etree._Element, notes: list[str]) -> Vector:
 
 
 def _text(element: etree._Element) -> str:
-    """Text of an element that may hold nothing else."""
+    """Return an element's text. Raise ``TemplateError`` if it has children or other content."""
     if len(element):
         raise _malformed_at(element, f"{_name(element)} is in a vector, and cannot hold elements")
     _refuse_unread(element, has_value=True)
@@ -155,11 +168,15 @@ def _text(element: etree._Element) -> str:
 
 
 def _name(element: etree._Element) -> str:
+    """Return an element's tag without its namespace."""
     return str(element.tag).rpartition("}")[2]
 
 
 def _refuse_unread(element: etree._Element, *, has_value: bool) -> None:
-    """Refuse content for which a template has no place, rather than drop it."""
+    """Raise ``TemplateError`` for stray text or XML attributes, which a template would drop.
+
+    ``has_value`` allows text inside the element.
+    """
     if not has_value and stripped(element.text or ""):
         raise _malformed_at(element, f"{_name(element)} has text where elements are expected")
     if stripped(element.tail or ""):
@@ -171,8 +188,10 @@ def _refuse_unread(element: etree._Element, *, has_value: bool) -> None:
 
 
 def _malformed_at(element: etree._Element, cause: str) -> TemplateError:
+    """Build the error for malformed XML, with the element's line number and the cause."""
     return _malformed(f"Line {element.sourceline}: {cause}")
 
 
 def _malformed(cause: str = "") -> TemplateError:
+    """Build OpenNebula's error for a malformed XML template, followed by ``cause``."""
     return TemplateError(f"{_MALFORMED_XML} {cause}".rstrip())
