@@ -43,9 +43,7 @@ _PORTS = Derived(
 
 
 def _port_sources(vm: str) -> tuple[Rows, ...]:
-    """Return the rows that determine the VNC port of the VM with this ID; none if it is no
-    number.
-    """
+    """Return the rows that determine a VM's VNC port; none if ``vm`` is not a numeric ID."""
     return placements.sources(int(vm)) if vm.isdecimal() else ()
 
 

@@ -169,9 +169,7 @@ class _Holdings:
 
 
 def check(content: Content) -> Iterator[Finding]:
-    """Yield findings for wrong leases, and for wrong gap and cursor rows, which locate free
-    ones.
-    """
+    """Yield findings for wrong leases, and for wrong rows in the index of free addresses."""
     held = _Holdings(content)
     yield from dict.fromkeys(held.lost)
     stored = content.select(_LEASES.table)

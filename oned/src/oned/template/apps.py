@@ -35,9 +35,7 @@ def decoded(app: _Element, path: str) -> str:
 
 
 def parsed(app: _Element, path: str) -> Template:
-    """Decode and parse the base64 template at ``path`` in an app's XML, or raise
-    ``TemplateError``.
-    """
+    """Parse the base64 template at ``path`` in an app's XML, or raise ``TemplateError``."""
     try:
         return Template.parse(decoded(app, path))
     except TemplateError as error:

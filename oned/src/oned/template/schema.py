@@ -90,9 +90,7 @@ class _Finding(NamedTuple):
 
     @property
     def sentence(self) -> str:
-        """The finding's text, with a final full stop unless it ends in one or in a question
-        mark.
-        """
+        """The finding's text, with a full stop added unless it ends in "." or "?"."""
         return self.text if self.text.endswith((".", "?")) else f"{self.text}."
 
 
@@ -210,9 +208,7 @@ class Schema:
         return kind.canonical(text) if is_rewritten else bare(text)
 
     def _refuses(self, name: str, text: str) -> bool:
-        """Return True if ``name`` has a declared type that can neither read ``text`` nor
-        tolerate it.
-        """
+        """Return True if the declared type of ``name`` neither reads nor tolerates ``text``."""
         kind = self.fields.get(name)
         if not isinstance(kind, Type):
             return False
@@ -244,9 +240,7 @@ class Schema:
 
     @cached_property
     def _meant(self) -> Callable[[str], str | None]:
-        """A function that returns the guarded or hinted name that its argument misspells, or
-        None.
-        """
+        """A function that maps a misspelling to its guarded or hinted name, or to None."""
         return _misspellings(self.guarded + self.hinted)
 
     def _findings(
@@ -292,9 +286,7 @@ class Schema:
         *,
         skips_stored: bool,
     ) -> Iterator[_Finding]:
-        """Yield the findings for an attribute that should occur once, including conflicting
-        repeats.
-        """
+        """Yield the findings for an attribute that should occur only once."""
         for value in _firsts(values):
             if _is_empty(value) or (skips_stored and value in old):
                 continue
@@ -368,9 +360,7 @@ def _label(shape: str) -> _Finding:
 
 
 def _differ(name: str, kind: Type[Any] | Schema, values: Sequence[Value]) -> bool:
-    """Return True if a later non-empty value differs from the first, which is the one that
-    counts.
-    """
+    """Return True if a later non-empty value differs from the first, effective one."""
     shaped = list(dict.fromkeys(it for it in values if not _wrong_shape(name, kind, it)))
     others = [value for value in shaped[1:] if not _is_empty(value)]
     if len(others) == 1 and isinstance(kind, Type):  # 2G and 2048; more are not worth parsing
@@ -491,9 +481,7 @@ def _letters(name: str) -> str:
 
 
 def _within_one_edit(one: str, other: str) -> bool:
-    """Return True if the texts differ by at most one insertion, deletion, change or adjacent
-    swap.
-    """
+    """Return True if the texts differ by at most one letter, or one swap of neighbours."""
     if len(one) > 3 and one[0] != other[:1] and one[-1] != other[-1:]:  # noqa: PLR2004
         return False  # the usual case: one edit cannot change both ends
     while one and other and one[0] == other[0]:

@@ -332,9 +332,7 @@ class _TextParser:
         return self._text[start : close.start()]
 
     def _name(self, expected: str) -> str:
-        """Consume and return the name of an attribute or item, and count it against
-        ``NAMES_MAX``.
-        """
+        """Consume and return a name, and count it against ``NAMES_MAX``."""
         match = NAME.match(self._text, self._at)
         if not match:
             raise self._unexpected(expected)

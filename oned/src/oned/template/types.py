@@ -97,9 +97,7 @@ class Type(ABC, Generic[T]):
         return not bare(text)
 
     def read(self, text: str, default: D) -> T | D:
-        """Parse a stored text, which may never have been validated; ``default`` if empty or
-        invalid.
-        """
+        """Parse a stored, possibly unvalidated text. Return ``default`` if empty or invalid."""
         try:
             return default if self.is_empty(text) else self.parse(text)
         except BadValue:
@@ -132,9 +130,7 @@ class Type(ABC, Generic[T]):
         return kind
 
     def fallback(self, text: str) -> str | None:
-        """Return the text to use instead of one that ``parse`` rejects; None if it must be
-        refused.
-        """
+        """Return the substitute for a text that ``parse`` rejects, or None to refuse it."""
         if self._wider is not None and self._wider.read(text, None) is not None:
             return self._wider.canonical(text)
         return self._instead
@@ -210,9 +206,7 @@ def _is_far(most: int, given: Decimal | int | None) -> bool:
 
 
 def _span(least: int, most: int, given: int | None) -> str:
-    """Describe a range for a message: "from 1 to 8", or "from 1 up" if the maximum is
-    irrelevant.
-    """
+    """Describe a range for a message: "from 1 to 8", or "from 1 up" without a real maximum."""
     return f"from {least} up" if _is_far(most, given) else f"from {least} to {most}"
 
 

@@ -46,7 +46,5 @@ class UserInput(NamedTuple):
         return bool(word)
 
     def encode(self, word: str) -> str:
-        """Return a user's answer as it is stored: in base64 for the type ``text64``, else
-        unchanged.
-        """
+        """Return an answer as it is stored: in base64 for ``text64``, otherwise unchanged."""
         return base64.b64encode(word.encode()).decode() if self.kind == "text64" else word

@@ -23,9 +23,7 @@ class ReplicatedDatabase(Protocol):
 
     @property
     def is_removed(self) -> bool:
-        """Whether this server has learned of its removal from the zone, which freezes its
-        tables.
-        """
+        """Whether this server has seen its removal from the zone, which freezes its tables."""
         ...
 
     def status(self) -> RaftStatus: ...

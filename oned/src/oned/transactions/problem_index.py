@@ -139,9 +139,7 @@ class ProblemIndex:
             return []
 
     def _keep(self, source: Source, oid: int, facts: list[Fact]) -> None:
-        """Replace an object's indexed facts, clear its stale mark, and note whether they
-        changed.
-        """
+        """Replace an object's indexed facts, clear its stale mark, and flag any change."""
         self._stale[source].discard(oid)
         self._has_news |= self._facts.pop((source, oid), []) != facts
         if facts:

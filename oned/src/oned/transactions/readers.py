@@ -118,9 +118,7 @@ class TrackedReader:
         self._answers: dict[tuple[str, Row], list[Row]] = {}
 
     def depend_on(self, keys: Iterable[Key]) -> None:
-        """Raise ``Contended`` if one of these rows has a pending change or an earlier call's
-        lock.
-        """
+        """Raise ``Contended`` if any key has a pending change or an earlier call's lock."""
         if (key := self._pending.first(keys, ticket=self._hold.ticket)) is not None:
             raise Contended(key)
 
@@ -145,9 +143,7 @@ class TrackedReader:
         yield from self.rows(sql, parameters)
 
     def peek(self, sql: str, key: Value) -> list[Row] | None:
-        """Return the cached rows of a query with the one parameter ``key``; None if it never
-        ran.
-        """
+        """Return the cached rows of ``sql`` with the parameter ``key``; None if it never ran."""
         return self._answers.get((sql, (key,)))
 
     def sizes(self) -> list[int]:

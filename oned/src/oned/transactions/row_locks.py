@@ -102,9 +102,7 @@ class Pending:
     def _release(
         self, keys: Collection[Key], ended: asyncio.Future[None], change: asyncio.Future[None]
     ) -> None:
-        """Remove a finished change's pending marks, wake the next waiters, and resolve
-        ``ended``.
-        """
+        """Remove a finished change's pending marks, wake waiters, and resolve ``ended``."""
         if not change.cancelled():
             change.exception()  # its caller may be gone, and asyncio would log it as an error
         for key in keys:

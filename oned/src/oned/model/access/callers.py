@@ -52,9 +52,7 @@ class Caller:
 
     @property
     def is_admin(self) -> bool:
-        """Whether the session has oneadmin's rights, which bypass permissions and ACLs but not
-        locks.
-        """
+        """Whether the session has oneadmin's rights, which only locks restrict."""
         return ONEADMIN in self.groups or (self.uid == ONEADMIN and not self.restricted)
 
 

@@ -310,9 +310,7 @@ class Quotas:
         return f"<{_USAGE}>{''.join(used)}</{_USAGE}>" if used else ""
 
     def _keys(self, section: Section) -> list[str]:
-        """Return the keys to show in a section: those with limits or, except for clusters,
-        usage.
-        """
+        """Return a section's keys that have limits or usage. A cluster needs limits."""
         limited = self.limits.get(section.item, {})
         used = {key for item, key, _ in self.used if item == section.item and key not in limited}
         if section.key == _CLUSTERS:

@@ -207,14 +207,10 @@ def describe(
 
 
 def action(name: str, *parameters: Parameter) -> Method:
-    """Return a dummy ``Method`` under which to record an event that is no API call, like a
-    login.
-    """
+    """Return a dummy ``Method`` for recording an event that is not an API call."""
     return replace(Method.internal(name, str), parameters=parameters)
 
 
 def by_leader(name: str) -> AuditEvent:
-    """Return the value for ``Call.audit_event`` that records the leader's own change as
-    ``name``.
-    """
+    """Return a ``Call.audit_event`` that records the leader's own change as ``name``."""
     return AuditEvent(SERVER, action(name))

@@ -52,9 +52,7 @@ class Reactions:
                 pass
 
     def steps(self, draft: Draft, subject: PoolObject) -> Steps[None]:
-        """Run all reactions that are registered for the type of ``subject``, and yield their
-        steps.
-        """
+        """Run the reactions registered for the type of ``subject``, and yield their steps."""
         for react in self._by_model.get(type(subject), ()):
             yield from react(draft, subject) or ()
 

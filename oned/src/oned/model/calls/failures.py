@@ -78,9 +78,7 @@ class Failure(Exception):
         self.reason = reason or text
 
     def restated(self, code: Code, text: str, object_id: int = -1) -> Failure:
-        """Return a copy with a new code, text and object ID, but the same kind, attribute and
-        reason.
-        """
+        """Return a copy that differs only in its code, text and object ID."""
         return Failure(
             code, text, object_id, kind=self.kind, attribute=self.attribute, reason=self.reason
         )

@@ -51,9 +51,7 @@ class JsonRows(Generic[V]):
         return [self._decoder.decode(str(body)) for (body,) in bodies]
 
     def drafted(self, draft: Draft, key: object = "") -> V | None:
-        """Return the value under ``key``, taking the draft's writes into account; None if
-        absent.
-        """
+        """Return the value under ``key`` after the draft's writes, or None."""
         return self._decode(draft.get(attributes.ROWS, self.name(key)))
 
     def put(self, draft: Draft, key: object, value: V | None) -> None:

@@ -173,9 +173,7 @@ class Method:
         return bound
 
     def loggable(self, values: Sequence[Value], length: int) -> list[object]:
-        """Return the arguments for a log: secret and extra ones masked, strings cut to
-        ``length``.
-        """
+        """Return the arguments for a log: secret and extra ones masked, long strings cut."""
         shown: list[object] = []
         for position, value in enumerate(values):
             is_known = position < len(self.parameters)

@@ -63,9 +63,7 @@ class Unfinished(Exception):
 
 
 def at_once(steps: Steps[T]) -> T:
-    """Run ``steps`` without pauses and return their result, where no event loop must stay
-    responsive.
-    """
+    """Run ``steps`` without pauses, which blocks any event loop, and return their result."""
     for _ in (paced := Paced(steps)):
         pass
     return paced.result

@@ -80,9 +80,7 @@ def warn(template: Template, *texts: str) -> None:
 
 
 def drop_warnings(template: Template, pattern: str) -> None:
-    """Remove the lines of the template's TEMPLATE_WARNING in which the regex ``pattern`` is
-    found.
-    """
+    """Remove the lines of the template's TEMPLATE_WARNING that contain the regex ``pattern``."""
     lines = template.get(warnings.ATTRIBUTE).splitlines()
     if (kept := [it for it in lines if not re.search(pattern, it)]) != lines:
         template.remove(warnings.ATTRIBUTE)

@@ -116,8 +116,9 @@ def limit(kind: Kind, call: Call, uid: int, oid: int) -> Callable[[PoolObject], 
 
 
 def within(kind: Kind, most: int) -> Callable[[Call, int, int], Callable[[PoolObject], None]]:
-    """Return a ``Resource.quota`` that enforces DOCUMENT_QUOTA, and ``most`` characters an
-    object.
+    """Return a ``Resource.quota`` check of DOCUMENT_QUOTA and of each object's size.
+
+    An object's XML may have up to ``most`` characters.
     """
 
     def quota(call: Call, uid: int, oid: int) -> Callable[[PoolObject], None]:

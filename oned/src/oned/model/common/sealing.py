@@ -202,9 +202,7 @@ def _fits(cipher: AttributeCipher, mark: str | None) -> bool:
 
 
 def _is_unused(call: Call) -> bool:
-    """Return True if the key can safely change: no object has a secret, and there is no
-    federation.
-    """
+    """Return True if the key can safely change: the zone has no secrets and no federation."""
     if call.membership.epoch:  # The key of the zone's certificate is encrypted too.
         return False
 

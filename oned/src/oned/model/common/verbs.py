@@ -212,9 +212,7 @@ def register_filtered_pool_info(registry: Registry, resource: Resource[T]) -> No
     """Register the method ``one.<noun>pool.info(filter, start, end)``: see ``lists.choose``."""
 
     def pool_info(call: Call, flag: int, start: int, end: int) -> Listing:
-        """List the visible objects that match the owner filter ``flag``, in an ID range or a
-        page.
-        """
+        """List a range or page of the visible objects that match the owner filter ``flag``."""
         chosen = lists.choose(call, resource.kind, filter_flag=flag, start=start, end=end)
         return listing(call, resource, chosen, has_parts=True)
 

@@ -140,9 +140,7 @@ class Kind:
 
     @cached_property
     def relations(self) -> dict[str, Element]:
-        """The elements whose ID sets are stored as separate rows, by a name such as
-        ``IMAGE/VMS``.
-        """
+        """The elements whose ID sets are separate rows, by a name such as ``IMAGE/VMS``."""
         return {f"{self.root}/{each.tag}": each for each in self.elements if each.has_rows}
 
     @cached_property

@@ -373,9 +373,7 @@ class BodyFields:
 
     @cached_property
     def _between(self) -> re.Pattern[str]:
-        """A pattern that captures the root's start tag, and the XML before each selected
-        element.
-        """
+        """A pattern that captures the root tag, and the XML before each selected element."""
         pairs = zip(self._gaps, map(_pattern, self._elements), strict=True)
         return re.compile(
             r"(<\w++>)" + "".join(f"((?>{gap})){_uncaptured(pattern)}" for gap, pattern in pairs)

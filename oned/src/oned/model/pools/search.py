@@ -1,6 +1,4 @@
-"""Finds objects by their content: SQL searches the XML for a text, and a predicate verifies
-hits.
-"""
+"""Finds objects by content: SQL searches their XML, and a predicate verifies each hit."""
 
 from __future__ import annotations
 

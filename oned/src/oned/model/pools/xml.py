@@ -162,9 +162,7 @@ class Body:
         return (children[0].text or "") if children else default
 
     def integer(self, name: str, default: int = 0) -> int:
-        """Return the first child ``name`` as an integer, or ``default`` if it is missing or
-        empty.
-        """
+        """Return the first child ``name`` as an integer; ``default`` if missing or empty."""
         children = self._children.get(name)
         return int(children[0].text or default) if children else default
 
@@ -174,9 +172,7 @@ class Body:
         return {int(item.text or 0) for item in children[0]} if children else set()
 
     def fields(self, name: str) -> dict[str, str] | None:
-        """Return the texts inside the first child ``name``, by tag; None if there is no such
-        child.
-        """
+        """Return the texts inside the first child ``name``, by tag; None if it is missing."""
         children = self._children.get(name)
         return {str(item.tag): item.text or "" for item in children[0]} if children else None
 
@@ -198,9 +194,7 @@ class Body:
         return [{str(item.tag): item.text or "" for item in child} for child in children[0]]
 
     def template(self, name: str = "TEMPLATE") -> Template:
-        """Return the child ``name`` as a lazily parsed ``Template``; an empty one if it is
-        missing.
-        """
+        """Return the child ``name`` as a lazily parsed ``Template``; empty if it is missing."""
         if content := self._templates.get(name):
             return Template.from_stored_xml(content)
         children = self._children.get(name)

@@ -199,9 +199,7 @@ class Table(Layout, Generic[R]):
         DECLARED[name] = self
 
     def _finder(self, by: Names) -> Form:
-        """Register and return a SELECT by the columns ``by``, in key order, with a LIMIT
-        parameter.
-        """
+        """Register and return a SELECT by the columns ``by``, in key order, with a LIMIT."""
         return self._lookup(
             f"{self._select}{_where(by)} ORDER BY {', '.join(self.key)} LIMIT ?", by
         )
