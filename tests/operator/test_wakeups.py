@@ -89,7 +89,7 @@ async def test_gone_zone_is_forgotten_and_can_come_back():
     await passes.wait_until(1)
     for _ in range(10):
         await asyncio.sleep(0)
-    assert not wakeups._tasks
+    assert not wakeups._signals
     wakeups.wake("a", "zone")
     await passes.wait_until(2)
     await wakeups.stop()

@@ -15,6 +15,7 @@ from contextlib import AbstractAsyncContextManager
 
 import structlog
 
+from onezone_operator.background import Supervisor
 from onezone_operator.errors import Conflict, KubeError, NotLeading
 from onezone_operator.handlers.metrics import LEADING
 from onezone_operator.kube import LeaseClient
@@ -129,7 +130,8 @@ class LeaseHolder:
         work: Callable[[], AbstractAsyncContextManager[None]],
     ) -> None:
         """Run the work and renew the Lease until it is lost. Release it on cancellation."""
-        working = asyncio.create_task(_work(work), name="work")
+        tasks = Supervisor()
+        working = tasks.awaited("work", _work(work))
         try:
             while True:
                 done, _ = await asyncio.wait({working}, timeout=RENEW_SECONDS)
@@ -143,8 +145,7 @@ class LeaseHolder:
         finally:
             # Block writes first, because cancellation is not immediate.
             self._renewed = None
-            working.cancel()
-            await asyncio.gather(working, return_exceptions=True)
+            await tasks.stop()
             await _release(lease, held)
 
     async def _renew(self, lease: LeaseClient, held: LeaseFacts) -> LeaseFacts | None:

@@ -11,8 +11,6 @@ import asyncio
 import contextlib
 import functools
 import itertools
-import os
-import signal
 import socket
 import uuid
 from collections.abc import AsyncIterator, Iterator
@@ -24,6 +22,7 @@ import structlog
 from prometheus_client import start_http_server
 
 from onezone_operator import naming
+from onezone_operator.background import Supervisor
 from onezone_operator.config import Settings
 from onezone_operator.errors import KubeError, NotFound
 from onezone_operator.handlers.fixtures import FixtureReconciler
@@ -77,6 +76,7 @@ class Runtime:
     tenant_wakeups: Wakeups | None = None
     """None until the cache is filled. Tenants have their own queue, with one entry each."""
     has_logged_in: bool = False
+    supervisor: Supervisor = field(default_factory=Supervisor)
 
     def wake(self, namespace: str, name: str) -> None:
         """Reconcile a zone soon, if this operator is the active one."""
@@ -165,8 +165,7 @@ async def start(*, settings: kopf.OperatorSettings, memo: Runtime, **_: Any) -> 
         )
     )
     work = functools.partial(look_after, memo, client, zone_api, holder)
-    memo.task = asyncio.create_task(holder.run(work), name="leadership")
-    memo.task.add_done_callback(_exit_on_error)
+    memo.task = memo.supervisor.essential("leadership", holder.run(work))
     log.info("operator started", namespaces=own.namespaces or "all", image=own.oned_image)
 
 
@@ -189,13 +188,6 @@ def _lease(client: KubeClient, own: Settings) -> LeaseClient | None:
         return None
     identity = f"{socket.gethostname()}_{uuid.uuid4().hex[:12]}"
     return LeaseClient(client, own.lease_namespace, own.lease_name, identity)
-
-
-def _exit_on_error(task: asyncio.Task[None]) -> None:
-    """Exit after an unexpected error, rather than look healthy and do nothing."""
-    if not task.cancelled() and task.exception() is not None:
-        log.critical("the operator cannot go on", exc_info=task.exception())
-        os.kill(os.getpid(), signal.SIGTERM)
 
 
 @contextlib.asynccontextmanager
@@ -267,9 +259,7 @@ async def look_after(
 @kopf.on.cleanup()
 async def stop(*, memo: Runtime, **_: Any) -> None:
     """Shut down. It is safe to interrupt a running step."""
-    if memo.task is not None:
-        memo.task.cancel()
-        await asyncio.gather(memo.task, return_exceptions=True)
+    await memo.supervisor.stop()
     await memo.resources.aclose()
 
 

@@ -13,6 +13,7 @@ from collections.abc import Awaitable, Callable
 
 import structlog
 
+from onezone_operator.background import Supervisor
 from onezone_operator.backoff import Backoff
 from onezone_operator.errors import OperatorError
 from onezone_operator.handlers.metrics import (
@@ -49,7 +50,7 @@ class Wakeups:
         self._slots = asyncio.Semaphore(concurrent_passes)
         self._backoff = Backoff(0.5, backoff_max_seconds, jitter=0.3)
         self._signals: dict[Key, asyncio.Event] = {}
-        self._tasks: dict[Key, asyncio.Task[None]] = {}
+        self._tasks = Supervisor()
         self._due_since: dict[Key, float] = {}
 
     def wake(self, namespace: str, name: str) -> None:
@@ -57,43 +58,44 @@ class Wakeups:
         key = (namespace, name)
         if key not in self._signals:
             self._signals[key] = asyncio.Event()
-            self._tasks[key] = asyncio.create_task(self._work(key), name=f"zone {namespace}/{name}")
+            _ = self._tasks.keep(f"zone {namespace}/{name}", lambda: self._work(key))
             if self._has_metrics:
-                ZONES.set(len(self._tasks))
+                ZONES.set(len(self._signals))
         self._due_since.setdefault(key, time.monotonic())
         self._signals[key].set()
 
     async def stop(self) -> None:
         """Cancel all tasks. The next active replica continues an interrupted reconciliation."""
-        tasks = list(self._tasks.values())
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await self._tasks.stop()
+        for key in list(self._signals):
+            self._forget(key)
 
     async def _work(self, key: Key) -> None:
         signal = self._signals[key]
         failures = 0
-        try:
-            while True:
-                signal.clear()
-                async with self._slots:
-                    self._note_wait(key)
-                    outcome = await self._attempt(key)
-                failures = failures + 1 if outcome is None else 0
-                if outcome is None:
-                    # Ignore wake-ups during the backoff: errors tend to cause many of them.
-                    await asyncio.sleep(self._backoff.seconds(failures))
-                elif outcome.retry_seconds is not None:
-                    await _wait(signal, outcome.retry_seconds)
-                elif not signal.is_set():
-                    return
-                self._due_since.setdefault(key, time.monotonic())
-        finally:
-            del self._signals[key], self._tasks[key]
-            self._due_since.pop(key, None)
-            if self._has_metrics:
-                forget_zone(*key)
-                ZONES.set(len(self._tasks))
+        while True:
+            signal.clear()
+            async with self._slots:
+                self._note_wait(key)
+                outcome = await self._attempt(key)
+            failures = failures + 1 if outcome is None else 0
+            if outcome is None:
+                # Ignore wake-ups during the backoff: errors tend to cause many of them.
+                await asyncio.sleep(self._backoff.seconds(failures))
+            elif outcome.retry_seconds is not None:
+                await _wait(signal, outcome.retry_seconds)
+            elif not signal.is_set():
+                self._forget(key)
+                return
+            self._due_since.setdefault(key, time.monotonic())
+
+    def _forget(self, key: Key) -> None:
+        """Remove a zone whose task ends from the queue and the metrics."""
+        del self._signals[key]
+        self._due_since.pop(key, None)
+        if self._has_metrics:
+            forget_zone(*key)
+            ZONES.set(len(self._signals))
 
     def _note_wait(self, key: Key) -> None:
         """Record the time spent in the queue. Later wake-ups count for the next reconciliation."""

@@ -18,6 +18,7 @@ from typing import Self
 import structlog
 
 from onezone_operator import naming
+from onezone_operator.background import Supervisor
 from onezone_operator.backoff import Backoff
 from onezone_operator.errors import Forbidden, Gone, KubeError, NotFound, NotWatched, Unavailable
 from onezone_operator.kube.client import KubeClient
@@ -163,6 +164,7 @@ class Informers:
         self._note_gap = note_gap
         self._watches = {place: _Watch() for place in store.places()}
         self._tasks: dict[Place, asyncio.Task[None]] = {}
+        self._supervisor = Supervisor()
         self._doubted = -DOUBT_SECONDS
 
     async def __aenter__(self) -> Self:
@@ -171,9 +173,7 @@ class Informers:
         return self
 
     async def __aexit__(self, *_: object) -> None:
-        for task in self._tasks.values():
-            task.cancel()
-        await asyncio.gather(*self._tasks.values(), return_exceptions=True)
+        await self._supervisor.stop()
         for watch in self._watches.values():
             self._set_gap(watch, None)
 
@@ -236,8 +236,8 @@ class Informers:
         before = self._tasks.get(place)
         if before is not None:
             before.cancel()
-        self._tasks[place] = asyncio.create_task(
-            self._follow(place, before), name=f"watch {place[0]}"
+        self._tasks[place] = self._supervisor.keep(
+            f"watch {place[0]}", lambda: self._follow(place, before)
         )
 
     async def _follow(self, place: Place, before: asyncio.Task[None] | None = None) -> None:
@@ -250,7 +250,7 @@ class Informers:
                 version = await self._watch(place, version or await self._list(place))
             except Gone:
                 version = ""
-            except Exception as error:  # noqa: BLE001 - an ended task would fail unnoticed
+            except Exception as error:  # noqa: BLE001 - every failure counts towards a gap
                 version = ""
                 await asyncio.sleep(self._fail(place, error))
             else:
