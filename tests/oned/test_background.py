@@ -1,7 +1,9 @@
 """The supervisor's policy for errors and shutdown, on simulated time where pauses matter."""
 
 import asyncio
+import re
 from itertools import pairwise
+from pathlib import Path
 
 import pytest
 from structlog.testing import capture_logs
@@ -107,6 +109,25 @@ async def test_stop_waits_for_every_clean_up_and_interrupts_none():
         assert 2 in tasks
     assert cleaned == list(range(20))
     assert tasks.count == 0
+
+
+def test_only_the_supervisors_create_tasks():
+    """A ``TaskGroup`` is allowed too: it ends with its block, which gets its errors."""
+    root = Path(__file__).parents[2]
+    creation = re.compile(r"(\w*)\.?\b(?:create_task|ensure_future|asyncio\.Task(?=\())\b")
+    creators = set()
+    for path in (*root.glob("oned/src/**/*.py"), *root.glob("operator/src/**/*.py")):
+        source = path.read_text()
+        if any(word in source for word in ("create_task", "ensure_future", ".Task(")):
+            groups = re.findall(r"TaskGroup\(\) as (\w+)", source)
+            if set(creation.findall(source)) - set(groups):
+                creators.add(path.relative_to(root).as_posix().partition("/src/")[2])
+    # The agent runs on hosts, where it cannot import the supervisor.
+    assert {name for name in creators if not name.startswith("oned/agent/")} == {
+        "oned/background.py",
+        "onezone_operator/background.py",
+        "oned/api/simple_http.py",  # the task of a request, on the hottest path
+    }
 
 
 async def test_first_gives_one_outcome_and_leaves_nothing_running():
