@@ -64,6 +64,26 @@ async def server(database, config, backup, results):
     await api.stop()
 
 
+async def test_an_export_stops_when_its_client_leaves(server, database, monkeypatch):
+    begun = asyncio.Event()
+    stopped = asyncio.Event()
+
+    @asynccontextmanager
+    async def endless():
+        begun.set()
+        try:
+            yield await asyncio.Event().wait()
+        finally:
+            stopped.set()
+
+    login = b"Authorization: Basic " + b64encode(ONEADMIN.encode())
+    monkeypatch.setattr(database, "backup", endless)
+    with socket.create_connection(("127.0.0.1", server.port)) as client:
+        client.sendall(b"GET /backup HTTP/1.1\r\nHost: a\r\n%b\r\n\r\n" % login)
+        await begun.wait()
+    assert await asyncio.wait_for(stopped.wait(), 10)
+
+
 def ask(server, session: str | None, method: str = "GET", header: str = ""):
     """Status and headers of one request whose body is read to its end."""
     connection = http.client.HTTPConnection("127.0.0.1", server.port, timeout=10)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from pathlib import Path
 
 import pytest
@@ -9,6 +10,7 @@ import pytest
 import oned
 from oned.console import capacity, messages, tasks
 from oned.console.capacity import Space
+from oned.console.forms import flushes
 from oned.model.calls import wording
 from oned.model.calls.failures import dated
 from oned.model.vm_states import State
@@ -111,6 +113,24 @@ async def test_many_troubles_of_one_kind_are_counted(admin, add_host):
         await add_host(f"h{number}", state=ERROR)
     found = (await admin.view(view="overview"))["data"]["attention"]
     assert [it["name"] for it in found] == ["h0", "h1", "h2", "h3", "h4", "2 more"]
+
+
+async def test_a_preview_stops_when_its_page_gives_up(admin, add_host, monkeypatch):
+    begun = asyncio.Event()
+    stopped = asyncio.Event()
+
+    async def endless_pause():
+        begun.set()
+        try:
+            await asyncio.Event().wait()
+        finally:
+            stopped.set()
+
+    monkeypatch.setattr(flushes, "pause", endless_pause)
+    request = asyncio.create_task(describe(admin, "host-flush", await add_host("home")))
+    await begun.wait()
+    request.cancel()
+    assert await asyncio.wait_for(stopped.wait(), 10)
 
 
 async def test_flush_names_the_vms_that_cannot_move(admin, one, add_host):

@@ -7,6 +7,7 @@ is never reported as failed.
 from __future__ import annotations
 
 import asyncio
+from contextlib import AbstractContextManager, nullcontext
 
 from oned.api.forwarding import Forwarder
 from oned.api.leader import Leader
@@ -15,7 +16,7 @@ from oned.api.steps import parse
 from oned.api.steps.answer import Answering
 from oned.api.steps.authenticate import Authentication, CallsInProgress
 from oned.api.steps.execute import Execution
-from oned.api.steps.request import Envelope, Response, SystemRequest
+from oned.api.steps.request import Envelope, Request, Response, SystemRequest
 from oned.api.steps.route import Routing
 from oned.api.steps.system import SystemMethods
 from oned.errors import NotLeader
@@ -25,6 +26,8 @@ from oned.model.calls.values import Fault
 from oned.transactions.changes import Changes
 from oned.transactions.effects import PassToNewLeader
 
+_UNWATCHED = nullcontext()
+
 
 class Dispatcher:
     """Answers calls. One for each server."""
@@ -33,6 +36,7 @@ class Dispatcher:
         self.changes = Changes(services)
         self.leader = Leader(services, forwarder)
         self._registry = registry
+        self._disconnects = services.disconnects
         self._now = services.sources.now
         self._system = SystemMethods(registry, services.turns, self.answer)
         self._authentication = Authentication(services)
@@ -54,9 +58,10 @@ class Dispatcher:
             caller, tables = await self._authentication.authenticate(request)
             self._in_progress.add(caller)
             try:
-                response: Response | None = await self._routing.route(request, caller, tables)
-                if response is None:
-                    response = await self._execution.execute(request, caller)
+                with self._watch_client(request):
+                    response: Response | None = await self._routing.route(request, caller, tables)
+                    if response is None:
+                        response = await self._execution.execute(request, caller)
             except (NotLeader, PassToNewLeader) as reason:
                 response = await self._routing.forward_to_successor(request, reason)
             except Failure as failure:
@@ -68,6 +73,19 @@ class Dispatcher:
         except (Exception, asyncio.CancelledError) as error:  # noqa: BLE001 - the root of a call
             return self._answering.error(request, error, started, caller)
         return self._answering.success(request, response, started)
+
+    def _watch_client(self, request: Request) -> AbstractContextManager[object]:
+        """Return a context manager that cancels a read, but no write, if its client disconnects.
+
+        A forwarded read that triggers a hook goes on too: a follower that has served such a read
+        repeats it here only to have the hook queued, and does not wait long.
+        """
+        envelope = request.envelope
+        if request.method.writes or envelope.connection is None:
+            return _UNWATCHED
+        if envelope.hops and request.name in self.changes.outbox.triggers:
+            return _UNWATCHED
+        return self._disconnects.watch(envelope.connection, is_responding=envelope.is_responding)
 
     async def check_start(self, start: Envelope) -> bytes | None:
         """Authenticate a long call from its first bytes. Return an error response, or None."""

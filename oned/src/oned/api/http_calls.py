@@ -30,6 +30,7 @@ from oned.errors import StorageError
 from oned.model.calls.failures import FailureKind
 from oned.model.calls.replies import failed, failure_headers, headers_of
 from oned.model.calls.values import Fault, FaultCode
+from oned.net.disconnects import Connection
 from oned.transactions.fair_scheduling import Work, pause
 
 BODY_MAX = 2 * 2**20
@@ -79,6 +80,7 @@ class HttpCalls:
         self._database = services.database
         self._turns = services.turns
         self._clients = services.clients
+        self._disconnects = services.disconnects
         self._rejected = services.metrics.reject
         self._dispatcher = dispatcher
         self._bodies = Bodies(self.body_max, limits.timeout_seconds, self._check_long_call)
@@ -94,7 +96,7 @@ class HttpCalls:
                 headers={"Allow": "POST", **NOT_RUN},
             )
         task = request.task
-        # The task keeps running if the client disconnects.
+        # A write's task keeps running if the client disconnects.
         self._in_progress.add(task)
         address = self._clients.address(request)
         work = Work(self._turns.account(address), address=address)
@@ -116,11 +118,12 @@ class HttpCalls:
         address = self._clients.behind(connection.address, connection.forwarded_for)
         work = Work(turns.account(address), address=address)
         try:
-            answer = await turns.run(work, self._dispatcher.answer(Envelope(body, work)))
+            envelope = Envelope(body, work, connection=connection)
+            answer = await turns.run(work, self._dispatcher.answer(envelope))
             if not isinstance(answer, bytes):
                 with closing(answer):
                     if not await turns.run(
-                        work, self._send_long(answer, connection.prepare, connection)
+                        work, self._send_long(answer, connection.prepare, connection, connection)
                     ):
                         connection.abort()
         finally:
@@ -186,6 +189,7 @@ class HttpCalls:
                 hops=_hops(headers.get(HOPS_HEADER)),
                 linearizable=consistency == LINEARIZABLE,
                 stale=consistency == STALE,
+                connection=protocol,
             )
             answer = await self._dispatcher.answer(envelope)
             if not isinstance(answer, bytes):
@@ -198,7 +202,8 @@ class HttpCalls:
     async def _stream(self, request: web.BaseRequest, answer: Streamed) -> web.StreamResponse:
         response = web.StreamResponse()
         response.content_type = _CONTENT_TYPE
-        if not await self._send_long(answer, partial(response.prepare, request), response):
+        send_headers = partial(response.prepare, request)
+        if not await self._send_long(answer, send_headers, response, request.protocol):
             response.force_close()
             if request.transport is not None:
                 request.transport.abort()
@@ -209,6 +214,7 @@ class HttpCalls:
         answer: Streamed,
         send_headers: Callable[[], Awaitable[object]],
         response: web.StreamResponse | SimpleConnection,
+        connection: Connection,
     ) -> bool:
         """Stream a long answer, generating it only as fast as the client reads.
 
@@ -217,11 +223,13 @@ class HttpCalls:
         """
 
         async def send(pieces: Iterable[bytes]) -> None:
-            async with asyncio.timeout(ANSWER_SECONDS):
-                for piece in pieces:
-                    async with asyncio.timeout(STALL_SECONDS):
-                        await response.write(piece)
-                    await pause()
+            with self._disconnects.watch(connection, is_responding=True) as watch:
+                async with asyncio.timeout(ANSWER_SECONDS):
+                    for piece in watch.with_probes(pieces):
+                        if piece:
+                            async with asyncio.timeout(STALL_SECONDS):
+                                await response.write(piece)
+                        await pause()
 
         try:
             await send_headers()

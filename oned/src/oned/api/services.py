@@ -16,6 +16,7 @@ from oned.clock_and_rng import SYSTEM, Sources
 from oned.config import Config
 from oned.model.access.callers import Caller
 from oned.model.accounts.denials import LOGIN_TABLES
+from oned.net.disconnects import Disconnects
 from oned.transactions.database import ReplicatedDatabase
 from oned.transactions.services import TransactionServices
 
@@ -47,6 +48,7 @@ class Services(TransactionServices):
         self.freshness = Freshness(database, sources.now)
         self.clients = Clients(config.trusted_proxies, self.vault)
         self.peer_calls = PeerCalls(database)
+        self.disconnects = Disconnects(lambda: self.metrics.reject("answer_not_taken"))
         self.tickets = Tickets(self.vault, sources)
         self.authenticator = Authenticator(
             default_umask=config.default_umask,

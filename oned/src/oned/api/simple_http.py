@@ -98,7 +98,7 @@ class SimpleConnection(asyncio.Protocol):
         self._body_timer: asyncio.TimerHandle | None = None
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self._transport = cast("asyncio.Transport", transport)
+        self.transport = cast("asyncio.Transport", transport)
         if peer := transport.get_extra_info("peername"):
             self.address = str(peer[0])
         self._connections.add(self)
@@ -106,18 +106,18 @@ class SimpleConnection(asyncio.Protocol):
         self._idle_timer = self._loop.call_later(self._idle_seconds, self._close_if_idle)
 
     def connection_lost(self, error: Exception | None) -> None:
-        """A call in progress continues."""
+        """Forget the connection. A write continues, and ``oned.net.disconnects`` cancels a read."""
         self._leave()
-        self._transport.close()
+        self.transport.close()
         self.resume_writing()
         self.handler.connection_lost(error)
 
     def close(self) -> None:
         """Close the connection after what was written has been sent."""
-        self._transport.close()
+        self.transport.close()
 
     def abort(self) -> None:
-        self._transport.abort()
+        self.transport.abort()
 
     def _leave(self) -> None:
         self._connections.discard(self)
@@ -142,11 +142,11 @@ class SimpleConnection(asyncio.Protocol):
             self._next_request()
         else:
             self._is_reading = False
-            self._transport.pause_reading()
+            self.transport.pause_reading()
 
     def eof_received(self) -> bool:
         """Stay open until the requests that have arrived are answered."""
-        self._has_ended = self._call is not None and can_half_close(self._transport)
+        self._has_ended = self._call is not None and can_half_close(self.transport)
         return self._has_ended
 
     def _next_request(self) -> None:
@@ -174,14 +174,14 @@ class SimpleConnection(asyncio.Protocol):
         """Call only when no whole request is buffered, or the buffer would grow with each one."""
         if not self._is_reading:
             self._is_reading = True
-            self._transport.resume_reading()
+            self.transport.resume_reading()
 
     def _pass_on(self) -> None:
-        if not self._transport.is_closing():
+        if not self.transport.is_closing():
             self._leave()
             self._resume_reading()
-            self._transport.set_protocol(self.handler)
-            self.handler.connection_made(self._transport)
+            self.transport.set_protocol(self.handler)
+            self.handler.connection_made(self.transport)
             self.handler.data_received(self._unread)
             if self._has_ended and not self.handler.eof_received():
                 self.close()
@@ -190,6 +190,7 @@ class SimpleConnection(asyncio.Protocol):
         try:
             await self._answer(self, body)
         except asyncio.CancelledError:
+            self._call = None  # The task's traceback would keep the call's data in a cycle.
             self.close()
             raise
         except Exception:  # noqa: BLE001  # the root of a request
@@ -202,7 +203,7 @@ class SimpleConnection(asyncio.Protocol):
         while self._writable is not None:
             await self._writable.wait()
         self._call, self._idle_since = None, self._loop.time()
-        if self._transport.is_closing():
+        if self.transport.is_closing():
             return
         if self._unread:
             self._next_request()
@@ -236,15 +237,15 @@ class SimpleConnection(asyncio.Protocol):
         self._is_streaming = False
 
     async def _send(self, data: bytes) -> None:
-        if self._transport.is_closing():
+        if self.transport.is_closing():
             raise ConnectionResetError("the client has closed the connection")
-        self._transport.write(data)
+        self.transport.write(data)
         while self._writable is not None:
             await self._writable.wait()
 
     def _write(self, data: bytes) -> None:
-        if not self._transport.is_closing():
-            self._transport.write(data)
+        if not self.transport.is_closing():
+            self.transport.write(data)
 
     def pause_writing(self) -> None:
         self._writable = asyncio.Event()

@@ -141,7 +141,8 @@ class Console:
     async def _describe_form(self, request: web.BaseRequest) -> web.Response:
         viewer = await self._logins.viewer(request)
         filled = await guards.read_json(request, submits.Filled)
-        return json_response(await viewer.charged(submits.describe(viewer, filled)))
+        with viewer.services.disconnects.watch(request.protocol):
+            return json_response(await viewer.charged(submits.describe(viewer, filled)))
 
     async def _submit_form(self, request: web.BaseRequest) -> web.Response:
         viewer = await self._logins.viewer(request)
@@ -162,7 +163,8 @@ class Console:
         asked = await guards.read_json(request, actions.Action)
         if not await catch_up(self._api):
             raise Refusal(503, failures.NO_LEADER)
-        return json_response(await viewer.charged(outcomes.find(viewer, asked)))
+        with viewer.services.disconnects.watch(request.protocol):
+            return json_response(await viewer.charged(outcomes.find(viewer, asked)))
 
     async def _read_for_peer(self, question: peers.Question, address: str) -> Json:
         """Compute a view for another server, with the rights of the ticket in the question.

@@ -13,7 +13,7 @@ import asyncio
 import re
 import signal
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager, suppress
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from pathlib import Path
 from typing import BinaryIO
 
@@ -101,7 +101,8 @@ class Backups:
         if request.headers.get(FORM_HEADER, "") not in ("", "plain", "started"):
             raise Refusal(400, f"{FORM_HEADER} must be plain or started")
         if deposit := request.headers.get(DEPOSIT_HEADER):
-            await self._wait_for_deposit(deposit)
+            with self._services.disconnects.watch(request.protocol):
+                await self._wait_for_deposit(deposit)
         if self._lock.locked():
             raise Refusal(503, "Another backup is being made here", {"Retry-After": "10"})
         self._services.audit.note(caller, _DOWNLOAD)
@@ -123,7 +124,10 @@ class Backups:
         started = self._now()
         size = 0
         try:
-            async with self._take(request.headers.get(FORM_HEADER, "")) as (path, export, headers):
+            async with AsyncExitStack() as stack:
+                with self._services.disconnects.watch(request.protocol):
+                    taking = self._take(request.headers.get(FORM_HEADER, ""))
+                    path, export, headers = await stack.enter_async_context(taking)
                 headers += [
                     (SERVER_HEADER, str(self._database.status().server_id)),
                     (CURRENT_HEADER, "yes" if is_current else "no"),

@@ -25,7 +25,7 @@ from oned.transactions.shares import Payer, Shares
 CALLS_EACH = 1024
 """Calls in progress for one user who is not an administrator: a quarter of each shared queue.
 
-The limit on connections does not bound them, since a call continues when its client disconnects.
+The limit on connections does not bound them, since a write continues when its client disconnects.
 """
 
 _log = structlog.get_logger()

@@ -9,6 +9,7 @@ from msgspec import Struct
 from oned.api.long_answers import Streamed
 from oned.model.calls.registry import Method, Where
 from oned.model.calls.values import Fault, Value
+from oned.net.disconnects import Connection
 from oned.transactions.fair_scheduling import Work
 
 
@@ -21,6 +22,8 @@ class Envelope(Struct, frozen=True):
         hops: how often it was forwarded.
         linearizable: a read fails unless a leader confirms that it is up to date.
         stale: a read does not wait for that confirmation.
+        connection: the client's. A read is cancelled if it is closed.
+        is_responding: the response's headers have been sent, as for the calls of a multicall.
     """
 
     body: bytes
@@ -28,6 +31,8 @@ class Envelope(Struct, frozen=True):
     hops: int = 0
     linearizable: bool = False
     stale: bool = False
+    connection: Connection | None = None
+    is_responding: bool = False
 
 
 class Request(Struct, frozen=True):

@@ -76,7 +76,8 @@ class _Multicall:
             return xmlrpc.write_fault(call)
         if self.system.is_stopping:
             return xmlrpc.write_fault(Fault(FaultCode.REFUSED, _STOPPING))
-        response = await self.system.dispatch(replace(self.request.envelope, body=call))
+        envelope = replace(self.request.envelope, body=call, is_responding=True)
+        response = await self.system.dispatch(envelope)
         if isinstance(response, _Multicall):
             return xmlrpc.write_fault(Fault(FaultCode.REFUSED, _RECURSIVE))
         return response
