@@ -54,7 +54,7 @@ def run_due(call: Call, methods: Registry, oid: int) -> None:
             transitions.log(draft, vm, "W", f"{action.title} is skipped: its series has ended")
         else:
             due.append(action)
-    due.sort(key=lambda each: recurrence.latest(each, times[each.id]))
+    due.sort(key=lambda candidate: recurrence.latest(candidate, times[candidate.id]))
     refusals = []
     for action in _in_turn(due):
         name, arguments = reading.api_call(action)

@@ -1,4 +1,4 @@
-"""``one.vm.exec``, ``retryexec`` and ``cancelexec``."""
+"""Runs a command in a guest, for ``one.vm.exec``, ``retryexec`` and ``cancelexec``."""
 
 from __future__ import annotations
 
@@ -42,6 +42,10 @@ class Exec(Operation):
     is_retry: bool = False
 
     def begin(self, run: Run) -> Next:
+        """Start a new history record, and continue with ``start``.
+
+        Raises ``Failure`` if another command is running, or the guest agent is disabled.
+        """
         if run.draft.get(RUNNING, run.vm.oid):
             raise action_error(f"{_REFUSAL}, a command is already being executed")
         if not hardware.has_guest_agent(run.vm):
@@ -62,6 +66,11 @@ class Exec(Operation):
 
     @start.result
     def started(self, run: Run, result: Result) -> Next:
+        """Store the command's PID, so that its result is polled, and commit.
+
+        Without a PID the command is marked as failed. After an error or ``recover``, abort instead
+        of committing.
+        """
         draft = run.draft
         vm = run.vm
         if run.verdict is not None or result["outcome"] != "done":
@@ -78,9 +87,11 @@ class Exec(Operation):
         return COMMIT
 
     def retry(self, _run: Run) -> Next:
+        """Always raise ``Failure``, because the command must not run twice."""
         raise action_error("The command may have started. Use recover --failure, then exec-retry")
 
     def abandon(self, run: Run) -> None:
+        """Mark the command as failed, with a note that it may or may not have run."""
         guest_commands.fail(run.draft, run.vm, _INTERRUPTED)
 
 
@@ -92,6 +103,7 @@ class CancelExec(Operation):
     command: RunningCommand | None = None
 
     def begin(self, run: Run) -> Next:
+        """Stop polling the running command, and continue with ``kill``. Refuse if there is none."""
         self.command = run.draft.get(RUNNING, run.vm.oid)
         if self.command is None:
             raise action_error("Could not cancel command, there is no command being executed")
@@ -108,16 +120,19 @@ class CancelExec(Operation):
 
     @kill.result
     def killed(self, run: Run, result: Result) -> Next:
+        """Mark the command as CANCELLED and commit if the host has killed it, or else abort."""
         if not result.get("details", {}).get("killed"):
             return ABORT
         guest_commands.end(run.draft, run.vm, "CANCELLED")
         return COMMIT
 
     def abort(self, run: Run) -> State:
+        """Resume polling the command, and return the state that the VM began in."""
         self.abandon(run)
         return run.began_in
 
     def abandon(self, run: Run) -> None:
+        """Store the command's row again, so that its result is still collected."""
         assert self.command is not None
         run.draft.put(RUNNING, self.command)
 
@@ -143,10 +158,12 @@ def register(registry: Registry) -> None:
 
 
 def _exec(call: Call, oid: int, command: str, stdin: str) -> int:
+    """Begin to run a command with base64-encoded ``stdin`` in the guest, and return the VM's ID."""
     return _start(call, _load(call, oid, _REFUSAL), Exec(), command, "".join(stdin.split()))
 
 
 def _retry(call: Call, oid: int) -> int:
+    """Begin to run the VM's last command again, and return the VM's ID."""
     vm = _load(call, oid, _REFUSAL)
     if not (last := hardware.section(vm, NAME)):
         raise action_error(f"{_REFUSAL}, there is no earlier command to retry")
@@ -154,6 +171,7 @@ def _retry(call: Call, oid: int) -> int:
 
 
 def _cancel(call: Call, oid: int) -> int:
+    """Begin to kill the VM's running command, and return the VM's ID."""
     with Draft(call) as draft:
         lifecycle.start(
             draft, draft.update(_load(call, oid, "Could not cancel command")), CancelExec()
@@ -162,6 +180,10 @@ def _cancel(call: Call, oid: int) -> int:
 
 
 def _load(call: Call, oid: int, refusal: str) -> Vm:
+    """Load a running VM in which the caller may run commands, or raise ``Failure``.
+
+    ``refusal`` is the start of the error message for a VM that does not run.
+    """
     vm = call.load_authorized(Vm, oid, lifecycle.right(call, "exec"))
     if vm.lifecycle_state.without_backup is not State.RUNNING:
         raise action_error(f"{refusal}, VM must be in running, but is {vm.lifecycle_state.name}")
@@ -169,6 +191,7 @@ def _load(call: Call, oid: int, refusal: str) -> Vm:
 
 
 def _start(call: Call, vm: Vm, operation: Exec, command: str, stdin: str) -> int:
+    """Validate a command, store it in QEMU_GA_EXEC, begin the operation, and return the VM's ID."""
     if fault := _fault(command, stdin):
         raise action_error(f"{_REFUSAL}, {fault}")
     vm.spec.set(NAME, Vector({"COMMAND": command, "STDIN": stdin, "STATUS": "EXECUTING"}))
@@ -179,6 +202,7 @@ def _start(call: Call, vm: Vm, operation: Exec, command: str, stdin: str) -> int
 
 
 def _fault(command: str, stdin: str) -> str:
+    """Return why a command line or its base64-encoded ``stdin`` is invalid, or "" if neither is."""
     if len(command.encode()) > COMMAND_BYTES:
         return f"it is longer than {COMMAND_BYTES >> 10} KiB"
     try:

@@ -1,4 +1,4 @@
-"""``hold`` and ``release``."""
+"""The actions ``hold`` and ``release``, which keep a VM from the scheduler and hand it back."""
 
 from __future__ import annotations
 
@@ -13,9 +13,11 @@ class Hold(Operation):
     KIND = Kind("hold", (State.PENDING,), (State.HOLD,), {"hold": {}}, Level.VMS)
 
     def begin(self, _run: Run) -> Next:
+        """Return ``COMMIT``: only the VM's state changes."""
         return COMMIT
 
     def commit(self, _run: Run) -> State:
+        """Return HOLD as the VM's next state."""
         return State.HOLD
 
 
@@ -25,7 +27,9 @@ class Release(Operation):
     KIND = Kind("release", (State.HOLD,), (State.PENDING,), {"release": {}}, Level.VMS)
 
     def begin(self, _run: Run) -> Next:
+        """Return ``COMMIT``: only the VM's state changes."""
         return COMMIT
 
     def commit(self, _run: Run) -> State:
+        """Return PENDING as the VM's next state."""
         return State.PENDING

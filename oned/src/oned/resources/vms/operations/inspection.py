@@ -1,4 +1,4 @@
-"""Follows a host's report that differs from a VM's state. The report itself may be outdated."""
+"""Asks a host again when its report, which may be outdated, disagrees with a VM's state."""
 
 from __future__ import annotations
 
@@ -28,6 +28,7 @@ class Inspect(Operation):
     is_running: bool = False
 
     def begin(self, _run: Run) -> Next:
+        """Start with the only step, ``inspect``."""
         return self.inspect
 
     @step(None)
@@ -39,12 +40,17 @@ class Inspect(Operation):
 
     @inspect.result
     def inspected(self, run: Run, result: Result) -> Next:
+        """Remember whether the guest runs, and commit. Any error is ignored."""
         run.problem = ""
         # A driver that cannot tell has at least shown that the host is there.
         self.is_running = result.get("running", run.state in power.UP)
         return COMMIT
 
     def commit(self, run: Run) -> State:
+        """Return RUNNING or POWEROFF as the host has found, and record a change in the history.
+
+        A suspended VM whose guest does not run stays SUSPENDED.
+        """
         if run.state is State.SUSPENDED and not self.is_running:
             return run.state
         if self.is_running and run.state not in power.UP:

@@ -1,4 +1,8 @@
-"""Live migration. Only the source's record of the handover says where the VM is."""
+"""Migrates a running guest.
+
+The *handover* is the moment at which the VM passes to the target host. Only the source host's
+record of it says where the VM is.
+"""
 
 from __future__ import annotations
 
@@ -31,6 +35,7 @@ class LiveMigrate(Move):
     is_evicted: bool = False
 
     def begin(self, run: Run) -> Next:
+        """Reserve the target, and continue with ``receive``. Refuse a VM that cannot move live."""
         self.reserve(run, keeps_memory=True)
         if self.datastore_id != run.placement(Role.HOME).ds_id:
             backend = run.call.load(Datastore, self.datastore_id).backend
@@ -68,6 +73,7 @@ class LiveMigrate(Move):
 
     @receive.result
     def received(self, run: Run, result: Result) -> Next:
+        """Continue with ``send``, or after an error give up and clean up the target."""
         return self.send if result["outcome"] == "done" else self.leave(run)
 
     @step(State.MIGRATE, seconds=lambda call: call.config.migration.timeout_seconds)
@@ -77,6 +83,10 @@ class LiveMigrate(Move):
 
     @send.result
     def sent(self, run: Run, result: Result) -> Next:
+        """Hand the VM over on success, or give up after a definite failure.
+
+        If the outcome is uncertain, continue with ``recall``.
+        """
         if result["outcome"] != "done" and "details" not in result:
             return self.recall
         return self._conclude(run, result, has_moved=result["outcome"] == "done")
@@ -88,6 +98,10 @@ class LiveMigrate(Move):
 
     @recall.result
     def recalled(self, run: Run, result: Result) -> Next:
+        """Hand the VM over or give up, according to the source's record.
+
+        Repeat the step if its outcome is unknown, and fail after any other error.
+        """
         if result["outcome"] != "done":
             return self.recall if result["outcome"] == "unknown" else FAIL
         return self._conclude(run, result, has_moved=_has_moved(result))
@@ -100,6 +114,7 @@ class LiveMigrate(Move):
 
     @probe.result
     def probed(self, run: Run, result: Result) -> Next:
+        """Hand the VM over if the target has the guest, and otherwise continue with ``recall``."""
         self.has_probed = result["outcome"] == "done"
         return self._conclude(run, result, has_moved=True) if _has_moved(result) else self.recall
 
@@ -110,12 +125,17 @@ class LiveMigrate(Move):
 
     @evict.result
     def evicted(self, _run: Run, result: Result) -> Next:
+        """Remember that the target has no domain, and continue with ``recall``.
+
+        Fail on an error.
+        """
         if result["outcome"] != "done":
             return FAIL
         self.is_evicted = True
         return self.recall
 
     def _conclude(self, run: Run, result: Result, *, has_moved: bool) -> Next:
+        """If ``has_moved``, hand the VM over and return ``adopt``. Else clean up the target."""
         if has_moved:
             run.set_reason(_REASON)
             self.hand_over(run)
@@ -125,6 +145,12 @@ class LiveMigrate(Move):
         return self.leave(run)
 
     def redirect(self, run: Run, fenced: set[Role], is_portable: bool) -> Next | None:
+        """Return how to continue without the ``fenced`` hosts, or None to keep waiting.
+
+        A fenced target sets ERROR and cancels the migration. With a fenced source, the target is
+        asked for the guest. The guest is given up only if another host can take over its files
+        (``is_portable``).
+        """
         if Role.HOME not in fenced:
             if Role.TARGET not in fenced or run.step == "recall":
                 return None
@@ -140,6 +166,10 @@ class LiveMigrate(Move):
         return self.evict if is_portable else None
 
     def recover(self, run: Run, *, success: bool) -> Next:
+        """Return the next step for ``recover``.
+
+        After ``send``, a host is asked where the guest is.
+        """
         if run.step == "receive":
             return self.receive if success else self.leave(run)
         if run.step in ("send", "recall", "probe"):
@@ -149,10 +179,12 @@ class LiveMigrate(Move):
 
 
 def _has_moved(result: Result) -> bool:
+    """Return True if a host's result confirms the handover."""
     return result.get("details", {}).get("moved") is True
 
 
 def _not_live(cause: str, otherwise: str = "") -> Failure:
+    """Build the error that advises a cold migration. ``otherwise`` appends an alternative."""
     text = f"{cause}. Migrate it without --live{otherwise}"
     reason = f"{cause}. Migrate it with a pause{otherwise}"
     return action_error(text, attribute="LIVE", reason=reason)

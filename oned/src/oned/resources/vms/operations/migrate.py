@@ -37,6 +37,7 @@ class Migrate(Move):
     copy_began: int = 0
 
     def begin(self, run: Run) -> Next:
+        """Validate and reserve the target, and continue with ``prepare``."""
         if run.began_in is not State.RUNNING:
             self.mode = SAVE
         self.has_checkpoint = run.began_in is State.SUSPENDED
@@ -50,6 +51,7 @@ class Migrate(Move):
 
     @prepare.result
     def prepared(self, run: Run, result: Result) -> Next:
+        """Save or stop a running guest, or else move the files. After an error, give up."""
         if result["outcome"] != "done":
             return self.leave(run)
         if not self.is_running:
@@ -63,6 +65,7 @@ class Migrate(Move):
 
     @save.result
     def saved(self, run: Run, result: Result) -> Next:
+        """Record that the guest is saved, and move its files. After an error, inspect it."""
         if result["outcome"] != "done":
             return self.inspect
         self.is_running = False
@@ -77,10 +80,14 @@ class Migrate(Move):
 
     @stop.result
     def stopped(self, run: Run, result: Result) -> Next:
+        """Move the files if the guest has stopped, and otherwise give up the migration."""
         self.is_running = not power.has_stopped(run, result)
         return self.leave(run) if self.is_running else self._move(run)
 
     def _move(self, run: Run) -> Next:
+        """Return ``deactivate`` if the source must first release volumes, and otherwise
+        ``copy``.
+        """
         return self.deactivate if volumes.is_active_on_one_host(run.vm) else self.copy
 
     @step(_COPYING)
@@ -90,6 +97,7 @@ class Migrate(Move):
 
     @deactivate.result
     def deactivated(self, run: Run, result: Result) -> Next:
+        """Continue with ``copy``, or give up the migration after an error."""
         return self.copy if result["outcome"] == "done" else self.leave(run)
 
     @step(_COPYING, on=Role.TARGET, seconds=COPY_SECONDS, fails_to=_NOT_COPIED)
@@ -100,6 +108,7 @@ class Migrate(Move):
 
     @copy.result
     def copied(self, run: Run, result: Result) -> Next:
+        """Make the target the VM's host, and continue with ``adopt``. Fail after an error."""
         if result["outcome"] != "done":
             return FAIL
         run.set_reason(_REASONS[self.mode])
@@ -109,7 +118,10 @@ class Migrate(Move):
         return self.adopt
 
     def finish(self, run: Run) -> Next:
-        """Start a guest that this operation stopped: on the target, or on its source again."""
+        """Return the step that restarts a guest which this operation stopped, or else the outcome.
+
+        The guest starts on the target, or on its source again if the migration was given up.
+        """
         if run.began_in is State.RUNNING and not self.is_running:
             if self.has_moved:
                 run.stamp("rstime")
@@ -132,6 +144,10 @@ class Migrate(Move):
     @restore.result
     @boot.result
     def started(self, run: Run, result: Result) -> Next:
+        """End the operation if the guest has started, and otherwise fail.
+
+        If a restart is pending because its host was lost, inspect the guest instead of failing.
+        """
         # A restore that failed may have left its domain paused.
         if not (
             power.has_booted(run, result) if self.mode != SAVE else result["outcome"] == "done"
@@ -148,6 +164,10 @@ class Migrate(Move):
 
     @inspect.result
     def inspected(self, run: Run, result: Result) -> Next:
+        """Remember whether the guest runs or has a checkpoint, drop any target, and finish.
+
+        Fail if the inspection has failed and the guest does not run.
+        """
         self.is_running = result.get("running", self.is_running)
         if result["outcome"] != "done" and not self.is_running:
             return FAIL
@@ -156,7 +176,10 @@ class Migrate(Move):
         return self.leave(run) if run.has(Role.TARGET) else self.ending
 
     def recover(self, run: Run, *, success: bool) -> Next:
-        """Recover without skipping a step before the handover, which would lose the disks."""
+        """Return the next step for ``recover``: inspect the guest, give up, or repeat the step.
+
+        No step before the VM changes its host is skipped, since that would lose the disks.
+        """
         if run.step in ("restore", "boot"):
             return self.inspect
         if not success and run.step in ("save", "stop"):
@@ -166,6 +189,12 @@ class Migrate(Move):
         return self.retry(run)
 
     def redirect(self, run: Run, fenced: set[Role], is_portable: bool) -> Next | None:
+        """Return how to continue without the ``fenced`` hosts, or None to keep waiting.
+
+        A fenced target sets ERROR and ends the migration. If the VM's own host is fenced and
+        another can take over its files (``is_portable``), the migration continues on shared storage
+        or gives up the guest.
+        """
         if Role.TARGET in fenced and run.step in ("prepare", "copy"):
             run.error("MIGRATE: The target host was fenced")
             return self.leave(run)
@@ -178,7 +207,10 @@ class Migrate(Move):
 
 
 def choose(vm: Vm, *, live: bool, mode: int) -> Move:
-    """The operation that migrates a VM in its present state, still without a target."""
+    """Return a live or cold migration for the VM's state, still without a target.
+
+    Raises ``Failure`` if the state allows neither.
+    """
     state = vm.lifecycle_state.without_backup
     if state not in Migrate.KIND.begins_in:
         why = ""

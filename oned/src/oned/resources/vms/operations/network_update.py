@@ -37,6 +37,9 @@ class UpdateNetwork(Operation):
     former: dict[str, Uplink | None] = {}  # noqa: RUF012 (msgspec copies it)
 
     def may_begin(self, run: Run) -> bool:
+        """Return True if the VM's state allows it, and no PCI NIC of a running guest would
+        change.
+        """
         if not super().may_begin(run):
             return False
         # The tag of a virtual function can change only while the guest is off.
@@ -44,6 +47,10 @@ class UpdateNetwork(Operation):
         return not has_guest or self._updated(run, "PCI") == run.vm.spec.vectors("PCI")
 
     def begin(self, run: Run) -> Next:
+        """Copy the network's settings into the VM's NICs, and mark the VM as being updated.
+
+        Continue with ``relink`` if a running guest has a NIC there, and otherwise commit.
+        """
         self.former = {nic["TARGET"]: nic_links.uplink(nic) for nic in self._nics(run)}
         for name in ("NIC", "NIC_ALIAS", "PCI"):
             devices = self._updated(run, name)
@@ -68,28 +75,37 @@ class UpdateNetwork(Operation):
 
     @relink.result
     def relinked(self, _run: Run, result: Result) -> Next:
+        """Commit on success, and otherwise abort."""
         return COMMIT if result["outcome"] == "done" else ABORT
 
     def commit(self, run: Run) -> State:
+        """Report the update as done to the network, and return the state that the VM began in."""
         return self._end(run, UPDATED)
 
     def abort(self, run: Run) -> State:
+        """Report the update as failed to the network, and return the state that the VM began in."""
         return self._end(run, ERROR)
 
     def recover(self, run: Run, *, success: bool) -> Next:
+        """Repeat the step for ``--success``. For ``--failure``, inspect the VM and then abort."""
         return self.retry(run) if success else super().recover(run, success=False)
 
     def _end(self, run: Run, status: str) -> State:
-        """A VM stays outdated if its network has changed again meanwhile."""
+        """Set the VM's update status in the network, and return the state that the VM began in.
+
+        The VM stays outdated if the network has changed again meanwhile.
+        """
         mark = run.draft.get(MARKS, self.network_id, run.vm.oid)
         if mark and mark.status == UPDATING:
             updates.set_status(run.draft, self.network_id, run.vm.oid, status)
         return run.began_in
 
     def _nics(self, run: Run) -> list[Vector]:
+        """Return the VM's NICs on the network that is being updated."""
         return [it for it in run.vm.spec.vectors("NIC") if _is_on(it, self.network_id)]
 
     def _updated(self, run: Run, name: str) -> list[Vector]:
+        """Return the VM's devices ``name``, with the current settings in those on this network."""
         defaults = hardware.section(run.vm, "NIC_DEFAULT")
         devices = run.vm.spec.vectors(name)
         for index, device in enumerate(devices):
@@ -100,11 +116,16 @@ class UpdateNetwork(Operation):
 
 
 def _is_on(device: Vector, network_id: int) -> bool:
+    """Return True if a NIC, alias or PCI device is connected to this network."""
     return "AR_ID" in device and device.get("NETWORK_ID") == str(network_id)
 
 
 def visit(call: Call, network_id: int, oid: int) -> None:
-    """Begin the update of a marked VM if it is idle. A failed one waits until its guest stops."""
+    """Begin to update the VM ``oid`` if the network lists it as outdated and its state allows.
+
+    A VM that no longer uses the network is marked as updated. After a failed update, it waits until
+    its guest stops.
+    """
     if (mark := MARKS.get(call.reader, network_id, oid)) is None:
         return
     vm = Vm.load(call.reader, oid)
@@ -113,7 +134,7 @@ def visit(call: Call, network_id: int, oid: int) -> None:
         if (
             vm is None
             or vm.lifecycle_state is State.DONE
-            or all(each.oid != network_id for each in nics.networks(call, vm))
+            or all(network.oid != network_id for network in nics.networks(call, vm))
         ):
             updates.set_status(draft, network_id, oid, UPDATED)
         elif mark.status == ERROR and vm.lifecycle_state is State.RUNNING:

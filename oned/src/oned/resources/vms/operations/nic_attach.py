@@ -1,4 +1,4 @@
-"""``one.vm.attachnic``."""
+"""Attaches a NIC or an alias to a VM, for ``one.vm.attachnic``."""
 
 from __future__ import annotations
 
@@ -23,6 +23,10 @@ class AttachNic(Operation):
     nic_id: int = -1
 
     def begin(self, run: Run) -> Next:
+        """Add the NIC to the VM with a lease, and continue with ``plug``.
+
+        An alias needs at most a new context CD. If the VM is off, commit immediately.
+        """
         with referenced():
             self.nic_id = devices.add_nic(run.draft, run.vm, self.name, Vector(self.given))
         self.given = {}  # It may have secrets, and the operation is stored.
@@ -39,6 +43,7 @@ class AttachNic(Operation):
 
     @plug.result
     def plugged(self, run: Run, result: Result) -> Next:
+        """On success, update the context CD if needed. Otherwise ask if the guest has the NIC."""
         return self._announce(run) if result["outcome"] == "done" else self.find
 
     @step(State.HOTPLUG_NIC)
@@ -48,11 +53,18 @@ class AttachNic(Operation):
 
     @find.result
     def found(self, run: Run, result: Result) -> Next:
+        """Abort if the guest lacks the NIC, and otherwise continue as after a successful plug.
+
+        Fail if the query has failed, and repeat it if it was interrupted.
+        """
         if result["outcome"] != "done":
             return FAIL if result["outcome"] == "failed" else self.find
         return self._announce(run) if orders.is_attached(result, default=True) else ABORT
 
     def _announce(self, run: Run) -> Next:
+        """Return the step ``context`` if the context CD has network settings, or else
+        ``COMMIT``.
+        """
         return self.context if context.describes_nics(run.vm) else COMMIT
 
     @step(State.HOTPLUG_NIC)
@@ -62,18 +74,26 @@ class AttachNic(Operation):
 
     @context.result
     def announced(self, _run: Run, _result: Result) -> Next:
+        """Commit, whether or not the context CD could be replaced."""
         return COMMIT  # The guest gets the new CD with its next boot at the latest.
 
     def commit(self, run: Run) -> State:
+        """Clear the NIC's ATTACH mark, and return the state that the VM began in."""
         devices.mark(run.vm, self.name, None)
         return run.began_in
 
     def abort(self, run: Run) -> State:
+        """Remove the NIC and its lease, and return the state that the VM began in."""
         devices.remove_nic(run.draft, run.vm, self.nic_id)
         return run.began_in
 
     def recover(self, run: Run, *, success: bool) -> Next:
+        """Ask the host if the guest has the NIC.
+
+        In the step ``context``, inspect and then commit.
+        """
         return super().recover(run, success=success) if run.step == "context" else self.find
 
     def abandon(self, run: Run) -> None:
+        """Keep the NIC in the VM, and clear its ATTACH mark."""
         self.commit(run)

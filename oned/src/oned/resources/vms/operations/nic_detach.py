@@ -1,4 +1,4 @@
-"""``one.vm.detachnic``."""
+"""Detaches a NIC or an alias from a VM, for ``one.vm.detachnic``."""
 
 from __future__ import annotations
 
@@ -26,6 +26,10 @@ class DetachNic(Operation):
     nic_id: int
 
     def begin(self, run: Run) -> Next:
+        """Mark the NIC as being detached and unplug it, or remove it now if the VM is off.
+
+        An alias is first removed only from the context. Raises ``Failure`` if neither exists.
+        """
         if alias := devices.find(run.vm, "NIC_ALIAS", self.nic_id):
             run.split_record(_ALIAS_HISTORY_ACTION)
             context.remove_nic(run.vm, alias)  # its lease is freed once the guest has been told
@@ -46,6 +50,7 @@ class DetachNic(Operation):
 
     @unplug.result
     def unplugged(self, run: Run, result: Result) -> Next:
+        """Remove the NIC on success. Otherwise ask the host whether the guest still has it."""
         return self._remove(run) if result["outcome"] == "done" else self.find
 
     @step(State.HOTPLUG_NIC)
@@ -55,15 +60,23 @@ class DetachNic(Operation):
 
     @find.result
     def found(self, run: Run, result: Result) -> Next:
+        """Abort if the guest still has the NIC, and otherwise remove it.
+
+        Abort too if the query has failed, and repeat it if it was interrupted.
+        """
         if result["outcome"] != "done":
             return ABORT if result["outcome"] == "failed" else self.find
         return ABORT if orders.is_attached(result, default=False) else self._remove(run)
 
     def _remove(self, run: Run) -> Next:
+        """Remove the NIC with its aliases and leases, and then update the context CD or commit."""
         devices.remove_nic(run.draft, run.vm, self.nic_id)
         return self._announce(run)
 
     def _announce(self, run: Run) -> Next:
+        """Return ``context`` if a running guest's context CD has network settings, else
+        ``COMMIT``.
+        """
         is_outdated = run.began_in is State.RUNNING and context.describes_nics(run.vm)
         return self.context if is_outdated else COMMIT
 
@@ -74,21 +87,32 @@ class DetachNic(Operation):
 
     @context.result
     def announced(self, _run: Run, _result: Result) -> Next:
+        """Commit, whether or not the context CD could be replaced."""
         return COMMIT  # The guest gets the new CD with its next boot at the latest.
 
     def commit(self, run: Run) -> State:
+        """Remove a detached alias and its lease, and return the state that the VM began in."""
         if devices.find(run.vm, "NIC_ALIAS", self.nic_id):
             devices.remove_nic(run.draft, run.vm, self.nic_id)
         return run.began_in
 
     def abort(self, run: Run) -> State:
+        """Clear the NIC's ATTACH mark, and return the VM's former state.
+
+        An alias is still removed.
+        """
         devices.mark(run.vm, "NIC", None)
         return self.commit(run)  # an alias has left the context already
 
     def recover(self, run: Run, *, success: bool) -> Next:
+        """Ask the host if the guest has the NIC.
+
+        In the step ``context``, inspect and then commit.
+        """
         return super().recover(run, success=success) if run.step == "context" else self.find
 
     def abandon(self, run: Run) -> None:
+        """Keep a NIC that is not yet removed and clear its ATTACH mark, but remove an alias."""
         self.abort(run)
 
 
@@ -98,6 +122,7 @@ def register(registry: Registry) -> None:
 
 
 def _detach(call: Call, oid: int, nic_id: int) -> int:
+    """Begin to detach a NIC, an alias or a PCI NIC, and return the VM's ID."""
     vm = methods.load(call, oid, "NIC")
     routers.refuse_member(vm)
     for device in pci.nics(vm):

@@ -1,4 +1,4 @@
-"""``one.vm.updatenic``."""
+"""Changes the bandwidth limits of a NIC, for ``one.vm.updatenic``."""
 
 from __future__ import annotations
 
@@ -41,6 +41,10 @@ class UpdateNic(Operation):
     limits: dict[str, str]
 
     def begin(self, run: Run) -> Next:
+        """Start a history record and the step ``limit`` if a running guest's limits change.
+
+        Otherwise commit immediately.
+        """
         if bandwidth.limits(self.limits) == bandwidth.limits(self._nic(run)):
             return COMMIT
         if run.began_in is State.RUNNING:
@@ -55,6 +59,7 @@ class UpdateNic(Operation):
 
     @limit.result
     def limited(self, _run: Run, result: Result) -> Next:
+        """Commit on success, and otherwise restore the old limits."""
         return COMMIT if result["outcome"] == "done" else self.revert
 
     @step(State.HOTPLUG_NIC)
@@ -64,9 +69,11 @@ class UpdateNic(Operation):
 
     @revert.result
     def reverted(self, _run: Run, _result: Result) -> Next:
+        """Abort, whether or not the old limits could be restored."""
         return ABORT
 
     def commit(self, run: Run) -> State:
+        """Store the new limits in the NIC, and return the state that the VM began in."""
         items = dict.fromkeys(BANDWIDTH_LIMITS, "") | self.limits
         nic = self._nic(run)
         changed = [key for key in items if items[key] != nic.get(key, "")]
@@ -74,12 +81,17 @@ class UpdateNic(Operation):
         return run.began_in
 
     def recover(self, run: Run, *, success: bool) -> Next:
+        """Repeat the current step for ``--success``, or restore the old limits for
+        ``--failure``.
+        """
         return self.retry(run) if success else self.revert
 
     def _nic(self, run: Run) -> Vector:
+        """Return the NIC that is being updated."""
         return devices.get(run.vm, "NIC", self.nic_id)
 
     def _work(self, run: Run, items: dict[str, str]) -> LimitNic:
+        """Build the host's work that gives the NIC the bandwidth limits in ``items``."""
         return LimitNic(
             action="limit-nic",
             machine=work.machine(run.call, run.vm),
@@ -101,6 +113,7 @@ def register(registry: Registry) -> None:
 
 
 def _update(call: Call, oid: int, nic_id: int, given: TemplateArgument, how: int) -> int:
+    """Begin to replace or merge (``how``) the limits of a NIC, and return the VM's ID."""
     vm = methods.load(call, oid, "NIC")
     if how not in (verbs.REPLACE, verbs.APPEND):
         raise wrong_parameter("Wrong update type")
@@ -125,7 +138,10 @@ def _update(call: Call, oid: int, nic_id: int, given: TemplateArgument, how: int
 
 
 def _read(call: Call, old: Vector, given: Vector, *, appends: bool) -> dict[str, str]:
-    """Return the NIC's new limits. Its other items may be repeated, but not changed."""
+    """Validate an update of a NIC, merged into ``old`` if ``appends``, and return its new limits.
+
+    Other items may be repeated. Changing one, or a restricted limit, raises ``Failure``.
+    """
     checks.review(call, attributes.VECTORS["NIC"], given, old)
     new = attributes.items("NIC", {**old, **given} if appends else given)
     known = attributes.items("NIC", old)

@@ -25,6 +25,7 @@ class AttachPci(Operation):
     given: dict[str, str]
 
     def begin(self, run: Run) -> Next:
+        """Add the device, reserve it on the VM's host if it has one, and return ``COMMIT``."""
         with referenced():
             devices.add_pci(run.draft, run.vm, Vector(self.given))
         run.refit_home()
@@ -40,6 +41,7 @@ class DetachPci(Operation):
     pci_id: int
 
     def begin(self, run: Run) -> Next:
+        """Remove the device, free it on the host, and return ``COMMIT``. Refuse an unknown ID."""
         if devices.find(run.vm, "PCI", self.pci_id) is None:
             raise action_error(f"PCI device not found: the VM has no PCI_ID {self.pci_id}")
         devices.remove_pci(run.draft, run.vm, self.pci_id)
@@ -56,14 +58,17 @@ def register(registry: Registry) -> None:
 
 
 def attach(call: Call, oid: int, given: TemplateArgument) -> int:
+    """Add the PCI device in a template to a VM that is off, and return the VM's ID."""
     device = methods.read_device(call, methods.load(call, oid, "PCI"), "PCI", given)
     return methods.start(call, oid, AttachPci(device), _refusal("attach a PCI device to"))
 
 
 def detach(call: Call, oid: int, pci_id: int) -> int:
+    """Remove a PCI device from a VM that is off, and return the VM's ID."""
     vm = methods.load(call, oid, "PCI")
     return methods.start(call, vm.oid, DetachPci(pci_id), _refusal("detach a PCI device from"))
 
 
 def _refusal(action: str) -> str:
+    """Return the start of the error message for an ``action`` on a VM that is not off."""
     return f"The VM must be POWEROFF or UNDEPLOYED. Could not {action}"

@@ -26,10 +26,14 @@ class PowerOff(Operation):
     hard: bool = False
 
     def may_begin(self, run: Run) -> bool:
+        """Return True if the VM's state allows it, or a hard poweroff replaces an open poweroff."""
         is_forced = self.hard and run.open is not None and run.open.kind == self.KIND.name
         return is_forced or super().may_begin(run)
 
     def begin(self, run: Run) -> Next:
+        """Record the reason in the history, and continue with ``shutdown``, or ``destroy`` if
+        hard.
+        """
         run.set_reason(_HISTORY_ACTIONS[self.hard])
         return self.destroy if self.hard else self.shutdown
 
@@ -46,13 +50,17 @@ class PowerOff(Operation):
     @shutdown.result
     @destroy.result
     def stopped(self, run: Run, result: Result) -> Next:
+        """Commit if the guest has stopped, and otherwise abort."""
         return COMMIT if power.has_stopped(run, result) else ABORT
 
     def commit(self, _run: Run) -> State:
+        """Return POWEROFF as the VM's next state."""
         return State.POWEROFF
 
     def abort(self, _run: Run) -> State:
+        """Return RUNNING, since the guest has not stopped."""
         return State.RUNNING
 
     def wants_guest(self, _run: Run) -> bool:
+        """Return False: a guest that is lost with its host meanwhile is not restarted."""
         return False

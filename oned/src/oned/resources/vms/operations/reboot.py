@@ -24,6 +24,7 @@ class Reboot(Operation):
     hard: bool = False
 
     def begin(self, run: Run) -> Next:
+        """Clear the VM's RESCHED flag, and continue with ``reboot``."""
         run.vm.resched = 0
         return self.reboot
 
@@ -34,7 +35,9 @@ class Reboot(Operation):
 
     @reboot.result
     def rebooted(self, _run: Run, _result: Result) -> Next:
+        """Commit, whatever the result."""
         return COMMIT
 
     def commit(self, run: Run) -> State:
+        """Return the VM's current state, which this operation does not change."""
         return run.state  # UNKNOWN if its host was lost meanwhile

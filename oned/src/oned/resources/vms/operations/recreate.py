@@ -29,9 +29,14 @@ class Recreate(Teardown):
     )
 
     def may_begin(self, run: Run) -> bool:
+        """Return True if the VM's state allows a recreation, whatever operation is open."""
         return run.state in self.KIND.begins_in
 
     def begin(self, run: Run) -> Next:
+        """Return the first step that removes the VM from its hosts, or ``COMMIT`` without files.
+
+        Raises ``Failure`` if a VM that was leaving its host exceeds its RUNNING_* quotas.
+        """
         if not run.has(Role.HOME):
             return COMMIT
         if run.began_in in _ENDING:
@@ -44,6 +49,7 @@ class Recreate(Teardown):
     delete = Teardown.delete.shown_as(State.CLEANUP_RESUBMIT, fails_to=State.PROLOG_FAILURE)
 
     def commit(self, run: Run) -> State:
+        """End the VM's reservations on its hosts, clear its DEPLOY_ID, and return PENDING."""
         teardown.leave_hosts(run)
         run.vm.deploy_id = ""
         return State.PENDING

@@ -33,15 +33,19 @@ class Resubmit(Operation):
     KIND = Kind("resubmit", stored_files.STORED, (State.PENDING,), {"resume": {}})
 
     def begin(self, run: Run) -> Next:
+        """Recompute the VM's automatic scheduling requirements, and commit."""
         spec.set_automatic_requirements(run.vm, sorted(spec.clusters(run.call, run.vm) or ()))
         return COMMIT
 
     def commit(self, _run: Run) -> State:
+        """Return PENDING as the VM's next state."""
         return State.PENDING
 
 
 class _Return(Operation):
-    """The stored copy is deleted only after the host's is complete and in the log.
+    """The base of the operations that bring a stopped or undeployed VM back to a host.
+
+    The stored copy is deleted only after the host's is complete and in the log.
 
     Attributes:
         migration: marks the directory that this operation creates.
@@ -56,6 +60,7 @@ class _Return(Operation):
     has_checkpoint: bool = False
 
     def begin(self, run: Run) -> Next:
+        """Reserve the host and continue with ``fetch``. Refuse an unsuitable host or datastore."""
         call = run.call
         vm = run.vm
         host = call.view(Host, self.host_id)
@@ -79,6 +84,10 @@ class _Return(Operation):
 
     @fetch.result
     def fetched(self, run: Run, result: Result) -> Next:
+        """Release the stored copy of the files, and continue with ``adopt``.
+
+        Fail after an error.
+        """
         if result["outcome"] != "done":
             return FAIL
         storage.drop(run, Role.SOURCE)
@@ -96,6 +105,7 @@ class _Return(Operation):
 
     @adopt.result
     def adopted(self, run: Run, result: Result) -> Next:
+        """Record the end of the prolog and continue with ``start``, or fail after an error."""
         if result["outcome"] != "done":
             return FAIL
         run.stamp("petime", "rstime")
@@ -110,6 +120,10 @@ class _Return(Operation):
 
     @start.result
     def started(self, run: Run, result: Result) -> Next:
+        """Commit if the guest has started, and otherwise fail.
+
+        After a failed restore with a restart pending, inspect the guest instead.
+        """
         # A restore that failed may have left its domain paused. One that succeeded is no boot.
         is_done = result["outcome"] == "done"
         is_restored = self.has_checkpoint and (is_done or result.get("running"))
@@ -128,6 +142,7 @@ class _Return(Operation):
 
     @inspect.result
     def inspected(self, run: Run, result: Result) -> Next:
+        """Remember whether the guest runs or still has a checkpoint, and commit."""
         self.is_running = result.get("running", False)
         self.has_checkpoint &= result.get("details", {}).get("saved") is not False
         if not self.is_running:
@@ -135,11 +150,13 @@ class _Return(Operation):
         return COMMIT
 
     def commit(self, _run: Run) -> State:
+        """Return RUNNING if the guest runs, SUSPENDED if it has a checkpoint, or else POWEROFF."""
         if self.is_running:
             return State.RUNNING
         return State.SUSPENDED if self.has_checkpoint else State.POWEROFF
 
     def abort(self, run: Run) -> State:
+        """Go back to the stored files, have the host clean up, and return STOPPED or UNDEPLOYED."""
         works = [run.control("release")]
         if not storage.is_shared(run):
             machine = work.machine(run.call, run.vm)
@@ -151,18 +168,29 @@ class _Return(Operation):
         return State.STOPPED if self.has_checkpoint else State.UNDEPLOYED
 
     def wants_guest(self, _run: Run) -> bool:
+        """Return True if a guest lost with its host needs a separate boot: if it has a
+        checkpoint.
+        """
         return self.has_checkpoint  # Otherwise it boots the guest itself.
 
     def may_change_host(self, run: Run) -> bool:
+        """Return True if another host can continue the operation.
+
+        That needs a shared directory, or else a finished fetch and no checkpoint.
+        """
         return storage.is_shared(run) or not (self.has_checkpoint or run.step == "fetch")
 
     def recover(self, run: Run, *, success: bool) -> Next:
-        """Recover without skipping the copy. Until it is complete, a failure frees the host."""
+        """Return the next step for ``recover``: inspect after a start, and else repeat the step.
+
+        The copy is never skipped. Until it is complete, ``--failure`` aborts and frees the host.
+        """
         if run.step in ("start", "inspect"):
             return self.inspect
         return ABORT if run.step == "fetch" and not success else self.retry(run)
 
     def retry(self, run: Run) -> Next:
+        """Repeat the current step, or go back to ``adopt`` after a failed restore."""
         # The checkpoint must name the console's port, which may have changed after the failure.
         return self.adopt if run.state is State.BOOT_STOPPED_FAILURE else super().retry(run)
 

@@ -19,6 +19,10 @@ class Resched(Operation):
     is_wanted: bool = True
 
     def begin(self, run: Run) -> Next:
+        """Set or clear RESCHED, remove SCHED_MESSAGE, and return ``COMMIT``.
+
+        Setting it also stores the row by which the scheduler finds the VM.
+        """
         run.vm.resched = int(self.is_wanted)
         run.vm.template.remove("SCHED_MESSAGE")
         if self.is_wanted:

@@ -1,4 +1,4 @@
-"""``one.vm.resize``."""
+"""Changes a VM's CPU, vCPUs and memory, for ``one.vm.resize``."""
 
 from __future__ import annotations
 
@@ -59,6 +59,10 @@ class Resize(Operation):
     enforce: bool = True
 
     def begin(self, run: Run) -> Next:
+        """Validate the new size, write it into the VM, and commit unless the guest runs.
+
+        A running VM gets the larger of both sizes, and continues with ``resize``.
+        """
         vm = run.vm
         is_live = run.began_in is State.RUNNING
         if stored_files.has_memory(vm):
@@ -91,6 +95,7 @@ class Resize(Operation):
 
     @resize.result
     def resized(self, run: Run, result: Result) -> Next:
+        """Record the new size and commit, or continue with ``revert`` after an error."""
         if result["outcome"] != "done":
             return self.revert
         _settle(run, self.new)
@@ -103,24 +108,34 @@ class Resize(Operation):
 
     @revert.result
     def reverted(self, run: Run, result: Result) -> Next:
+        """Record the old size if it was restored or the guest has stopped, and abort in any
+        case.
+        """
         if result["outcome"] == "done" or result.get("running") is False:
             _settle(run, self.old)
         return ABORT
 
     def recover(self, run: Run, *, success: bool) -> Next:
+        """Repeat the current step for ``--success``, or restore the old size for ``--failure``."""
         return self.retry(run) if success else self.revert
 
     def abandon(self, run: Run) -> None:
+        """Write the new size into the VM, which has been taken off its host."""
         sizing.apply(run.vm, self.new, is_live=True)
 
 
 def _settle(run: Run, size: Size) -> None:
+    """Write the final size into the VM and start a history record, unless it has that size."""
     if sizing.size_of(run.vm) != size:
         sizing.apply(run.vm, size, is_live=True)
         run.split_record(_HISTORY_ACTION)
 
 
 def _work(run: Run, old: Size, new: Size) -> guests.Resize:
+    """Build the host's work that resizes a guest from ``old`` to ``new``.
+
+    Unchanged values are 0.
+    """
     host = run.call.view(Host, run.vm.current_history.hid)
     return guests.Resize(
         action="resize",
@@ -148,6 +163,10 @@ def register(registry: Registry) -> None:
 
 
 def _resize(call: Call, oid: int, given: TemplateArgument, enforce: bool) -> int:
+    """Begin to resize a VM as a template says, and return its ID.
+
+    Only administrators can skip the check of the host's capacity, by turning ``enforce`` off.
+    """
     vm = call.load_authorized(Vm, oid, lifecycle.right(call, "resize"))
     wanted = given.accept()
     verbs.check_restricted(call, RESOURCE, wanted)
@@ -168,11 +187,19 @@ def _resize(call: Call, oid: int, given: TemplateArgument, enforce: bool) -> int
 
 
 def _read(call: Call, vm: Vm, wanted: Template, old: Size) -> Size:
-    """A value of 0 stays as it is. Clients may repeat other attributes that the VM has."""
-    given = Template.stored(
-        it for it in wanted if not isinstance(it.value, str) or Number().read(it.value, None) != 0
+    """Validate the CPU, VCPU and MEMORY in ``wanted``, and return the new size.
+
+    A value that is missing or 0 stays as in ``old``. Clients may repeat other attributes that the
+    VM has.
+    """
+    nonzero = Template.stored(
+        attribute
+        for attribute in wanted
+        if not isinstance(attribute.value, str) or Number().read(attribute.value, None) != 0
     )
     # USER_TEMPLATE may have any text as its CPU, which must not pass for a checked one.
-    checks.review(call, _SIZE, given, vm.spec, vm.template, old=Fault.VALUE)
-    cpu, vcpus, memory = (attributes.SINGLES[it].canonical(given.get(it)) for it in _SIZE.fields)
+    checks.review(call, _SIZE, nonzero, vm.spec, vm.template, old=Fault.VALUE)
+    cpu, vcpus, memory = (
+        attributes.SINGLES[name].canonical(nonzero.get(name)) for name in _SIZE.fields
+    )
     return Size(Decimal(cpu or old.cpu), int(vcpus or old.vcpus), int(memory or old.memory_mb))

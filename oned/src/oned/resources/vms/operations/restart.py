@@ -27,7 +27,7 @@ LOCKED_PAUSES_SECONDS = (*PAUSES_SECONDS, 60, 60, 60, 60)
 """If a disk is still locked then. Some cluster file systems keep the locks for 300 seconds."""
 
 _LOCKED = re.compile(r'Failed to get (shared )?"[\w ]+" lock|Failed to lock byte')
-"""QEMU's words."""
+"""Matches QEMU's errors about a locked disk."""
 
 _RECREATE = 14
 """The ACTION of the history record."""
@@ -46,6 +46,9 @@ class Restart(Operation):
     failures: int = 0
 
     def begin(self, run: Run) -> Next:
+        """Clear SCHED_MESSAGE, start a history record if the VM was off, and continue with
+        ``boot``.
+        """
         run.vm.template.remove("SCHED_MESSAGE")
         if run.began_in is State.POWEROFF:
             run.new_record()
@@ -59,6 +62,10 @@ class Restart(Operation):
 
     @boot.result
     def booted(self, run: Run, result: Result) -> Next:
+        """Commit if the guest has booted. Otherwise log the error, and pause before another try.
+
+        Fail after the last attempt, or if the result is for an administrator's ``recover``.
+        """
         if power.has_booted(run, result):
             return COMMIT
         is_locked = run.call.has(Level.SAFEGUARDS) and _LOCKED.search(run.problem)
@@ -78,15 +85,19 @@ class Restart(Operation):
 
     @pause.result
     def paused(self, run: Run, result: Result) -> Next:
+        """Continue with ``boot``. After ``recover --failure``, fail unless the guest runs."""
         return self.booted(run, result) if run.verdict is False else self.boot
 
     def commit(self, _run: Run) -> State:
+        """Return RUNNING as the VM's next state."""
         return State.RUNNING
 
     def retry(self, _run: Run) -> Next:
+        """Continue with ``boot``, skipping any pause."""
         return self.boot
 
     def wants_guest(self, _run: Run) -> bool:
+        """Return False: no further restart is needed after this operation."""
         return False  # it boots the guest itself
 
 
@@ -96,6 +107,7 @@ class Relocate(Operation):
     KIND = Kind("relocate", begins_in=tuple(_MOVING))
 
     def begin(self, _run: Run) -> Next:
+        """Start with the only step, ``activate``."""
         return self.activate
 
     @step(_MOVING)
@@ -105,6 +117,7 @@ class Relocate(Operation):
 
     @activate.result
     def activated(self, _run: Run, _result: Result) -> Next:
+        """Commit, whatever the result."""
         return COMMIT
 
 
@@ -114,15 +127,18 @@ class Rebuild(Operation):
     KIND = Kind("rebuild", begins_in=power.UP, ends_in=(State.PENDING,), checks_quota=False)
 
     def may_begin(self, run: Run) -> bool:
+        """Return True for any VM on a host, whatever operation is open."""
         return run.state.is_on_host
 
     def begin(self, run: Run) -> Next:
+        """Record the clean-up that the fenced host must do if it returns, and commit."""
         run.set_reason(_RECREATE)
         works = [run.control("release"), run.control("set-aside")]
         takeover.remember(run, run.placement(Role.HOME), works)
         return COMMIT
 
     def commit(self, run: Run) -> State:
+        """End the VM's reservations on its hosts, clear its DEPLOY_ID, and return PENDING."""
         teardown.leave_hosts(run)
         run.vm.deploy_id = ""
         return State.PENDING

@@ -1,4 +1,4 @@
-"""``one.vm.restore``."""
+"""Overwrites a VM's disks with a backup, for ``one.vm.restore``."""
 
 from __future__ import annotations
 
@@ -35,6 +35,10 @@ class RestoreBackup(Operation):
     """Empty for all that the backup has, until the operation begins."""
 
     def begin(self, run: Run) -> Next:
+        """Choose and validate the increment and the disks, and continue with ``restore``.
+
+        The VM's next backup will be a full one.
+        """
         vm = run.vm
         image = backups.load_readable(run.call, self.image_id, self.increment_id)
         if backups.is_dummy(image) and vm.current_history.vm_mad != DUMMY:
@@ -71,6 +75,7 @@ class RestoreBackup(Operation):
 
     @restore.result
     def restored(self, _run: Run, result: Result) -> Next:
+        """Commit on success, and otherwise have the host clean up."""
         return COMMIT if result["outcome"] == "done" else self.settle
 
     @step(None, seconds=COPY_SECONDS)
@@ -80,14 +85,21 @@ class RestoreBackup(Operation):
 
     @settle.result
     def settled(self, _run: Run, result: Result) -> Next:
+        """Abort once the clean-up has ended, or repeat it if it was interrupted."""
         return ABORT if result["outcome"] in ("done", "failed") else self.settle
 
     def recover(self, run: Run, *, success: bool) -> Next:
-        """A verdict cannot replace the work: `--success` repeats the step."""
+        """Repeat the current step for ``--success``, or clean up for ``--failure``.
+
+        An administrator's verdict cannot replace the work.
+        """
         return self.retry(run) if success else self.settle
 
     def _check_identity(self, run: Run, image: Image, *, is_chosen: bool) -> None:
-        """Only a disk that the caller has chosen by its ID gets the content of another one."""
+        """Raise ``Failure`` unless the backup was taken from the disks that it would overwrite.
+
+        If the caller has named the disk by its ID (``is_chosen``), only log a warning.
+        """
         try:
             difference = contents.difference(
                 run.call, image, self.increment_id, run.vm, self._disks(run)
@@ -104,9 +116,11 @@ class RestoreBackup(Operation):
             run.log("W", f"{difference}. Disk {self.disk_ids[0]} is overwritten as requested")
 
     def _disks(self, run: Run) -> list[Vector]:
+        """Return the VM's disks that are being restored."""
         return [it for it in run.vm.spec.vectors("DISK") if int(it["DISK_ID"]) in self.disk_ids]
 
     def _order(self, run: Run, action: Literal["restore-disks", "settle-restore"]) -> Work:
+        """Build the host's work that restores the disks, or cleans up after a failed restore."""
         call = run.call
         image = run.call.view(Image, self.image_id)
         return RestoreDisks(
@@ -130,5 +144,6 @@ def register(registry: Registry) -> None:
 
 
 def _restore(call: Call, oid: int, image_id: int, increment_id: int, disk_id: int) -> int:
+    """Begin a restore, and return the VM's ID. -1 means the last increment, or all disks."""
     operation = RestoreBackup(image_id, increment_id, [] if disk_id == -1 else [disk_id])
     return methods.start(call, oid, "restore", operation, "It must be in poweroff to restore")

@@ -25,6 +25,7 @@ class Resume(Operation):
     )
 
     def begin(self, run: Run) -> Next:
+        """Start a new history record if the VM was off, and continue with ``boot``."""
         if run.began_in is State.POWEROFF:
             run.new_record()
             run.stamp("rstime")
@@ -38,17 +39,21 @@ class Resume(Operation):
 
     @boot.result
     def booted(self, run: Run, result: Result) -> Next:
+        """Commit if the guest has booted, and otherwise abort."""
         return COMMIT if power.has_booted(run, result) else ABORT
 
     def commit(self, _run: Run) -> State:
+        """Return RUNNING as the VM's next state."""
         return State.RUNNING
 
     def abort(self, run: Run) -> State:
+        """Return the state that the VM began in. If that is POWEROFF, end the recorded run time."""
         if run.began_in is State.POWEROFF:
             run.stamp("retime")
         return run.began_in
 
     def wants_guest(self, _run: Run) -> bool:
+        """Return True: a guest that is lost with its host meanwhile is restarted."""
         return True
 
 
@@ -65,9 +70,13 @@ class Wake(Operation):
     )
 
     def may_begin(self, run: Run) -> bool:
+        """Return True if the VM is RUNNING and idle, and its ERROR shows that the guest is
+        halted.
+        """
         return super().may_begin(run) and bool(halts.shown(run.vm))
 
     def begin(self, _run: Run) -> Next:
+        """Start with the only step, ``wake``."""
         return self.wake
 
     @step(None)
@@ -77,7 +86,9 @@ class Wake(Operation):
 
     @wake.result
     def woken(self, _run: Run, _result: Result) -> Next:
+        """Commit, whatever the result."""
         return COMMIT
 
     def commit(self, run: Run) -> State:
+        """Return the VM's current state, which this operation does not change."""
         return run.state  # UNKNOWN if its host was lost meanwhile

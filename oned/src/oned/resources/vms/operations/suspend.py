@@ -24,11 +24,12 @@ _SUSPEND, _RESUME = 10, 11
 
 
 def checkpoint(call: Call, vm: Vm, verb: CheckpointVerb) -> Checkpoint:
+    """Build the host's work that saves, restores or inspects the file with a guest's memory."""
     return Checkpoint(action="checkpoint", verb=verb, machine=work.machine(call, vm))
 
 
 class _Checkpointing(Operation):
-    """Ends in the state that the host reports, also after a failure or an interruption."""
+    """The base of suspend and resume, which end in the state that the host reports."""
 
     is_running: bool = False
     is_saved: bool = True
@@ -40,19 +41,27 @@ class _Checkpointing(Operation):
 
     @inspect.result
     def inspected(self, _run: Run, result: Result) -> Next:
+        """Remember whether the guest runs or has a checkpoint, and commit."""
         self.is_running = result.get("running", self.is_running)
-        # In doubt there is a checkpoint: a boot would outdate it, and a restore finds out.
+        # Unless the host denies it, assume a checkpoint: a boot would outdate one, whereas a
+        # restore detects that it is missing.
         self.is_saved = result.get("details", {}).get("saved") is not False
         return COMMIT
 
     def recover(self, run: Run, *, success: bool) -> Next:
+        """Continue with ``inspect``. ``success`` counts only if the host cannot tell the state."""
         self.is_running = success == (run.began_in is State.SUSPENDED)
         return self.inspect
 
     def wants_guest(self, run: Run) -> bool:
+        """Return True for a resume: only then is a guest restarted that is lost with its host."""
         return run.began_in is State.SUSPENDED
 
     def commit(self, run: Run) -> State:
+        """Return RUNNING if the guest runs.
+
+        Else record its end, and return SUSPENDED or POWEROFF.
+        """
         if self.is_running:
             return State.RUNNING
         run.stamp("retime")
@@ -70,6 +79,10 @@ class Suspend(_Checkpointing):
     )
 
     def begin(self, run: Run) -> Next:
+        """Record the reason, clear RESCHED and continue with ``save``.
+
+        Refuse a VM with PCI devices.
+        """
         pci.check_memory_can_be_saved(run.vm)
         run.set_reason(_SUSPEND)
         run.vm.resched = False
@@ -82,6 +95,7 @@ class Suspend(_Checkpointing):
 
     @save.result
     def saved(self, _run: Run, result: Result) -> Next:
+        """Commit on success, and otherwise inspect the guest."""
         return COMMIT if result["outcome"] == "done" else self.inspect
 
 
@@ -96,6 +110,7 @@ class Restore(_Checkpointing):
     )
 
     def begin(self, run: Run) -> Next:
+        """Start a new history record, and continue with ``restore``."""
         run.new_record()
         run.set_reason(_RESUME)
         run.stamp("rstime")
@@ -108,5 +123,6 @@ class Restore(_Checkpointing):
 
     @restore.result
     def restored(self, _run: Run, result: Result) -> Next:
+        """Commit with a running guest on success, and otherwise inspect the guest."""
         self.is_running = result["outcome"] == "done"
         return COMMIT if self.is_running else self.inspect

@@ -1,4 +1,4 @@
-"""``one.vm.snapshotcreate``, ``-revert`` and ``-delete``."""
+"""Snapshots of memory and disks: ``one.vm.snapshotcreate``, ``-revert`` and ``-delete``."""
 
 from __future__ import annotations
 
@@ -38,9 +38,14 @@ _DELETING = {
 
 
 class _SnapshotChange(Operation):
+    """The base of the operations on one system snapshot."""
+
     snapshot_id: int = -1
 
     def order(self, run: Run, action: Verb) -> Work:
+        """Build the host's work for an action on this snapshot, with the VM's writable disk
+        files.
+        """
         return SystemSnapshot(
             action=action,
             machine=work.machine(run.call, run.vm),
@@ -50,7 +55,10 @@ class _SnapshotChange(Operation):
         )
 
     def mark(self, run: Run, action: str) -> None:
-        """Show clients what is being done with the snapshot, if anything."""
+        """Set the snapshot's ACTION and ACTIVE, which clients show, or clear them for "".
+
+        Raises ``Failure`` if the snapshot does not exist.
+        """
         if self.snapshot_id not in _snapshots(run.vm):
             raise action_error(
                 f"Snapshot {self.snapshot_id} of VM {run.vm.oid} does not exist.",
@@ -59,6 +67,7 @@ class _SnapshotChange(Operation):
         records.edit(run.vm, "SNAPSHOT", self.snapshot_id, ACTION=action, ACTIVE=action and "YES")
 
     def remove(self, run: Run) -> State:
+        """Remove the snapshot from ``vm.spec``, and return the state that the VM began in."""
         snapshots = _snapshots(run.vm)
         del snapshots[self.snapshot_id]
         run.vm.spec.remove("SNAPSHOT")
@@ -67,14 +76,17 @@ class _SnapshotChange(Operation):
         return run.began_in
 
     def commit(self, run: Run) -> State:
+        """Clear the snapshot's ACTION mark, and return the state that the VM began in."""
         self.mark(run, "")
         return run.began_in
 
     def abort(self, run: Run) -> State:
+        """Clear the snapshot's ACTION mark, and return the state that the VM began in."""
         self.mark(run, "")
         return run.began_in
 
     def abandon(self, run: Run) -> None:
+        """Undo the operation's changes to the snapshot's entry, as ``abort`` does."""
         self.abort(run)
 
 
@@ -86,6 +98,7 @@ class CreateSnapshot(_SnapshotChange):
     name: str = ""
 
     def begin(self, run: Run) -> Next:
+        """Validate the request, reserve space, add the SNAPSHOT, and continue with ``create``."""
         vm = run.vm
         checks.name(self.name)
         checks.count(vm)
@@ -113,6 +126,7 @@ class CreateSnapshot(_SnapshotChange):
 
     @create.result
     def created(self, _run: Run, result: Result) -> Next:
+        """Commit on success, and otherwise delete the partial snapshot."""
         return COMMIT if result["outcome"] == "done" else self.discard
 
     @step(None, seconds=COPY_SECONDS)
@@ -122,12 +136,15 @@ class CreateSnapshot(_SnapshotChange):
 
     @discard.result
     def discarded(self, _run: Run, _result: Result) -> Next:
+        """Abort, whether or not the snapshot could be deleted."""
         return ABORT
 
     def abort(self, run: Run) -> State:
+        """Remove the new SNAPSHOT from the VM, and return the state that the VM began in."""
         return self.remove(run)
 
     def recover(self, run: Run, *, success: bool) -> Next:
+        """Repeat the current step for ``--success``, or delete the snapshot for ``--failure``."""
         return self.retry(run) if success else self.discard
 
 
@@ -137,6 +154,7 @@ class RevertSnapshot(_SnapshotChange):
     KIND = Kind("snapshot-revert", begins_in=(State.RUNNING,))
 
     def begin(self, run: Run) -> Next:
+        """Mark the snapshot as being reverted, make the next backup a full one, and ``revert``."""
         self.mark(run, "REVERT")
         run.vm.backups = run.vm.backups.without_chain()  # No bitmap records a revert.
         return self.revert
@@ -148,6 +166,7 @@ class RevertSnapshot(_SnapshotChange):
 
     @revert.result
     def reverted(self, _run: Run, result: Result) -> Next:
+        """Commit on success, and otherwise have the host clean up."""
         return COMMIT if result["outcome"] == "done" else self.settle
 
     @step(None)
@@ -157,13 +176,16 @@ class RevertSnapshot(_SnapshotChange):
 
     @settle.result
     def settled(self, _run: Run, result: Result) -> Next:
+        """Abort once the clean-up has ended, or repeat it if it was interrupted."""
         return ABORT if result["outcome"] in ("done", "failed") else self.settle
 
     def recover(self, _run: Run, *, success: bool) -> Next:
+        """Continue with the clean-up step ``settle``, whatever ``success`` says."""
         del success
         return self.settle
 
     def retry(self, _run: Run) -> Next:
+        """Continue with the clean-up step ``settle``. A revert is never repeated."""
         return self.settle
 
 
@@ -173,6 +195,7 @@ class DeleteSnapshot(_SnapshotChange):
     KIND = Kind("snapshot-delete", begins_in=tuple(_DELETING))
 
     def begin(self, run: Run) -> Next:
+        """Mark the snapshot as being deleted, and continue with ``delete``."""
         self.mark(run, "DELETE")
         return self.delete
 
@@ -183,6 +206,7 @@ class DeleteSnapshot(_SnapshotChange):
 
     @delete.result
     def deleted(self, _run: Run, result: Result) -> Next:
+        """Commit on success. Otherwise ask the host whether the snapshot still exists."""
         return COMMIT if result["outcome"] == "done" else self.settle
 
     @step(None)
@@ -192,27 +216,35 @@ class DeleteSnapshot(_SnapshotChange):
 
     @settle.result
     def settled(self, _run: Run, result: Result) -> Next:
+        """Commit if the snapshot is gone, or else abort. Repeat the step if it was interrupted."""
         if result["outcome"] not in ("done", "failed"):
             return self.settle
         return ABORT if result.get("details", {}).get("exists", True) else COMMIT
 
     def commit(self, run: Run) -> State:
+        """Remove the SNAPSHOT and its one-time scheduled actions, and return the former state."""
         reused_ids.forget_snapshots(run.draft, run.vm, [self.snapshot_id])
         return self.remove(run)
 
     def recover(self, run: Run, *, success: bool) -> Next:
+        """Repeat the current step for ``--success``, or continue with ``settle`` for
+        ``--failure``.
+        """
         return self.retry(run) if success else self.settle
 
 
 def _snapshots(vm: Vm) -> dict[int, Vector]:
-    return {int(each["SNAPSHOT_ID"]): each for each in vm.spec.vectors("SNAPSHOT")}
+    """Return the VM's system snapshots by ID."""
+    return {int(snapshot["SNAPSHOT_ID"]): snapshot for snapshot in vm.spec.vectors("SNAPSHOT")}
 
 
 def _writable(vm: Vm) -> list[Mapping[str, str]]:
+    """Return the VM's disks that are not read-only."""
     return [disk for disk in vm.spec.vectors("DISK") if not disks.is_read_only(disk)]
 
 
 def _check_supported(run: Run) -> None:
+    """Raise ``Failure`` if the VM's firmware, devices or disk formats rule out system snapshots."""
     if firmware.state_files(run.vm) or "PCI" in run.vm.spec:
         raise _unsupported("A VM with UEFI, a TPM or PCI devices has no system snapshots")
     if not _writable(run.vm):
@@ -227,6 +259,7 @@ def _check_supported(run: Run) -> None:
 
 
 def _unsupported(cause: str) -> Failure:
+    """Build the error for an impossible system snapshot, which advises a disk snapshot."""
     reason = f"{cause}. Take a disk snapshot instead"
     return action_error(f"{cause}. Use onevm disk-snapshot-create instead", reason=reason)
 
@@ -242,15 +275,18 @@ def register(registry: Registry) -> None:
 
 
 def _create(call: Call, oid: int, name: str) -> int:
+    """Begin to take a system snapshot, and return the snapshot's ID."""
     operation = CreateSnapshot(name=name)
     methods.start(call, oid, _RIGHT, operation, "Could not create a new snapshot for")
     return operation.snapshot_id
 
 
 def _revert(call: Call, oid: int, snapshot_id: int) -> int:
+    """Begin to revert a VM to a system snapshot, and return the VM's ID."""
     return methods.start(call, oid, _RIGHT, RevertSnapshot(snapshot_id), "Could not revert")
 
 
 def _delete(call: Call, oid: int, snapshot_id: int) -> int:
+    """Begin to delete a system snapshot, and return the VM's ID."""
     refusal = f"Could not delete snapshot {snapshot_id} for"
     return methods.start(call, oid, _RIGHT, DeleteSnapshot(snapshot_id), refusal)

@@ -43,10 +43,18 @@ class Terminate(Teardown):
     hard: bool = False
 
     def may_begin(self, run: Run) -> bool:
+        """Return True if the VM's state allows it, also after most failed operations.
+
+        A hard terminate may replace one that waits for the guest's shutdown.
+        """
         is_forced = self.hard and run.state is State.SHUTDOWN
         return is_forced or run.state in _FAILED or super().may_begin(run)
 
     def begin(self, run: Run) -> Next:
+        """Record the reason, and stop a running guest, or else save and delete the disks.
+
+        Commit immediately if the VM has no files.
+        """
         if not run.has(Role.HOME):
             return COMMIT
         volumes.check_saving(run.call, run.vm.spec.vectors("DISK"))
@@ -71,12 +79,17 @@ class Terminate(Teardown):
     @shutdown.result
     @destroy.result
     def stopped(self, run: Run, result: Result) -> Next:
+        """Continue to save and delete the disks if the guest has stopped, and otherwise abort."""
         if not power.has_stopped(run, result):
             return ABORT
         run.stamp("estime")
         return self._epilog(run)
 
     def _epilog(self, run: Run) -> Next:
+        """Return ``save`` if persistent disks must be copied back, or else start the teardown.
+
+        Sets ``role`` to the placement that the step works on.
+        """
         # While a resumed VM has its stored copy, the one on its host may be incomplete.
         is_arriving = run.has(Role.SOURCE) and run.placement(Role.SOURCE).is_stored
         self.role = Role.SOURCE if is_arriving else Role.HOME
@@ -95,6 +108,10 @@ class Terminate(Teardown):
 
     @save.result
     def saved(self, run: Run, result: Result) -> Next:
+        """Mark the persistent disks as saved and start the teardown, or fail after an error.
+
+        After ``recover --success``, commit and leave the disks on the host.
+        """
         if not teardown.is_confirmed(result):
             return FAIL
         if run.verdict:
@@ -106,10 +123,13 @@ class Terminate(Teardown):
     delete = Teardown.delete.shown_as(State.EPILOG, fails_to=State.EPILOG_FAILURE)
 
     def commit(self, run: Run) -> State:
+        """Release all of the VM's resources, and return DONE."""
         return teardown.end_vm(run)
 
     def abort(self, _run: Run) -> State:
+        """Return RUNNING, since the guest has not stopped."""
         return State.RUNNING
 
     def retry(self, run: Run) -> Next:
+        """Repeat the shutdown, or after that start again with saving and deleting the disks."""
         return self.STEPS[run.step] if run.state is State.SHUTDOWN else self._epilog(run)

@@ -25,12 +25,18 @@ from oned.resources.vms.storage import stored_files
 
 
 class _Leave(Operation):
-    """The host's copy is deleted only after the stored one is complete and in the log."""
+    """The base of ``stop`` and ``undeploy``, which move a VM's files from its host into storage.
+
+    The host's copy is deleted only after the stored one is complete and in the log.
+    """
 
     is_running: bool = False
     has_checkpoint: bool = False
 
     def plan(self, run: Run, reason: int) -> Next:
+        """Record ``reason`` in the history, choose where the files go, and return the first
+        step.
+        """
         run.set_reason(reason)
         self.has_checkpoint = run.began_in is State.SUSPENDED
         self.is_running = run.began_in.counts_as_running
@@ -43,6 +49,10 @@ class _Leave(Operation):
         raise NotImplementedError
 
     def _proceed(self, run: Run) -> Next:
+        """Return the step that stops a running guest.
+
+        Else start the epilog and return ``store``.
+        """
         if self.is_running:
             return self.halt()
         run.stamp("estime")
@@ -60,6 +70,7 @@ class _Leave(Operation):
 
     @reserve.result
     def reserved(self, run: Run, result: Result) -> Next:
+        """Continue to stop the guest or store the files, or inspect the guest after an error."""
         return self._proceed(run) if result["outcome"] == "done" else self.inspect
 
     @step(None, seconds=COPY_SECONDS)
@@ -69,6 +80,10 @@ class _Leave(Operation):
 
     @store.result
     def stored(self, run: Run, result: Result) -> Next:
+        """Make the stored copy the valid one, and delete the host's, or commit on shared storage.
+
+        Inspect the guest if it was found running, and fail after an error.
+        """
         if result.get("running"):
             return self.inspect
         if result["outcome"] != "done":
@@ -80,7 +95,11 @@ class _Leave(Operation):
         return self.delete
 
     def complete(self, run: Run, *, has_checkpoint: bool) -> Next:
-        """End with the stored copy, because a restored zone has found the host's copy deleted."""
+        """Make the stored copy the valid one, free the host, and return ``COMMIT``.
+
+        This is for a zone that was restored from a backup and finds the host's copy already
+        deleted.
+        """
         self.has_checkpoint = has_checkpoint
         storage.move_in(run)
         run.unplace(Role.SOURCE)
@@ -93,6 +112,7 @@ class _Leave(Operation):
 
     @delete.result
     def deleted(self, run: Run, result: Result) -> Next:
+        """Free the host if its copy was deleted, and commit in any case."""
         if result["outcome"] == "done":
             run.unplace(Role.SOURCE)
         return COMMIT
@@ -104,17 +124,23 @@ class _Leave(Operation):
 
     @inspect.result
     def inspected(self, _run: Run, result: Result) -> Next:
+        """Remember whether the guest runs or has a checkpoint, and abort."""
         self.is_running = result.get("running", self.is_running)
         self.has_checkpoint = result.get("details", {}).get("saved", self.has_checkpoint) is True
         return ABORT
 
     def commit(self, run: Run) -> State:
+        """Close the history record, and return STOPPED or UNDEPLOYED.
+
+        A copy that remains on the host is deleted in the background.
+        """
         if run.has(Role.SOURCE):
             run.retire(Role.SOURCE, run.control("delete", Role.SOURCE))
         run.vm.current_history.close(run.call.now)
         return State.STOPPED if self.has_checkpoint else State.UNDEPLOYED
 
     def abort(self, run: Run) -> State:
+        """Drop the stored copy, and return RUNNING, SUSPENDED or POWEROFF to match the guest."""
         storage.drop(run, Role.TARGET)
         record = run.vm.current_history
         record.estime = 0
@@ -125,16 +151,29 @@ class _Leave(Operation):
         return State.SUSPENDED if self.has_checkpoint else State.POWEROFF
 
     def may_change_host(self, run: Run) -> bool:
+        """Return True if another host can continue: not in ``delete``, nor with a local
+        checkpoint.
+        """
         return run.step != "delete" and (storage.is_shared(run) or not self.has_checkpoint)
 
     def redirect(self, run: Run, _fenced: set[Role], _is_portable: bool) -> Next | None:
+        """After the host is fenced, commit if only its deletion is left.
+
+        Else return None to wait.
+        """
         return COMMIT if run.step == "delete" else None
 
     def wants_guest(self, _run: Run) -> bool:
+        """Return False: a guest that is lost with its host meanwhile is not restarted."""
         return False
 
     def recover(self, run: Run, *, success: bool) -> Next:
-        """Recover without skipping the copy, which would lose the disks."""
+        """Repeat the step for ``--success``, or inspect the guest.
+
+        Commit if only ``delete`` is left.
+
+        The copy is never skipped, since that would lose the disks.
+        """
         if run.step == "delete":
             return COMMIT
         return self.retry(run) if success else self.inspect
@@ -152,6 +191,7 @@ class Stop(_Leave):
     )
 
     def begin(self, run: Run) -> Next:
+        """Choose where the files go, and return the first step. Refuse a VM with PCI devices."""
         pci.check_memory_can_be_saved(run.vm)
         return self.plan(run, stored_files.STOP)
 
@@ -160,6 +200,7 @@ class Stop(_Leave):
     )
 
     def halt(self) -> Next:
+        """Return the step that stops a running guest: ``save``."""
         return self.save
 
     @step(State.SAVE_STOP, seconds=COPY_SECONDS)
@@ -170,6 +211,7 @@ class Stop(_Leave):
 
     @save.result
     def saved(self, run: Run, result: Result) -> Next:
+        """Record that the guest has stopped, and store its files. After an error, inspect it."""
         if result["outcome"] != "done":
             return self.inspect
         self.is_running = False
@@ -194,10 +236,12 @@ class Undeploy(_Leave):
     hard: bool = False
 
     def may_begin(self, run: Run) -> bool:
+        """Return True if the VM's state allows it, or a hard undeploy replaces a waiting one."""
         is_forced = self.hard and run.state is State.SHUTDOWN_UNDEPLOY and run.step != "inspect"
         return is_forced or super().may_begin(run)
 
     def begin(self, run: Run) -> Next:
+        """Record the reason, choose where the files go, and return the first step."""
         is_hard = self.hard and run.began_in is not State.POWEROFF
         return self.plan(run, stored_files.UNDEPLOY_HARD if is_hard else stored_files.UNDEPLOY)
 
@@ -207,6 +251,7 @@ class Undeploy(_Leave):
     )
 
     def halt(self) -> Next:
+        """Return the step that stops a running guest: ``shutdown``."""
         return self.shutdown
 
     @step(State.SHUTDOWN_UNDEPLOY, seconds=lambda call: call.config.shutdown_timeout_seconds)
@@ -216,6 +261,7 @@ class Undeploy(_Leave):
 
     @shutdown.result
     def stopped(self, run: Run, result: Result) -> Next:
+        """Continue with ``store`` if the guest has stopped, and otherwise abort."""
         self.is_running = not power.has_stopped(run, result)
         return ABORT if self.is_running else self._proceed(run)
 

@@ -41,6 +41,7 @@ class UpdateContext(Operation):
     KIND = Kind("updateconf", begins_in=(State.RUNNING,))
 
     def begin(self, _run: Run) -> Next:
+        """Start with the only step, ``context``."""
         return self.context
 
     @step(State.HOTPLUG)
@@ -50,6 +51,7 @@ class UpdateContext(Operation):
 
     @context.result
     def inserted(self, _run: Run, _result: Result) -> Next:
+        """Commit, whether or not the context CD could be replaced."""
         return COMMIT  # The guest gets the new CD with its next boot at the latest.
 
 
@@ -66,6 +68,10 @@ def register(registry: Registry) -> None:
 
 
 def _update(call: Call, oid: int, given: TemplateArgument, how: int) -> int:
+    """Replace or merge (``how``) a VM's configuration, and return the VM's ID.
+
+    If a running guest's CONTEXT changes, begin to replace its context CD.
+    """
     vm = call.load_authorized(Vm, oid, lifecycle.right(call, "updateconf"))
     if how not in (verbs.REPLACE, verbs.APPEND):
         raise wrong_parameter("Wrong update type")

@@ -1,7 +1,9 @@
-"""The record that lies beside a VM's disks, from which a restored zone can rebuild the VM.
+"""*VM records*: encrypted copies of a VM's rows, which hosts keep beside its disks.
 
-model     what a record holds
+A zone that was restored from an older backup can rebuild its VMs from them. Begin with ``model``.
+
+model     the content of a record
 building  builds one from any copy of the database
-envelope  seals and opens it
+envelope  encrypts ("seals") and decrypts it
 sites     the host and directory that keep it
 """

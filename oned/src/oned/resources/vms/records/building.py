@@ -1,4 +1,4 @@
-"""Builds a VM's record from the tables of a zone of any level."""
+"""Builds a VM's *record*, the copy of its rows that hosts keep, from a database of any level."""
 
 from __future__ import annotations
 
@@ -39,7 +39,10 @@ Key = tuple[str, int]
 
 
 def of(call: Call, vm: Vm, applied: int | None = None) -> VmRecord:
-    """Build one record. For the arguments, and for many records, see ``Builder``."""
+    """Build one VM's record. ``applied`` is the database's log index, if it is not this server's.
+
+    For many records, use a ``Builder``.
+    """
     return Builder(call, applied).build(vm)
 
 
@@ -50,6 +53,7 @@ class Builder:
     """
 
     def __init__(self, call: Call, applied: int | None = None) -> None:
+        """Stamp records with the log index ``applied``, by default this server's current one."""
         self._call = call
         if applied is None:
             applied = call.servers.status().applied_index
@@ -61,7 +65,10 @@ class Builder:
         self._specs: dict[bytes, tuple[Key, ...]] = {}
 
     def advance(self, call: Call) -> None:
-        """Move on to the running server's present, within the same history."""
+        """Switch to a new call and this server's current log index, and drop the cached objects.
+
+        The zone must not have been restored meanwhile.
+        """
         self._call = call
         self._stamp = self._stamp._replace(applied=call.servers.status().applied_index)
         self._references.clear()
@@ -75,9 +82,11 @@ class Builder:
         return self._build(Vm.parse(body := str(row[2])), body)
 
     def build(self, vm: Vm) -> VmRecord:
+        """Build the record of a loaded VM."""
         return self._build(vm, vm.body())
 
     def _build(self, vm: Vm, stored: str) -> VmRecord:
+        """Build a record from a VM, its ``stored`` XML, its other rows and the objects it uses."""
         call = self._call
         reader = self._call.reader
         has_rows = call.has(Level.OPERATIONS)
@@ -123,7 +132,10 @@ class Builder:
         )
 
     def _named_in_spec(self, vm: Vm) -> tuple[Key, ...]:
-        """Parse a TEMPLATE only once for the records at the start and the end of an operation."""
+        """Return the kind and ID of each object that the VM's TEMPLATE refers to.
+
+        The result is cached, since records are built at both the start and the end of an operation.
+        """
         digest = blake2b(vm.spec.to_xml().encode()).digest()
         if digest not in self._specs:
             if len(self._specs) == _CACHED_SPECS_MAX:
@@ -132,11 +144,16 @@ class Builder:
         return self._specs[digest]
 
     def _former_history(self, vm: Vm) -> str:
+        """Return the XML of the history record before the VM's current one, or ""."""
         key = series.key(vm.oid, vm.current_history.seq - 1)
         row = series.HISTORY.rows.get(self._call.reader, key)
         return row.body if row else ""
 
     def _reference(self, key: Key) -> Reference | None:
+        """Return the ``Reference`` to an object, or None if it does not exist.
+
+        The result is cached, and for an image its XML too.
+        """
         if key[1] < 0:
             return None
         if key not in self._references:
@@ -157,6 +174,7 @@ def reference_to(kind: Kind, body: str) -> Reference:
 
 @lru_cache(maxsize=128)
 def _parse_reference(root: str, body: str) -> Reference:
+    """Read the ID, name, owner and identifying facts from the XML of an object of kind ``root``."""
     tags, fields = _identifying(root)
     values = dict(zip(tags, fields.read(body), strict=True))
     return Reference(
@@ -177,12 +195,15 @@ def placements_of(call: Call, vm: Vm) -> list[Placement]:
 
 @cache
 def kind_of(root: str) -> Kind:
-    """Return the kind that a ``Reference`` names."""
+    """Return the kind of object whose XML has this root element, such as VNET."""
     return next(model.KIND for model in MODELS.values() if model.KIND.root == root)
 
 
 @cache
 def _identifying(root: str) -> tuple[list[str], BodyFields]:
+    """Return the XML tags that a ``Reference`` keeps for a kind of object, and a reader for
+    them.
+    """
     kind = kind_of(root)
     wanted = ("ID", "NAME", "UID", "UNAME", *FACTS)
     tags = [element.tag for element in kind.elements if element.tag in wanted]

@@ -28,7 +28,7 @@ class Unreadable(OnedError):
 
 
 class TooLarge(OnedError):
-    """A host could not return this record."""
+    """A sealed record exceeds the size that a host can send back."""
 
 
 def seal(cipher: AttributeCipher, record: VmRecord) -> str:
@@ -71,4 +71,5 @@ def unseal(cipher: AttributeCipher | None, sealed: str, subject: str = "") -> Vm
 
 @lru_cache(maxsize=128)
 def _aead(one_key: bytes) -> AESSIV:
+    """Return the AES-SIV cipher for VM records, with a key derived from ``one_key``."""
     return AESSIV(hmac.digest(one_key, b"vm records", "sha512"))

@@ -63,13 +63,15 @@ class VmRecord(Struct, frozen=True, omit_defaults=True, kw_only=True):
 
     @property
     def home(self) -> Placement | None:
+        """The VM's current placement on a host or in storage, or None if it has none."""
         return next((place for place in self.placements if place.role == Role.HOME), None)
 
     def reference(self, kind: Kind, oid: int) -> Reference | None:
+        """Return the recorded reference to the object with this kind and ID, or None."""
         wanted = kind.root, oid
         return next((used for used in self.references if (used.kind, used.oid) == wanted), None)
 
 
 def subject_of(vm: Vm) -> str:
-    """Return the subject of a VM's orders, which also marks its directories."""
+    """Return ``vm-<ID>-<creation time>``, which identifies a VM in its orders and directories."""
     return f"{orders.name(Vm.KIND.root, vm.oid)}-{vm.stime}"

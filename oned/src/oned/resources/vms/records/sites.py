@@ -1,4 +1,8 @@
-"""Decides which host and directory keep a VM's record, and which orders carry it there."""
+"""Decides the *site*, a host and directory, that keeps a VM's *record*: a copy of its rows.
+
+Some *orders*, the requests to a host, carry the record there. A *detached* record has a directory
+of its own, because its VM has none.
+"""
 
 from __future__ import annotations
 
@@ -43,7 +47,7 @@ class Site(NamedTuple):
 
 
 def of_vm(call: Call, oid: int) -> Site | None:
-    """Return the site at a VM's home; None if it has no disks on a real host."""
+    """Return the current site of a VM's record; None if it is read-only or has no real disks."""
     placements = PLACEMENTS.find(call.reader, vm=oid)
     home = next((place for place in placements if place.role == Role.HOME), None)
     if not placements and (vm := call.peek(Vm, oid)) and vm.lifecycle_state.is_on_host:
@@ -61,7 +65,9 @@ def of_vm(call: Call, oid: int) -> Site | None:
 
 
 def _is_read_only(call: Call, oid: int) -> bool:
-    """Whether an import has left the VM and its directory to OpenNebula."""
+    """Return True if the VM is gone, or was imported read-only and so still belongs to
+    OpenNebula.
+    """
     row = Vm.KIND.rows.read(call.reader, (oid,))
     return row is None or bool(_READ_ONLY.texts(str(row[2])))
 

@@ -26,8 +26,8 @@ _CLOCK_SECONDS = 10
 
 
 def take(draft: Draft, vm: Vm) -> None:
-    """Turn the vectors in a new VM's template into actions that run as its owner."""
-    if vectors := [each for each in vm.template.vectors(NAME) if checks.given(each)]:
+    """Move the SCHED_ACTIONs of a new VM's user template into actions that run as its owner."""
+    if vectors := [items for items in vm.template.vectors(NAME) if checks.given(items)]:
         vm.template.remove(NAME)
         egid = callers.group_for(draft.call, vm)
         for number, vector in enumerate(vectors):
@@ -39,9 +39,12 @@ def take(draft: Draft, vm: Vm) -> None:
 
 
 def allocate(draft: Draft, vm: Vm) -> ScheduledAction:
-    """Return an empty action for ``write``. At the limit, it replaces the oldest finished one."""
+    """Return an empty action with a new ID, for ``write``.
+
+    At the VM's limit, first delete its oldest finished action, or raise ``Failure`` if it has none.
+    """
     if len(vm.sched_actions) >= ACTIONS_MAX:
-        finished = [each for each in draft.find(SCHEDULES, vm=vm.oid) if not each.is_pending]
+        finished = [action for action in draft.find(SCHEDULES, vm=vm.oid) if not action.is_pending]
         if not finished:
             raise action_error(f"A VM has {ACTIONS_MAX} pending scheduled actions at most")
         delete(draft, vm, finished[0].id)
@@ -50,7 +53,10 @@ def allocate(draft: Draft, vm: Vm) -> ScheduledAction:
 
 
 def write(draft: Draft, vm: Vm, old: ScheduledAction, vector: Mapping[str, str]) -> ScheduledAction:
-    """Store an action with the vector's items, if the caller may perform it."""
+    """Apply a vector's items to the action ``old``, store it for the VM, and return it.
+
+    Raises ``Failure`` if it is invalid, or the caller may not perform it.
+    """
     call = draft.call
     created = timing.origin(call, vector.get("ACTION", "").strip().lower() or old.action, vm.stime)
     with checks.inside(NAME):
@@ -64,6 +70,7 @@ def write(draft: Draft, vm: Vm, old: ScheduledAction, vector: Mapping[str, str])
 
 
 def _warn_of_datastore(call: Call, action: ScheduledAction) -> None:
+    """Warn the caller if a scheduled backup names a datastore that would be refused."""
     _, (_, oid, _) = reading.api_call(action)
     try:
         if oid != -1 and not call.load_authorized(Datastore, int(oid), Right.USE).is_backup:
@@ -73,27 +80,36 @@ def _warn_of_datastore(call: Call, action: ScheduledAction) -> None:
 
 
 def delete(draft: Draft, vm: Vm, *ids: int) -> None:
-    for each in sorted(ids):
-        vm.sched_actions -= {each}
-        draft.delete(SCHEDULES, vm.oid, each)
+    for action_id in sorted(ids):
+        vm.sched_actions -= {action_id}
+        draft.delete(SCHEDULES, vm.oid, action_id)
 
 
 @CHOWNED.of(Vm)
 def _follow_owner(draft: Draft, vm: Vm) -> None:
-    """The former owner's actions become the new one's. An administrator's keep their rights."""
+    """After a chown, make the former owner's scheduled actions run as the new owner.
+
+    Actions that an administrator has added still run as that administrator.
+    """
     former = draft.call.view(Vm, vm.oid).uid
     if former == vm.uid or not vm.sched_actions:
         return
     user = User.load(draft.call.reader, former)
     is_admin = user is not None and (former == ONEADMIN or ONEADMIN in user.groups)
-    for each in draft.find(SCHEDULES, vm=vm.oid):
-        if each.uid == OWNER or (each.uid == former and not is_admin):
-            draft.put(SCHEDULES, each._replace(uid=OWNER, egid=NO_EGID))
+    for action in draft.find(SCHEDULES, vm=vm.oid):
+        if action.uid == OWNER or (action.uid == former and not is_admin):
+            draft.put(SCHEDULES, action._replace(uid=OWNER, egid=NO_EGID))
 
 
 def check_update(vm: Vm, old: Template) -> None:
     """Refuse new actions in USER_TEMPLATE, where they would never run."""
-    own = {str(each) for each in vm.sched_actions}  # clients may repeat the VM's TEMPLATE
+    known_ids = {
+        str(action_id) for action_id in vm.sched_actions
+    }  # clients may repeat the VM's TEMPLATE
     for vector in vm.template.vectors(NAME):
-        if checks.given(vector) and vector.get("ID") not in own and vector not in old.vectors(NAME):
+        if (
+            checks.given(vector)
+            and vector.get("ID") not in known_ids
+            and vector not in old.vectors(NAME)
+        ):
             raise action_error(f"An update cannot add a {NAME}: use one.vm.schedadd, or --schedule")

@@ -71,9 +71,11 @@ class ScheduledAction(NamedTuple):
 
     @property
     def title(self) -> str:
+        """The action's name for log messages, such as "scheduled action 3 (poweroff)"."""
         return f"scheduled action {self.id} ({self.action})"
 
     def to_xml(self, parent: str = "VM") -> str:
+        """Return the SCHED_ACTION element. ``parent`` is the type of the object that has it."""
         fields = {
             "ID": self.id,
             "PARENT_ID": self.vm,

@@ -117,8 +117,8 @@ def _check_read_only(
 ) -> None:
     """Raise ``Failure`` for a read-only disk on IDE or SATA, which do not support that.
 
-    If ``stays_writable`` excuses the value of READONLY, make ``disk`` writable with a warning
-    instead. Warnings about its image also go into ``origin``.
+    An IDE disk whose READONLY was ``written`` as another word for YES is made writable instead, as
+    in older releases. Warnings about that and about its image go into ``origin``.
     """
     image = draft.edit(Image, int(disk["IMAGE_ID"])).template if "IMAGE_ID" in disk else Template()
     origin.warnings.extend(
@@ -142,7 +142,7 @@ def is_cdrom(disk: Mapping[str, str]) -> bool:
 
 
 def is_read_only(disk: Mapping[str, str]) -> bool:
-    """Return True if the disk's READONLY is YES, in any case.
+    """Return True if the disk's READONLY is YES, ignoring case.
 
     A disk stored at level 3 may have another word for YES, and is writable then.
     """
