@@ -1,4 +1,8 @@
-"""The first part of a backup, which copies a VM's disks on their host."""
+"""The first part of a backup, which copies a VM's disks on their host.
+
+A ``@step`` method builds the request for a host, and its docstring says what the host does. To
+continue, commit, abort or fail is to return a step, ``COMMIT``, ``ABORT`` or ``FAIL``.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""The first start of a VM on a host; ``lifecycle.deployment`` checks host and datastore."""
+"""The first start of a VM on a host; ``lifecycle.deployment`` checks host and datastore.
+
+A ``@step`` method builds the request for a host, and its docstring says what the host does. To
+continue, commit, abort or fail is to return a step, ``COMMIT``, ``ABORT`` or ``FAIL``.
+"""
 
 from __future__ import annotations
 

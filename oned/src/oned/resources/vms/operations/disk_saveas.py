@@ -1,4 +1,8 @@
-"""``one.vm.disksaveas``, which also copies the disks of a VM that is cloned or saved."""
+"""``one.vm.disksaveas``, which also copies the disks of a VM that is cloned or saved.
+
+A ``@step`` method builds the request for a host, and its docstring says what the host does. To
+continue, commit, abort or fail is to return a step, ``COMMIT``, ``ABORT`` or ``FAIL``.
+"""
 
 from __future__ import annotations
 

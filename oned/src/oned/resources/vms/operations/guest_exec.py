@@ -1,4 +1,8 @@
-"""Runs a command in a guest, for ``one.vm.exec``, ``retryexec`` and ``cancelexec``."""
+"""Runs a command in a guest, for ``one.vm.exec``, ``retryexec`` and ``cancelexec``.
+
+A ``@step`` method builds the request for a host, and its docstring says what the host does. To
+continue, commit, abort or fail is to return a step, ``COMMIT``, ``ABORT`` or ``FAIL``.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Asks a host again when its report, which may be outdated, disagrees with a VM's state."""
+"""Asks a host again when its report, which may be outdated, disagrees with a VM's state.
+
+A ``@step`` method builds the request for a host, and its docstring says what the host does. To
+continue, commit, abort or fail is to return a step, ``COMMIT``, ``ABORT`` or ``FAIL``.
+"""
 
 from __future__ import annotations
 

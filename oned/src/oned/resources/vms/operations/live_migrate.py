@@ -2,6 +2,9 @@
 
 The *handover* is the moment at which the VM passes to the target host. Only the source host's
 record of it says where the VM is.
+
+A ``@step`` method builds the request for a host, and its docstring says what the host does. To
+continue, commit, abort or fail is to return a step, ``COMMIT``, ``ABORT`` or ``FAIL``.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""Cold migration: the guest does not run while its files move."""
+"""Cold migration: the guest does not run while its files move.
+
+A ``@step`` method builds the request for a host, and its docstring says what the host does. To
+continue, commit, abort or fail is to return a step, ``COMMIT``, ``ABORT`` or ``FAIL``.
+"""
 
 from __future__ import annotations
 

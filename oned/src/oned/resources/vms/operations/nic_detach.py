@@ -1,4 +1,8 @@
-"""Detaches a NIC or an alias from a VM, for ``one.vm.detachnic``."""
+"""Detaches a NIC or an alias from a VM, for ``one.vm.detachnic``.
+
+A ``@step`` method builds the request for a host, and its docstring says what the host does. To
+continue, commit, abort or fail is to return a step, ``COMMIT``, ``ABORT`` or ``FAIL``.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Changes the bandwidth limits of a NIC, for ``one.vm.updatenic``."""
+"""Changes the bandwidth limits of a NIC, for ``one.vm.updatenic``.
+
+A ``@step`` method builds the request for a host, and its docstring says what the host does. To
+continue, commit, abort or fail is to return a step, ``COMMIT``, ``ABORT`` or ``FAIL``.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""``resume`` and ``deploy`` of a VM that was stopped or undeployed."""
+"""``resume`` and ``deploy`` of a VM that was stopped or undeployed.
+
+A ``@step`` method builds the request for a host, and its docstring says what the host does. To
+continue, commit, abort or fail is to return a step, ``COMMIT``, ``ABORT`` or ``FAIL``.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""The operations that the zone begins for the VMs of a host that was fenced or has rebooted."""
+"""The operations that the zone begins for the VMs of a host that was fenced or has rebooted.
+
+A ``@step`` method builds the request for a host, and its docstring says what the host does. To
+continue, commit, abort or fail is to return a step, ``COMMIT``, ``ABORT`` or ``FAIL``.
+"""
 
 from __future__ import annotations
 

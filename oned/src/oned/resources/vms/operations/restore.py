@@ -1,4 +1,8 @@
-"""Overwrites a VM's disks with a backup, for ``one.vm.restore``."""
+"""Overwrites a VM's disks with a backup, for ``one.vm.restore``.
+
+A ``@step`` method builds the request for a host, and its docstring says what the host does. To
+continue, commit, abort or fail is to return a step, ``COMMIT``, ``ABORT`` or ``FAIL``.
+"""
 
 from __future__ import annotations
 

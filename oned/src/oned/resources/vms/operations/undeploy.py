@@ -1,4 +1,8 @@
-"""``stop``, ``undeploy`` and ``undeploy-hard``, which free a VM's host and keep its files."""
+"""``stop``, ``undeploy`` and ``undeploy-hard``, which free a VM's host and keep its files.
+
+A ``@step`` method builds the request for a host, and its docstring says what the host does. To
+continue, commit, abort or fail is to return a step, ``COMMIT``, ``ABORT`` or ``FAIL``.
+"""
 
 from __future__ import annotations
 

@@ -2,6 +2,9 @@
 
 A *placement* is a VM's reservation on a host. Its *home* is the current one, and a *retired* one is
 cleaned up in the background.
+
+A ``@step`` method builds the request for a host, and its docstring says what the host does. To
+continue, commit, abort or fail is to return a step, ``COMMIT``, ``ABORT`` or ``FAIL``.
 """
 
 from __future__ import annotations

@@ -3,6 +3,9 @@
 A migrating VM has two *placements*, or reservations: its *home* and a *target*. The *handover*
 makes the target the home, and the former home the *source*. The *spare* is whichever is not the
 home.
+
+A ``@step`` method builds the request for a host, and its docstring says what the host does. To
+continue, commit, abort or fail is to return a step, ``COMMIT``, ``ABORT`` or ``FAIL``.
 """
 
 from __future__ import annotations
