@@ -228,7 +228,8 @@ def _context(draft: Draft, vm: Vm, items: dict[str, str], notes: list[str]) -> d
         return items
     kept = {key: value for key, value in items.items() if not _OF_INTERFACE.fullmatch(key)}
     with suppress(Failure, KeyError):  # Without its network, a NIC's settings cannot be told apart.
-        generated, positions = context.network_items(draft, vm), _positions(vm, "NIC")
+        generated = context.network_items(draft, vm)
+        positions = _positions(vm, "NIC")
         for key, value in items.items():
             match = _OF_INTERFACE.fullmatch(key)
             if match and match[1] in positions and not generated.get(key) and _is_setting(match[2]):

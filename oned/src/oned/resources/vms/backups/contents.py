@@ -92,6 +92,10 @@ def _identities(vm_disks: Iterable[Mapping[str, str]]) -> dict[str, str]:
     """
 
     def identity(disk: Mapping[str, str]) -> str:
+        """Return ``image-N``, ``clone-N`` or ``volatile``.
+
+        The last two get ``@SEQ`` if attached later.
+        """
         if checks.is_yes(disk, "PERSISTENT"):
             return f"image-{disk.get('IMAGE_ID')}"
         origin = f"clone-{disk['IMAGE_ID']}" if "IMAGE_ID" in disk else "volatile"

@@ -45,7 +45,8 @@ class _Batch:
         Return False if the batch was already full.
         """
         is_full = self.vms >= BATCH_VMS or self.characters >= BATCH_CHARACTERS
-        self.vms, self.characters = self.vms + 1, self.characters + size
+        self.vms += 1
+        self.characters += size
         return not is_full
 
 

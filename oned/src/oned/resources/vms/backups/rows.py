@@ -117,6 +117,7 @@ def _count_failure(draft: Draft, backup: Backup, error: str) -> None:
 
 
 def _forget_failures(draft: Draft, vm: int) -> None:
+    """Delete the row that counts a VM's failed backups, if there is one."""
     if draft.get(FAILURES, vm):
         draft.delete(FAILURES, vm)
 

@@ -106,6 +106,9 @@ def _merge(
     merged = []
 
     def is_restricted(key: str) -> bool:
+        """Return True if the caller may not change this item, because it is a restricted
+        attribute.
+        """
         return not paths.isdisjoint((name, f"{name}/*", f"{name}/{key}"))
 
     for number in range(max(len(old), len(given))):

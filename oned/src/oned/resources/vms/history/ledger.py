@@ -50,10 +50,12 @@ class Account(NamedTuple):
 
     @property
     def owner(self) -> tuple[int, int]:
+        """The user ID and group ID."""
         return self.uid, self.gid
 
     @property
     def size(self) -> tuple[str, str, int]:
+        """The CPU, the memory in MB, and the disk size in MB."""
         return self.cpu, self.memory_mb, self.disk_mb
 
 

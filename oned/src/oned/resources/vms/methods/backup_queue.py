@@ -137,6 +137,7 @@ def _apply_job(draft: Draft, vm: Vm, backup: Backup) -> None:
 
 
 def _wrong_state(vm: Vm) -> Failure:
+    """Build the error for a VM whose state does not allow a backup."""
     state = vm.lifecycle_state.name
     return _refusal(vm, f"wrong state {state}", wording.in_state(state))
 

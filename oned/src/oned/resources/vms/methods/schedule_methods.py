@@ -24,15 +24,15 @@ def register(registry: Registry) -> None:
     rights = verbs.needed(Right.MANAGE, Vm.KIND)
     vm = integer("id")
     action = integer("sched_id")
-    given = template("template")
+    definition = template("template")
     with registry.since(Level.OPERATIONS):
         registry.write(
-            "one.vm.schedadd", _add, vm, given, rights=rights, summary="Schedule an action"
+            "one.vm.schedadd", _add, vm, definition, rights=rights, summary="Schedule an action"
         )
         registry.write(
             "one.vm.schedupdate",
             _update,
-            *(vm, action, given),
+            *(vm, action, definition),
             rights=rights,
             summary="Change a scheduled action",
         )

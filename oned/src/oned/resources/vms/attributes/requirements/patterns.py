@@ -33,6 +33,7 @@ class Budget:
     """Counts steps, each about as costly as comparing one character."""
 
     def __init__(self, limit: int) -> None:
+        """Start with no steps spent, and allow ``limit`` of them."""
         self.spent = 0
         self._limit = limit
 
