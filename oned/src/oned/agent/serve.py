@@ -154,6 +154,7 @@ class Server:
 
 
 async def main() -> None:
+    """Serve the leader on stdin and stdout, until it is gone and its orders have ended."""
     loop = asyncio.get_running_loop()
     requests = asyncio.StreamReader(wire.REQUEST_BYTES_MAX)
     await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(requests), sys.stdin)

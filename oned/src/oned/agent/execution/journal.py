@@ -240,6 +240,7 @@ class Journal:
         return entry
 
     async def _load(self) -> list[Entry]:
+        """Read all entries of the subject's file, oldest first."""
         return await load(self._system, self._path)
 
     async def _is_forgotten(self, entries: list[Entry]) -> bool:

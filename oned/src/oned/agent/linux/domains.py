@@ -109,6 +109,7 @@ class Domains:
 
 
 def _network_mounts() -> list[str]:
+    """Return the mount points of the host's network file systems."""
     mounts = mount_table.parse(volumes.read_mount_table()).values()
     return [it.point or "/" for it in mounts if it.is_network]
 

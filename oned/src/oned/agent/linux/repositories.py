@@ -159,6 +159,7 @@ class _Rsync(_Server):
         return path if await self._is_local() else f"{f'[{host}]' if ':' in host else host}:{path}"
 
     async def _rsync(self, *arguments: str) -> None:
+        """Run rsync with the repository's options and SSH login."""
         options = ("--sparse", "--times", "--protect-args", f"--rsh={' '.join(self._ssh)}")
         await self._run("rsync", *self._repository["options"], "--quiet", *options, *arguments)
 

@@ -139,7 +139,8 @@ class Volume(ABC):
     async def set_aside(self) -> None:
         """Free the disk's name by renaming the data of an earlier disk with this ID.
 
-        Raises ``Failed`` if a guest uses that data.
+        A backend may delete data that is provably this VM's leftover. Raises ``Failed`` if a guest
+        uses the data.
         """
 
     @abstractmethod

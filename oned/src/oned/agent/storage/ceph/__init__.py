@@ -1,6 +1,12 @@
-"""The backend for Ceph: disks and images are RBD images, which all hosts reach.
+"""The storage backend for Ceph: disks and images are RBD images, which all hosts reach.
 
-``facet`` has its primitives, and ``linux`` implements them.
+An RBD image's metadata names its *owner*: the zone, and the VM or image. A disk's also has the
+*epoch*, a number that grows each time its VM is placed on a host, and locks out earlier hosts.
+
+Begin reading at ``rbd``, which manages one RBD image. ``volume``, ``content``, ``images`` and
+``backups`` build the backend on it. ``adoption`` and ``exports`` handle OpenNebula's images and
+backups, and ``blocklist`` cuts hosts off. ``facet`` is the interface to Ceph, and ``linux`` and
+``libvirt_secrets`` implement it.
 """
 
 from __future__ import annotations
@@ -38,11 +44,13 @@ class CephBackend(Backend):
         return RbdVolume(attempt, machine, disk)
 
     async def connect(self, attempt: Attempt, disks: Sequence[Disk]) -> None:
+        """Give libvirt the Ceph keys that it needs to open these disks."""
         clusters = (cluster_of(disk["volume"]) for disk in disks)
         for cluster in {it["secret"]: it for it in clusters}.values():
             await attempt.system.facet(CEPH)(cluster, attempt.lock).provide_secret()
 
     async def measure(self, mounts: Mounts, query: Measure) -> Result:
+        """Return a datastore's ``space``, and its ``orphans`` if the query lists the known VMs."""
         cluster = mounts.system.facet(CEPH)(cluster_of(query))
         pool = query["directory"]
         result = Result(outcome="done", space=await cluster.space(pool))
@@ -54,6 +62,11 @@ class CephBackend(Backend):
         return result
 
     async def diagnose(self, mounts: Mounts, place: Measure) -> list[str]:
+        """Test QEMU's RBD driver and the access to the pool, and raise the error if either fails.
+
+        Return a list with one message if AppArmor would keep guests from reading CEPH_CONF, else
+        [].
+        """
         health = mounts.system.facet(HEALTH)
         cluster = cluster_of(place)
         await health.require_qemu_protocol("rbd")
@@ -65,9 +78,11 @@ class CephBackend(Backend):
         return []
 
     async def adopt_image(self, attempt: Attempt, work: Work) -> None:
+        """Mark an RBD image that OpenNebula created with its owner."""
         await adoption.claim(attempt, work["image"])
 
     async def open_image(self, attempt: Attempt, image: Location, disk_format: str) -> RbdContent:  # noqa: ARG002
+        """Return the data of an image that no VM uses, or raise ``Failed`` if it is another's."""
         await RbdImage(attempt, image).require_no_other_owner()
         return RbdContent(attempt, image, None)
 

@@ -15,14 +15,18 @@ from oned.agent.storage.files.adoption import write_lock
 
 
 async def claim(attempt: Attempt, location: Location) -> None:
-    """Take an image that has no owner, with the images that hold its older snapshots."""
+    """Mark an ownerless RBD image with its owner, and record which images have its old snapshots.
+
+    Raises ``Failed`` if the image is missing or has another owner.
+    """
     image = RbdImage(attempt, location)
-    found, (pool, name) = await image.metadata(), split(image.name)
-    if found is None:
+    metadata = await image.metadata()
+    pool, name = split(image.name)
+    if metadata is None:
         raise Failed(f"{image.name} is missing. Check with: rbd info {image.name}")
-    if image.is_owned(found):
+    if image.is_owned(metadata):
         return
-    if OWNER in found:
+    if OWNER in metadata:
         raise Failed(
             f"{image.name} belongs to another zone. If that no longer uses it, run:"
             f" rbd image-meta remove {image.name} {OWNER}"
@@ -30,18 +34,22 @@ async def claim(attempt: Attempt, location: Location) -> None:
     # To revert, OpenNebula renames an image to NAME-0:1, after its snapshots, and clones one.
     renamed = re.compile(rf"{re.escape(name)}-([0-9]+)(:[0-9]+)*")
     matches = filter(None, map(renamed.fullmatch, await image.cluster.names(pool)))
-    newest_first = sorted(matches, key=lambda it: int(it[1]), reverse=True)
-    await image.adopt([f"{pool}/{it[0]}" for it in newest_first])
+    newest_first = sorted(matches, key=lambda match: int(match[1]), reverse=True)
+    await image.adopt([f"{pool}/{match[0]}" for match in newest_first])
 
 
 async def move_checkpoint(attempt: Attempt, volume: Location, directory: str) -> None:
-    """Turn the RBD image with a guest's memory into the checkpoint file in its directory."""
+    """Move a guest's saved memory from an RBD image, if it exists, to a file in ``directory``."""
     system = attempt.system
     image = RbdImage(attempt, volume)
     path = f"{directory}/{CHECKPOINT}"
     checkpoints = system.facet(CHECKPOINTS)
 
     async def write(temporary: str) -> None:
+        """Export the image to ``temporary``.
+
+        Raise ``Failed`` unless it is complete saved memory.
+        """
         size_mb = await image.cluster.size_mb(image.name)
         async with write_lock.taken(attempt, directory, size_mb, f"export {image.name}"):
             await attempt.say(f"Copying the guest's memory from {image.name}")

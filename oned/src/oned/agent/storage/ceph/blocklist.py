@@ -1,4 +1,4 @@
-"""Cuts a host off from Ceph, and lets it back in. Another host does both.
+"""Adds a host's addresses to Ceph's blocklist, and removes them. Another host does both.
 
 An entry for one client would not do, because a new process on that host could write again.
 """
@@ -19,6 +19,7 @@ LIFETIME_SECONDS = 10 * 365 * 24 * 3600
 
 
 async def add(attempt: Attempt, work: Blocklist) -> Result:
+    """Blocklist the addresses in each cluster for ``LIFETIME_SECONDS``, or raise ``Failed``."""
     entries = list(map(_entry, work["addresses"]))
     if not (entries and work["clusters"]):
         raise Failed("The host has no known address, or no Ceph cluster, to be blocklisted in")
@@ -44,15 +45,20 @@ async def remove(attempt: Attempt, work: Blocklist) -> Result:
 
 
 def _clusters(attempt: Attempt, work: Blocklist) -> list[Cluster]:
+    """Return a client for each Ceph cluster that the order names."""
     return [attempt.system.facet(CEPH)(ceph, attempt.lock) for ceph in work["clusters"]]
 
 
 def _lacking(entries: list[str], listed: dict[str, int]) -> list[str]:
-    """The entries that are missing, or expire so soon that no restart has relied on them."""
+    """Return the entries that are not ``listed``, or have under half of their lifetime left.
+
+    No restart of a VM has relied on an entry that expires so soon.
+    """
     return [entry for entry in entries if listed.get(entry, 0) < LIFETIME_SECONDS // 2]
 
 
 def _entry(text: str) -> str:
+    """Return the blocklist entry for all clients at an IP address; raise ``Failed`` if invalid."""
     try:
         address = str(ip_address(text))
     except ValueError:

@@ -17,12 +17,14 @@ class RbdContent:
         self._attempt = attempt
         self._guest = guest
         self._image = RbdImage(attempt, location)
-        self._name, self._cluster = self._image.name, self._image.cluster
+        self._name = self._image.name
+        self._cluster = self._image.cluster
 
     async def size_mb(self) -> int:
         return await self._cluster.size_mb(self._name)
 
     async def grow(self, size_mb: int) -> None:
+        """Grow the volume if it is smaller. A guest that has it open sees the new size."""
         await self._finish_revert()
         if self._guest is None:
             await self._attempt.check()
@@ -31,10 +33,12 @@ class RbdContent:
             await self._guest.resize(size_mb)
 
     async def snapshots(self) -> list[int]:
+        """List the complete snapshots, in ascending order."""
         names = {*await self._cluster.snapshots(self._name), *await self._former()}
         return sorted(map(int, filter(str.isdecimal, names)))
 
     async def create_snapshot(self, number: int) -> None:
+        """Create a snapshot. One that already had this number is renamed to ``*.stale-*``."""
         attempt = self._attempt
         name = f"{self._name}@{number}"
         await self._finish_revert()
@@ -48,6 +52,7 @@ class RbdContent:
         await self._capture(name)
 
     async def revert(self, number: int) -> None:
+        """Give a volume that no guest has open the content and size of a snapshot."""
         if number not in await self.snapshots():
             raise Failed(f"{self._name} has no snapshot {number}")
         await self._image.revert((await self._former()).get(str(number), str(number)))
@@ -59,15 +64,18 @@ class RbdContent:
             await self._image.remove_former_snapshot(former)
 
     async def export(self, image: Location, snapshot: int | None) -> None:
+        """Copy a snapshot or the present content to a standalone image. A guest may be writing."""
         await self.settle()
         await RbdImage(self._attempt, image).publish(partial(self._copy, snapshot))
         await self._image.remove_snapshots(EXPORT)
 
     async def settle(self) -> None:
+        """Finish an interrupted revert, and delete the temporary snapshot of an export."""
         await self._finish_revert()
         await self._image.remove_snapshots(EXPORT)
 
     async def _copy(self, snapshot: int | None, target: str) -> None:
+        """Copy a snapshot to the new image ``target``. For None, take a temporary one first."""
         source = f"{self._name}@{EXPORT if snapshot is None else snapshot}"
         if snapshot is None:
             await self._capture(source)
@@ -77,6 +85,7 @@ class RbdContent:
         await self._cluster.copy(source, target)
 
     async def _capture(self, snapshot: str) -> None:
+        """Create an RBD snapshot, with a running guest's file systems frozen if possible."""
         await self._attempt.check()
         if self._guest:
             async with self._guest.quiesced():
@@ -85,7 +94,11 @@ class RbdContent:
             await self._cluster.create_snapshot(snapshot)
 
     async def _former(self) -> dict[str, str]:
+        """Map short to full names for the snapshots that OpenNebula's reverts left in other
+        images.
+        """
         return await self._image.former_snapshots(await self._image.metadata())
 
     async def _finish_revert(self) -> None:
+        """Complete an interrupted revert of the image, if there is one."""
         await self._image.finish_revert(await self._image.metadata())

@@ -27,10 +27,12 @@ _NAME_BYTES_MAX = 4096
 
 
 def facet() -> Converter:
+    """Return the implementation of this module's interface, for ``System.facet``."""
     return _convert
 
 
 async def _convert(exports: Sequence[str], path: str, lock: Lock) -> None:
+    """Create a qcow2 file from an export and its diffs, by way of a temporary raw file."""
     await replay(exports, raw := f"{path}.raw")
     await programs.run("qemu-img", "convert", "-f", "raw", "-O", "qcow2", raw, path, lock=lock)
     await files.in_thread(os.unlink, raw)
@@ -51,6 +53,7 @@ async def replay(paths: Sequence[str], target: str) -> None:
 
 
 def _steps(paths: Sequence[str], target: str) -> Generator[bool, None, None]:
+    """Apply the exports to a new raw file, yielding after each chunk to allow cancellation."""
     with open(target, "w+b") as disk:
         for path in paths:
             with open(path, "rb") as file:
@@ -64,6 +67,10 @@ class _Export:
         self._snapshot = b""
 
     def apply(self) -> Iterator[bool]:
+        """Write this export or diff to the raw file, yielding True after each chunk.
+
+        An export is applied only up to the snapshot of its backup.
+        """
         banner = self._line()
         if banner != _IMAGE:
             yield from self._diff(banner)
@@ -78,6 +85,9 @@ class _Export:
                 return  # The last diff has what a running guest wrote during the export.
 
     def _diff(self, banner: bytes) -> Iterator[bool]:
+        """Apply the diff that follows the header line ``banner``, yielding True after each
+        chunk.
+        """
         if banner not in (_DIFF_V1, _DIFF_V2):
             raise self._damaged()
         while (tag := self._read(1)) != b"e":
@@ -97,6 +107,9 @@ class _Export:
                 self._skip(length)
 
     def _write(self, offset: int, length: int, *, is_zero: bool) -> Iterator[bool]:
+        """Write the export's next ``length`` bytes, or zeros, at ``offset``; yield after each
+        chunk.
+        """
         if offset + length > self._disk.seek(0, 2):
             raise self._damaged()
         for at in range(offset, offset + length, _STEP_BYTES):
@@ -109,21 +122,25 @@ class _Export:
             yield True
 
     def _line(self) -> bytes:
+        """Read a header line from the export."""
         return self._file.readline(len(_DIFFS))
 
     def _number(self, size: int) -> int:
-        found = int.from_bytes(self._read(size), "little")
-        if found >= 1 << 62:
+        """Read a little-endian integer of ``size`` bytes. Raise ``Failed`` if it is implausible."""
+        number = int.from_bytes(self._read(size), "little")
+        if number >= 1 << 62:
             raise self._damaged()
-        return found
+        return number
 
     def _skip(self, size: int) -> None:
         self._file.seek(size, 1)
 
     def _read(self, size: int) -> bytes:
+        """Read exactly ``size`` bytes of the export, or raise ``Failed``."""
         if len(data := self._file.read(size)) < size:
             raise self._damaged()
         return data
 
     def _damaged(self) -> Failed:
+        """Return the error that the export is damaged at the current position."""
         return Failed(f"{basename(self._file.name)} is damaged at byte {self._file.tell()}")

@@ -1,6 +1,7 @@
-"""Orders about images in a Ceph pool.
+"""Imports, creates and deletes images in a Ceph pool.
 
-They are the orders for files, with the RBD image as ``volume``. The file is only for staging.
+``work`` has the same arguments as for image files, plus the RBD image as ``volume``. The file at
+``path`` is only for staging.
 """
 
 from __future__ import annotations
@@ -15,10 +16,12 @@ from oned.agent.storage.files import images
 
 
 async def import_file(attempt: Attempt, work: Work) -> Result:
+    """Create an RBD image from a user's file or URL, and report its format and size."""
     image = RbdImage(attempt, work["volume"])
     path = work["path"]
 
     async def write(new: str) -> None:
+        """Fetch the user's file to the staging path, and copy it into the new RBD image ``new``."""
         if not attempt.noted("image"):  # Without the journal, a staged file's format is unknown.
             await attempt.system.remove(path)
         staged = await images.import_file(attempt, cast("Import", work))
@@ -36,10 +39,12 @@ async def import_file(attempt: Attempt, work: Work) -> Result:
 
 
 async def create(attempt: Attempt, work: Work) -> Result:
+    """Create an empty RBD image or a clone, unless it exists, and report its format and size."""
     await RbdImage(attempt, work["volume"]).create(work["disk"], work["path"])
     return {"outcome": "done", "format": "raw", "size_mb": work["disk"]["size_mb"]}
 
 
 async def remove(attempt: Attempt, work: Work) -> Result:
+    """Delete the RBD image and its staging file."""
     await RbdImage(attempt, work["volume"]).delete()
     return await images.remove(attempt, Remove(action="remove", path=work["path"]))

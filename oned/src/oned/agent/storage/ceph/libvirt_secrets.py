@@ -32,14 +32,15 @@ async def provide(ceph: Ceph) -> None:
 
 
 async def _read_key(ceph: Ceph) -> str:
+    """Return the user's key from CEPH_KEY if set, else from a keyring; or raise ``Failed``."""
     name = f"--name=client.{ceph['user']}"
     if ceph["key_file"]:
         if key := await files.read(ceph["key_file"]):
             return key.decode(errors="replace").strip()
         raise Failed(f"The datastore's CEPH_KEY {ceph['key_file']} is missing or empty")
     config = [f"--conf={ceph['config']}"] if ceph["config"] else []
-    found = await programs.run("ceph-conf", name, *config, "--show-config-value", "keyring")
-    keyrings = found.replace(",", " ").split()
+    output = await programs.run("ceph-conf", name, *config, "--show-config-value", "keyring")
+    keyrings = output.replace(",", " ").split()
     for keyring in keyrings:
         with suppress(programs.ProgramFailed):
             return (await programs.run("ceph-authtool", keyring, name, "--print-key")).strip()

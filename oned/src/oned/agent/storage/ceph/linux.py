@@ -1,4 +1,7 @@
-"""Ceph, through its programs ``rbd``, ``rados`` and ``ceph``."""
+"""Implements ``facet.Cluster`` with Ceph's programs ``rbd``, ``rados`` and ``ceph``.
+
+Images are named ``pool/image``, and snapshots ``pool/image@snapshot``.
+"""
 
 from __future__ import annotations
 
@@ -56,9 +59,11 @@ class Cluster:
         return Space(total_mb=(used + free) // MB, used_mb=used // MB, free_mb=free // MB)
 
     async def names(self, pool: str) -> list[str]:
+        """Return the names of the images in a pool, without the pool's name."""
         return list(await self._query("rbd", "ls", pool))
 
     async def metadata(self, image: str) -> dict[str, str] | None:
+        """Return an image's metadata, or None if it is missing. Clones and copies inherit it."""
         try:
             return dict(await self._query("rbd", "image-meta", "list", image))
         except ProgramFailed as error:
@@ -73,9 +78,16 @@ class Cluster:
         await self._rbd("image-meta", "remove", image, key, tolerated="no existing metadata key")
 
     async def clients(self, image: str) -> list[str]:
-        found = [it["address"] for it in (await self._query("rbd", "status", image))["watchers"]]
-        mirrors = await self._mirror_daemons(image.partition("/")[0]) if found else ()
-        return [it for it in found if it not in mirrors]
+        """Return the addresses of the clients that have an image open, except ``rbd-mirror``.
+
+        A dead client is listed for 30 more seconds.
+        """
+        watchers = [
+            watcher["address"]
+            for watcher in (await self._query("rbd", "status", image))["watchers"]
+        ]
+        mirrors = await self._mirror_daemons(image.partition("/")[0]) if watchers else ()
+        return [address for address in watchers if address not in mirrors]
 
     async def _mirror_daemons(self, pool: str) -> set[str]:
         """Return the addresses of the pool's mirror daemons, which watch every mirrored image.
@@ -107,7 +119,7 @@ class Cluster:
         await self._rbd(*command, image, target, seconds=None, outlives_agent=True)
 
     async def snapshots(self, image: str) -> list[str]:
-        return [it["name"] for it in await self._query("rbd", "snap", "ls", image)]
+        return [snapshot["name"] for snapshot in await self._query("rbd", "snap", "ls", image)]
 
     async def create_snapshot(self, snapshot: str) -> None:
         await self._rbd("snap", "create", "--no-progress", snapshot, tolerated="File exists")
@@ -122,19 +134,24 @@ class Cluster:
             await self._rbd("snap", "rm", "--no-progress", snapshot)
 
     async def copy(self, source: str, image: str) -> None:
+        """Create an independent copy of an image or a snapshot."""
         await self._rbd("copy", "--no-progress", source, image, seconds=None)
 
     async def upload(self, path: str, disk_format: str, image: str) -> None:
+        """Write a file's content into an empty image."""
         await self._convert("--target-is-zero", "-f", disk_format, path, self.qemu_name(image))
 
     async def children(self, snapshot: str) -> list[str]:
-        found = await self._query("rbd", "children", snapshot)
-        return [f"{it['pool']}/{it['image']}" for it in found]
+        """Return the clones that depend on a snapshot."""
+        clones = await self._query("rbd", "children", snapshot)
+        return [f"{it['pool']}/{it['image']}" for it in clones]
 
     async def flatten(self, image: str) -> None:
+        """Make a clone independent of its parent. A guest may be writing."""
         await self._rbd("flatten", "--no-progress", image, seconds=None, tolerated="has no parent")
 
     async def overwrite(self, image: str, snapshot: str) -> None:
+        """Give an image the content and size of another image's snapshot."""
         size = (await self._query("rbd", "info", snapshot))["size"]
         if (await self._query("rbd", "info", image))["size"] != size:
             options = ("--no-progress", "--allow-shrink", f"--size={size}B")
@@ -142,10 +159,12 @@ class Cluster:
         await self._convert("-f", "raw", self.qemu_name(snapshot), self.qemu_name(image))
 
     def qemu_name(self, image: str) -> str:
+        """Return the file name under which QEMU's tools open an image or a snapshot."""
         words = (image, *(f"{name}={value}" for name, value in self._options.items()))
         return ":".join(("rbd", *(word.replace(":", r"\:") for word in words)))
 
     async def _convert(self, *arguments: str) -> None:
+        """Run ``qemu-img convert`` into an existing RBD image."""
         convert = ("convert", "-n", "-W", "-t", "writeback", "-O", "raw")
         try:
             await programs.run("qemu-img", *convert, *arguments, lock=self._lock)
@@ -153,9 +172,11 @@ class Cluster:
             raise _explained(error) from error
 
     async def export(self, image: str, path: str) -> None:
+        """Copy an image to a new raw file, with its holes."""
         await self._rbd("export", "--no-progress", image, path, seconds=None)
 
     async def back_up(self, snapshot: str, since: str, path: str) -> None:
+        """Copy a snapshot to a new qcow2 file; with ``since``, only its changes after that one."""
         source = self.qemu_name(snapshot)
         lock = self._lock
         assert lock is not None
@@ -169,15 +190,19 @@ class Cluster:
         """List offset and length of what was written or discarded between two snapshots."""
         command = ("diff", "--format=json", f"--from-snap={since}", snapshot)
         output = await self._run("rbd", *command, seconds=None)
-        return [(it["offset"], it["length"]) for it in json.loads(output.strip() or "[]")]
+        return [
+            (extent["offset"], extent["length"]) for extent in json.loads(output.strip() or "[]")
+        ]
 
     async def roll_back(self, snapshot: str) -> None:
         await self._rbd("snap", "rollback", "--no-progress", snapshot, seconds=None)
 
     async def remove(self, image: str) -> None:
+        """Delete an image without snapshots, or its remains. ``Unavailable`` while it is open."""
         await self._rbd("rm", "--no-progress", image, seconds=None, tolerated=_NO_IMAGE)
 
     async def blocklist(self) -> dict[str, int]:
+        """Return the seconds until each entry of the blocklist expires, by address."""
         entries = (await self._query("ceph", "osd", "dump"))["blocklist"]
         return {
             address: int(datetime.strptime(end, "%Y-%m-%dT%H:%M:%S.%f%z").timestamp() - time.time())
@@ -185,22 +210,27 @@ class Cluster:
         }
 
     async def block(self, address: str, seconds: int) -> None:
+        """Add an address to the blocklist for ``seconds``. An existing entry keeps its expiry."""
         await self._run("ceph", "osd", "blocklist", "add", address, str(seconds))
 
     async def unblock(self, address: str) -> None:
+        """Remove an address from the blocklist."""
         await self._run("ceph", "osd", "blocklist", "rm", address)
 
     async def provide_secret(self) -> None:
+        """Store the Ceph user's key as a libvirt secret, unless an administrator has defined it."""
         if self._ceph["secret"]:
             await libvirt_secrets.provide(self._ceph)
 
     async def _query(self, *command: str) -> Any:
+        """Run a Ceph command, and return its output parsed as JSON."""
         try:
             return json.loads((await self._run(*command, "--format=json")).strip() or "{}")
         except ValueError:
             raise Failed(f"The output of {' '.join(command)} is not JSON") from None
 
     async def _rbd(self, *arguments: str, tolerated: str = "", **options: Any) -> None:
+        """Run ``rbd``, and ignore an error that matches the regex ``tolerated``."""
         try:
             await self._run("rbd", *arguments, **options)
         except ProgramFailed as error:
@@ -208,6 +238,9 @@ class Cluster:
                 raise
 
     async def _run(self, program: str, *arguments: str, **options: Any) -> str:
+        """Run a Ceph program with this cluster's settings and a default timeout; return its
+        output.
+        """
         settings = (f"--{name}={value}" for name, value in self._options.items())
         options = {"seconds": _ANSWER_SECONDS, "lock": self._lock, **options}
         programs.find(program, "ceph-common")
@@ -218,10 +251,12 @@ class Cluster:
 
 
 def facet() -> Clusters:
+    """Return the implementation of this module's interface, for ``System.facet``."""
     return Cluster
 
 
 def _explained(error: ProgramFailed) -> Exception:
+    """Return a clearer error for a Ceph program's failure: ``Unavailable`` if a retry may help."""
     text = _LOG_PREFIX.sub("", str(error))
     if error.status < 0 or error.status == errno.ETIMEDOUT or _NO_ANSWER.search(text):
         return Unavailable(f"Ceph is busy or does not answer: {text}")

@@ -1,7 +1,9 @@
-"""RBD images are complete or absent, and carry their owner's name.
+"""Creates, reverts and deletes an RBD image, in ways that survive a crash.
 
-A restored zone gives out IDs again, so a name such as ``one-7`` does not tell whose image it is.
-Each is filled under a temporary name, marked with its owner's subject, and then renamed.
+A restored zone reuses IDs, so a name such as ``one-7`` does not tell whose image it is. Each image
+is filled under a temporary name, marked in its metadata with its *owner* (the zone, and the VM or
+image), and then renamed. *Former* images are those in which OpenNebula's reverts have left an
+image's older snapshots.
 """
 
 from __future__ import annotations
@@ -46,13 +48,19 @@ class RbdImage:
         self._former = f"{_FORMER}{self.name}"
 
     async def metadata(self) -> dict[str, str] | None:
+        """Return the image's metadata, or None if the image is missing."""
         return await self.cluster.metadata(self.name)
 
     def is_owned(self, metadata: Mapping[str, str] | None) -> bool:
+        """Return True if this metadata names the owner that the order expects."""
         return metadata is not None and metadata.get(OWNER) == self._owner
 
     async def require_no_other_owner(self) -> None:
-        """For an image that is changed in place. One that was registered by SOURCE has no owner."""
+        """Raise ``Failed`` if another VM or image of this zone owns the image.
+
+        Call this before changing it in place. An image without an owner, as one registered by
+        SOURCE, passes.
+        """
         owner = (await self.metadata() or {}).get(OWNER, "")
         if owner.startswith(f"{self._zone} ") and owner != self._owner:
             raise Failed(
@@ -61,22 +69,24 @@ class RbdImage:
             )
 
     async def adopt(self, former: Sequence[str]) -> None:
-        """Take an image of OpenNebula, whose reverts have left snapshots in ``former`` images."""
+        """Store the owner, and the names of the ``former`` images, in the image's metadata."""
         await self._attempt.check()
         if former:
             await self.cluster.set_metadata(self.name, self._former, " ".join(former))
         await self.cluster.set_metadata(self.name, OWNER, self._owner)
 
     async def former_snapshots(self, metadata: Mapping[str, str] | None) -> dict[str, str]:
-        """Return the full names of the snapshots in those images, by their short names."""
-        found: dict[str, str] = {}
+        """Return the full names of the snapshots in the former images, by their short names."""
+        snapshots: dict[str, str] = {}
         for image in (metadata or {}).get(self._former, "").split():
             if await self.cluster.metadata(image) is not None:
-                found |= {it: f"{image}@{it}" for it in await self.cluster.snapshots(image)}
-        return found
+                snapshots |= {
+                    name: f"{image}@{name}" for name in await self.cluster.snapshots(image)
+                }
+        return snapshots
 
     async def remove_former_snapshot(self, snapshot: str) -> None:
-        """Its clones get their own copy of its data. Its image goes with its last snapshot."""
+        """Flatten a snapshot's clones and delete it, and its former image if it was the last."""
         attempt = self._attempt
         cluster = self.cluster
         image = snapshot.partition("@")[0]
@@ -90,14 +100,18 @@ class RbdImage:
             await attempt.interruptible(cluster.remove(image))
 
     async def publish(self, write: Callable[[str], Awaitable[None]]) -> None:
-        """Have ``write`` create a temporary image and rename that, unless the image exists."""
+        """Have ``write`` create a temporary image, then mark it with its owner and rename it.
+
+        Do nothing if the image exists with the right owner. One with another owner goes to
+        ``set_aside`` first.
+        """
         attempt = self._attempt
         cluster = self.cluster
-        found = await self.metadata()
-        if self.is_owned(found):
+        metadata = await self.metadata()
+        if self.is_owned(metadata):
             return
-        if found is not None:
-            await self.set_aside(found)
+        if metadata is not None:
+            await self.set_aside(metadata)
         try:
             # An agent whose leader was replaced leaves its finished copy to the next one.
             if not attempt.noted(f"complete {self.name}"):
@@ -119,6 +133,9 @@ class RbdImage:
         source = disk["source"]
 
         async def write(new: str) -> None:
+            """Create the image under the temporary name ``new``, with the disk's content and
+            size.
+            """
             await self._attempt.say(f"Creating {self.name}")
             if source is None:
                 await cluster.create(new, disk["size_mb"])
@@ -136,7 +153,11 @@ class RbdImage:
         await self.publish(write)
 
     async def set_aside(self, metadata: Mapping[str, str]) -> None:
-        """Rename an image of this zone. Another cloud may still need one that is not."""
+        """Rename the image to ``*.aside-*``, to free its name.
+
+        Raises ``Failed`` if it is in use, or if this zone did not create it, since another cloud
+        may need it.
+        """
         if not metadata.get(OWNER, "").startswith(f"{self._zone} "):
             raise Failed(
                 f"{self.name} exists, and this zone did not create it. Give the zone a pool of its"
@@ -155,17 +176,21 @@ class RbdImage:
         """
         attempt = self._attempt
         cluster = self.cluster
-        found = await self.metadata()
-        if found and self.is_owned(found) and (kept := await self._unexpected_snapshots(disk)):
+        metadata = await self.metadata()
+        if (
+            metadata
+            and self.is_owned(metadata)
+            and (kept := await self._unexpected_snapshots(disk))
+        ):
             await unexpected.report(attempt, [f"@{name}" for name in kept], f"{self.name}.aside-*")
-            await self.set_aside(found)
-        elif self.is_owned(found):
+            await self.set_aside(metadata)
+        elif self.is_owned(metadata):
             await self.require_unused()
             await self.remove_snapshots()
-            if found and self._former in found:
-                await attempt.note(self._former, found[self._former])
+            if metadata and self._former in metadata:
+                await attempt.note(self._former, metadata[self._former])
         # An interrupted removal leaves data behind, although the name is gone.
-        is_foreign = found is not None and not self.is_owned(found)
+        is_foreign = metadata is not None and not self.is_owned(metadata)
         for name in (self._partial,) if is_foreign else (self.name, self._partial):
             await attempt.check()
             await attempt.interruptible(cluster.remove(name))
@@ -176,9 +201,10 @@ class RbdImage:
             await attempt.interruptible(cluster.remove(name))
 
     async def revert(self, snapshot: str) -> None:
-        """A rollback is not atomic. So it is recorded first, and finished before any other use.
+        """Roll the image back to a snapshot, and delete ``BASE``. Raise ``Failed`` if it is in use.
 
-        A snapshot in a former image has its full name.
+        A rollback is not atomic. So it is first recorded in the metadata, and finished before any
+        other use. For a snapshot in a former image, pass its full name.
         """
         await self.require_unused()
         await self.remove_snapshots(BASE)
@@ -187,14 +213,17 @@ class RbdImage:
         await self.finish_revert({self._reverting: snapshot})
 
     async def begin_overwrite(self) -> None:
-        """Have the present content come back before any other use, unless the overwrite ends."""
+        """Snapshot the unused image, and record a pending revert to that snapshot.
+
+        So an interrupted overwrite is undone before the image's next use.
+        """
         await self.require_unused()
         await self._attempt.check()
         await self.cluster.create_snapshot(f"{self.name}@{_OVERWRITTEN}")
         await self.cluster.set_metadata(self.name, self._reverting, _OVERWRITTEN)
 
     async def end_overwrite(self, *, is_complete: bool) -> None:
-        """Keep the new content, or go back to the former one."""
+        """Keep the new content if ``is_complete``, or else roll back. Then delete the snapshot."""
         if is_complete:
             await self._attempt.check()
             await self.cluster.remove_metadata(self.name, self._reverting)
@@ -202,6 +231,7 @@ class RbdImage:
         await self.remove_snapshots(_OVERWRITTEN)
 
     async def finish_revert(self, metadata: Mapping[str, str] | None) -> None:
+        """Perform the revert that the metadata marks as pending, if any, and clear that mark."""
         if metadata and (snapshot := metadata.get(self._reverting)):
             await self._attempt.say(f"Reverting {self.name} to snapshot {snapshot}")
             await self._attempt.check()
@@ -212,13 +242,17 @@ class RbdImage:
             await self.cluster.remove_metadata(self.name, self._reverting)
 
     async def remove_snapshots(self, only: str = "") -> None:
+        """Delete all snapshots of the image, or just the one named ``only`` if it exists."""
         for name in await self.cluster.snapshots(self.name):
             if only in ("", name):
                 await self._attempt.check()
                 await self.cluster.remove_snapshot(f"{self.name}@{name}")
 
     async def require_unused(self) -> None:
-        """RBD's exclusive lock passes between writers, so only this check keeps a second out."""
+        """Wait up to about 40 seconds for all clients to close the image, or raise ``Failed``.
+
+        RBD's exclusive lock passes between writers, so only this check keeps a second one out.
+        """
         deadline = clock() + _WATCH_SECONDS
         while clients := await self.cluster.clients(self.name):
             if clock() > deadline or self._attempt.is_overdue:
@@ -230,11 +264,13 @@ class RbdImage:
             await self._attempt.pause(_POLL_SECONDS)
 
     async def _unexpected_snapshots(self, disk: str) -> list[str]:
+        """Return the snapshots that are neither known to the order nor internal to the agent."""
         names = unexpected.snapshots(self._attempt, disk, await self.cluster.snapshots(self.name))
         own = (BASE, EXPORT, _OVERWRITTEN)
         return [name for name in names if not (name in own or CHECKPOINT_NAME.fullmatch(name))]
 
     async def _format(self, image: str, disk: Disk, scratch: str) -> None:
+        """Create the disk's file system in a temporary file beside ``scratch``, and upload it."""
         system = self._attempt.system
         lock = self._attempt.lock
         await system.make_directory(dirname(scratch))

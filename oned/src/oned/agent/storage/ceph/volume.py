@@ -1,7 +1,8 @@
 """A disk that is an RBD image: a thin clone, an empty volume, or an image used in place.
 
-Each placement that takes it over adds a key with its epoch to the image's metadata, and the highest
-epoch owns it. With a single key, a late write could lower the epoch.
+A *placement* is a VM's stay on one host, and each has a higher *epoch* than the last. A placement
+that takes the disk over adds a key with its epoch to the image's metadata, and the highest epoch
+owns it. With a single key, a late write could lower the epoch.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ from oned.agent.storage.interface import Volume
 
 _EPOCH = "onezone.epoch."
 _EVICTION_SECONDS = 30 * 24 * 3600
-"""For one client of a fenced host. Nobody removes these entries, so they must expire."""
+"""How long a fenced host's client is blocklisted. Nobody removes the entry, so it must expire."""
 
 
 class RbdVolume(Volume):
@@ -30,13 +31,15 @@ class RbdVolume(Volume):
         self._machine = machine
         self._disk = disk
         self._image = RbdImage(attempt, disk["volume"])
-        self._name, self._cluster = self._image.name, self._image.cluster
+        self._name = self._image.name
+        self._cluster = self._image.cluster
         self._is_link = disk.get("kind") == "link"
         # A restored zone repeats epochs, and a persistent image passes from VM to VM.
         history = sha256(attempt.leader.token["history"].encode()).hexdigest()[:12]
         self._prefix = f"{_EPOCH}{attempt.order['subject']}.{history}."
 
     async def create(self) -> None:
+        """Create the RBD image if needed, activate it, and give libvirt the key to open it."""
         if not self._is_link:
             scratch = f"{self._machine['directory']}/{self._disk['name']}"
             await self._image.create(self._disk, scratch)
@@ -46,63 +49,84 @@ class RbdVolume(Volume):
         await self._cluster.provide_secret()
 
     async def open(self, guest: Guest | None) -> RbdContent:
+        """Return the disk's ``Content``, or raise ``Failed`` if this placement may not change it.
+
+        ``guest`` is the running guest that has the disk open, if any.
+        """
         await self.require()
         return RbdContent(self._attempt, self._disk["volume"], guest)
 
     async def verify(self) -> None:
+        """Raise ``Failed`` if changing this disk would change another disk's or image's data."""
         await self.require()
         if self._is_link and (image := self._disk["source"]):
             await RbdImage(self._attempt, image).require_no_other_owner()
 
     async def set_aside(self) -> None:
-        if not self._is_link and (found := await self._inspect()) is not None:
-            await self._image.set_aside(found)
+        """Free the disk's name by renaming the data of an earlier disk with this ID.
+
+        Raises ``Failed`` if a guest uses that data.
+        """
+        if not self._is_link and (metadata := await self._inspect()) is not None:
+            await self._image.set_aside(metadata)
 
     async def delete(self) -> None:
+        """Delete the RBD image, unless it is an image that the VM uses in place."""
         if not self._is_link:
             await self._inspect()
             await self._image.delete(self._disk["name"])
 
     async def track(self, device: str) -> TrackedRbd:  # noqa: ARG002
+        """Open the disk for a backup, after finishing any interrupted revert."""
         await self._image.finish_revert(await self.require())
         return TrackedRbd(self._attempt, self._disk["volume"])
 
     async def replace(self) -> RbdReplacement:
+        """Open the disk for a restore, or raise ``Failed`` if this placement may not change it."""
         await self.require()
         return RbdReplacement(self._attempt, self._disk["volume"])
 
     async def prepare_arrival(self) -> None:
+        """Check before a migration that the disk exists, and that this placement may use it."""
         await self.require()
 
     async def adopt(self) -> None:
+        """Mark an RBD image that OpenNebula created as this VM's, unless it is used in place."""
         if not self._is_link:
             await adoption.claim(self._attempt, self._disk["volume"])
 
     async def require(self) -> dict[str, str]:
         """Return the metadata; raise ``Failed`` unless the volume is this placement's to use."""
-        found = await self._inspect()
-        if found is None or not self._is_own(found):
+        metadata = await self._inspect()
+        if metadata is None or not self._is_own(metadata):
             raise Failed(f"{self._name} is missing or belongs to another VM")
-        return found
+        return metadata
 
     async def activate(self, *, is_open: bool) -> None:
-        """Reject earlier epochs from now on. Unless the guest has it open, nobody else may."""
-        found = await self.require()
+        """Record this placement's epoch, which locks out earlier ones. A CD-ROM is only checked.
+
+        Unless the guest here has the disk open (``is_open``), first require that no client has, and
+        finish any interrupted revert.
+        """
+        metadata = await self.require()
         key = f"{self._prefix}{self._machine['epoch']}"
         if self._disk.get("is_cdrom"):
             return
         if not is_open:
             await self._image.require_unused()
-            await self._image.finish_revert(found)
-        if key not in found:
+            await self._image.finish_revert(metadata)
+        if key not in metadata:
             await self._attempt.check()
             await self._cluster.set_metadata(self._name, key, "taken")
-        for earlier in found:
+        for earlier in metadata:
             if earlier.startswith(_EPOCH) and earlier != key:
                 await self._cluster.remove_metadata(self._name, earlier)
 
     async def evict(self) -> None:
-        """Cut off the clients of a fenced host, whose lock would last for 30 more seconds."""
+        """Blocklist all clients that have the disk open, unless it is a CD-ROM or another VM's.
+
+        They are those of a fenced host, whose lock would last for 30 more seconds.
+        """
         if not self._disk.get("is_cdrom") and self._is_own(await self._inspect()):
             # Listed first: a later placement records its epoch before it opens the volume.
             clients = await self._cluster.clients(self._name)
@@ -111,21 +135,27 @@ class RbdVolume(Volume):
                 await self._attempt.check()
                 await self._cluster.block(client, _EVICTION_SECONDS)
 
-    def _is_own(self, found: dict[str, str] | None) -> bool:
-        return found is not None and (self._is_link or self._image.is_owned(found))
+    def _is_own(self, metadata: dict[str, str] | None) -> bool:
+        """Return True if the image exists, and is this VM's or is used in place."""
+        return metadata is not None and (self._is_link or self._image.is_owned(metadata))
 
     async def _inspect(self) -> dict[str, str] | None:
-        """Return the metadata. From now on, the epoch is checked before each effect."""
+        """Return the metadata, or None if the image is missing. A later epoch raises ``Failed``.
+
+        Except for a CD-ROM, this also makes ``attempt.check`` repeat the check of the epoch.
+        """
         # One guard for all volumes: with one each, the cost would be quadratic in the disks.
         if not self._disk.get("is_cdrom"):
             self._attempt.guards[_EPOCH] = self._guard
-        self._check_epoch(found := await self._image.metadata())
-        return found
+        self._check_epoch(metadata := await self._image.metadata())
+        return metadata
 
     async def _guard(self) -> None:
+        """Read the metadata, and raise ``Failed`` if it has a later epoch than the order's."""
         self._check_epoch(await self._image.metadata())
 
     def _check_epoch(self, metadata: Mapping[str, str] | None) -> None:
+        """Raise ``Failed`` if the metadata has a later epoch than the order's."""
         keys = (key for key in metadata or () if key.startswith(self._prefix))
         numbers = filter(str.isdecimal, (key.removeprefix(self._prefix) for key in keys))
         if (owner := max(map(int, numbers), default=0)) > self._machine["epoch"]:

@@ -1,6 +1,10 @@
-"""The backend for files: disks in their VM's directory, on a host or on a shared file system.
+"""The storage backend for files: disks in their VM's directory, local or on a shared file system.
 
-Every VM has such a directory, so actions and other backends may use these modules.
+A disk is a *copy* of its image, a *thin* qcow2 overlay on it, or a *link* to an image that is used
+in place. Every VM has such a directory, so actions and other backends may use these modules.
+
+Begin reading at ``local`` and ``shared``, the two kinds of directory. ``volume`` and ``content``
+handle one disk, and ``images`` the files of images. ``adoption`` converts OpenNebula's files.
 """
 
 from __future__ import annotations
@@ -48,6 +52,7 @@ class FileBackend(Backend):
         return FileVolume(attempt, machine, disk, storage.directory(attempt, machine))
 
     async def measure(self, mounts: Mounts, query: Measure) -> Result:
+        """Return a datastore's ``space``, and its ``orphans`` if the query lists the known VMs."""
         directory = query["directory"]
         result = Result(outcome="done", space=await mounts.space(directory))
         if "vms" in query:
@@ -58,20 +63,26 @@ class FileBackend(Backend):
         return result
 
     async def stamp(self, mounts: Mounts, place: Measure) -> Stamp:
+        """Return a datastore directory's change time and mount state, to tell if hosts share it."""
         health = mounts.system.facet(HEALTH)
         return await mounts.read(health.stamp, place["directory"], SPACE_SECONDS)
 
     async def import_image(self, attempt: Attempt, work: Work) -> Result:
+        """Create an image from a user's file or URL, and report its format and size."""
         return await images.import_file(attempt, cast("Import", work))
 
     async def create_image(self, attempt: Attempt, work: Work) -> Result:
+        """Create an empty image or a clone, and report its format and size."""
         return await images.create(attempt, cast("Create", work))
 
     async def remove_image(self, attempt: Attempt, work: Work) -> Result:
         return await images.remove(attempt, cast("Remove", work))
 
     async def restore_image(self, attempt: Attempt, work: Work, fetch: Fetch) -> None:
+        """Create an image from the chain that ``fetch`` downloads, unless the image exists."""
+
         async def write(temporary: str) -> None:
+            """Fetch the backup and its increments, and merge them into the temporary file."""
             flatten = attempt.system.facet(BACKUPS).flatten
             await flatten((await fetch()).chain, temporary, work["format"], attempt.lock)
 
@@ -79,6 +90,10 @@ class FileBackend(Backend):
             await disks.publish(attempt, disks.local(work["path"]), write)
 
     async def adopt_image(self, attempt: Attempt, work: Work) -> None:
+        """Fetch an image from OpenNebula's front-end if needed, and convert its qcow2 layers.
+
+        Raises ``Failed`` if it is missing.
+        """
         path = work["image"]["path"]
         layers = work["snapshots"]
         if work["front_ends"]:
@@ -89,6 +104,7 @@ class FileBackend(Backend):
             raise Failed(f"{path} is missing. Check that its datastore is mounted")
 
     async def open_image(self, attempt: Attempt, image: Location, disk_format: str) -> Content:
+        """Return the ``Content`` through which an image's data and snapshots are changed."""
         return FileContent(attempt, image["path"], disk_format, None)
 
 

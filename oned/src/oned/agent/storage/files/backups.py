@@ -1,4 +1,8 @@
-"""Backs up and restores a disk that is a file. A checkpoint is a dirty bitmap in a qcow2 file."""
+"""Backs up and restores a disk that is a file.
+
+A *checkpoint*, which tracks the changes since a backup, is a dirty bitmap in a qcow2 file. A
+*chain* is the files of a full backup and its increments.
+"""
 
 from __future__ import annotations
 
@@ -24,15 +28,21 @@ class TrackedFile:
         self.open_file = file if file.uuid else None
 
     async def checkpoints(self) -> dict[str, bool] | None:
+        """Return by name whether each checkpoint is valid, or None if the disk supports none."""
         return await self._qemu.checkpoints(self.file)
 
     async def add(self, name: str) -> None:
+        """Create a checkpoint with this name."""
         await self._qemu.add_checkpoint(self.file.path, name, self._lock)
 
     async def remove(self, name: str) -> None:
+        """Delete the checkpoint with this name."""
         await self._qemu.remove_checkpoint(self.file, name, self._lock)
 
     async def export(self, name: str, since: str, path: str) -> None:  # noqa: ARG002
+        """Copy the closed disk to a qcow2 file; only its changes, if ``since`` names a
+        checkpoint.
+        """
         source = disks.local(self.file.path)
         await self._qemu.export(source, self.file.format, since, path, self._lock)
 
@@ -47,9 +57,10 @@ class FileReplacement:
         self._path = path
 
     async def begin(self) -> None:
-        """The disk stays untouched until the rename."""
+        """Do nothing, because the disk stays untouched until ``commit``."""
 
     async def write(self, chain: list[str]) -> str:
+        """Write a chain durably to a temporary file beside the disk, and return its path."""
         system = self._system
         disk = self._disk
         lock = self._attempt.lock
@@ -67,10 +78,12 @@ class FileReplacement:
         return path
 
     async def commit(self, written: str) -> None:
+        """Rename the file ``written`` over the disk, unless an earlier attempt already has."""
         if await self._system.exists(written):
             await self._attempt.check()
             await files.rename(self._system, written, self._path)
 
     async def settle(self) -> None:
+        """Delete the disk's temporary files, which discards any uncommitted content."""
         await disks.remove_partial(self._system, disks.local(self._path))
         await self._system.sync(dirname(self._path))

@@ -34,9 +34,11 @@ class FileContent:
         self._qemu = attempt.system.facet(DISK_FILES)
 
     async def size_mb(self) -> int:
+        """Return the size that a guest sees."""
         return (await self._qemu.describe(await self._current(), self._format)).size_mb
 
     async def grow(self, size_mb: int) -> None:
+        """Grow the volume if it is smaller. A guest that has it open sees the new size."""
         if await self.size_mb() < size_mb:
             if self._guest:
                 await self._guest.resize(size_mb)
@@ -47,10 +49,12 @@ class FileContent:
         await self._system.sync(self._path)
 
     async def snapshots(self) -> list[int]:
+        """List the complete snapshots, in ascending order."""
         numbers = await snapshot_files.numbers(self._system, disks.local(self._path))
         return [it for it in numbers if not await self._is_current(self._snapshot(it))]
 
     async def create_snapshot(self, number: int) -> None:
+        """Copy the disk to a snapshot. One that already had this number becomes ``*.stale-*``."""
         attempt = self._attempt
         path = self._snapshot(number)
         if await self._is_current(path):
@@ -67,6 +71,7 @@ class FileContent:
             await disks.publish(attempt, disks.local(path), self._capture)
 
     async def revert(self, number: int) -> None:
+        """Give a volume that no guest has open the content and size of a snapshot."""
         await require_closed(self._attempt, path := await self._current())
         await self._require_no_layers(self._snapshot(number))
         write = partial(self._duplicate, self._snapshot(number))
@@ -79,6 +84,7 @@ class FileContent:
             await disks.delete(self._attempt, path)
 
     async def export(self, image: Location, snapshot: int | None) -> None:
+        """Copy a snapshot, or for None the present content, to a new image, unless that exists."""
         if await self._system.exists(image["path"], image["host"]):
             await self._system.sync(dirname(image["path"]), image["host"])
         else:
@@ -89,11 +95,16 @@ class FileContent:
         await self._remove_scratch()
 
     async def settle(self) -> None:
+        """Delete the temporary files of an interrupted operation, and sync the disk."""
         await self._remove_scratch()
         await self._system.sync(self._path)
         await self._system.sync(dirname(self._path))
 
     async def _export(self, snapshot: int | None, host: str, target: str) -> None:
+        """Copy a snapshot, or for None the present content, to ``target`` on ``host``.
+
+        The copy has no backing file and no internal snapshots.
+        """
         lock = self._attempt.lock
         source = await self._current() if snapshot is None else self._snapshot(snapshot)
         if self._guest and snapshot is None:
@@ -109,6 +120,7 @@ class FileContent:
             await self._system.copy(disks.local(source), Location(host=host, path=target), lock)
 
     async def _capture(self, target: str) -> None:
+        """Copy the disk's present content to ``target``, through QEMU if the guest has it open."""
         path = await self._current()
         if self._guest:
             await self._qemu.create_like(path, target, self._format, self._attempt.lock)
@@ -118,6 +130,7 @@ class FileContent:
             await self._duplicate(path, target)
 
     async def _duplicate(self, source: str, target: str) -> None:
+        """Copy a disk file with the same backing file, but without its internal snapshots."""
         await self._attempt.say(f"Copying {source}")
         info = await self._qemu.describe(source, self._format)
         lock = self._attempt.lock
@@ -127,27 +140,35 @@ class FileContent:
             await self._system.copy(disks.local(source), disks.local(target), lock)
 
     async def _require_no_layers(self, *paths: str) -> None:
+        """Raise ``Failed`` if any of these files is backed by this disk or one of its snapshots."""
         for path in paths if self._format == "qcow2" else ():
             await inspection.require_no_layer(self._system, path, self._path)
 
     async def _current(self) -> str:
+        """Return the real path of the disk's file."""
         return await self._system.real_path(self._path)
 
     async def _is_current(self, path: str) -> bool:
+        """Return True if ``path`` resolves to the disk's own file."""
         return await self._system.real_path(path) == await self._current()
 
     def _snapshot(self, number: int) -> str:
+        """Return the path of a snapshot's file."""
         return snapshot_files.path_of(self._path, number)
 
     def _scratch(self) -> str:
-        """Named like an unfinished copy, so that it is also deleted with the disk."""
+        """Return a new temporary path, named like an unfinished copy to be deleted with the
+        disk.
+        """
         return f"{self._path}.part-{self._attempt.unique_name()}"
 
     async def _remove_scratch(self) -> None:
+        """Delete the disk's temporary files and unfinished copies."""
         await self._attempt.check()
         await disks.remove_partial(self._system, disks.local(self._path))
 
 
 async def require_closed(attempt: Attempt, path: str) -> None:
+    """Raise ``Failed`` if a guest has the file open."""
     if await attempt.system.facet(VOLUMES).is_in_use(path):
         raise Failed(f"{path} is in use by a guest. Power the VM off, and try again")

@@ -1,4 +1,8 @@
-"""Orders and queries about images. A user's path and file are hostile until checked here."""
+"""Measures, imports, creates and deletes image files.
+
+An ``Origin`` is the path or URL that a user gave. It and its content are untrusted until they are
+checked here.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +35,13 @@ _UPLOAD_RETRIES = 2
 
 
 async def stat(mounts: Mounts, origin: Origin) -> Result:
+    """Return the format and size of a user's image.
+
+    Raises ``Failed`` if its path or format is not allowed, or after ``STAT_SECONDS``.
+    """
+
     async def examine() -> ImageInfo:
+        """Check that the source is allowed, and return its format and size."""
         source = await _permitted_source(mounts, origin, f"{mounts.system.home}/datastores")
         # These would take too long here. The import applies them.
         reading = origin.get("reading", Reading()).copy()
@@ -54,11 +64,18 @@ async def stat(mounts: Mounts, origin: Origin) -> Result:
 
 
 async def import_file(attempt: Attempt, work: Import) -> Result:
+    """Create an image from a user's file or URL, unless it exists; report its format and size.
+
+    Raises:
+        Failed: the source is not allowed, unusable or too large.
+        Uncertain: the image exists, but the host's journal has lost its format.
+    """
     system = attempt.system
     path = work["path"]
     limit_mb = work["size_mb"]
 
     async def write(temporary: str) -> None:
+        """Fetch the source to ``temporary``, validate it, and journal its format and size."""
         source = await _permitted_source(attempt.mounts, work["origin"], dirname(dirname(path)))
         await attempt.say(f"Importing {path}")  # Not the source: a URL may contain a password.
         reading = work["origin"].get("reading", Reading()).copy()
@@ -91,6 +108,7 @@ async def import_file(attempt: Attempt, work: Import) -> Result:
 
 
 async def create(attempt: Attempt, work: Create) -> Result:
+    """Create an empty image or a copy, unless it exists, and report its format and size."""
     disk = work["disk"]
     await attempt.system.make_directory(work["directory"])
     await disks.create(attempt, work["directory"], disk)
@@ -98,11 +116,16 @@ async def create(attempt: Attempt, work: Create) -> Result:
 
 
 async def remove(attempt: Attempt, work: Remove) -> Result:
+    """Delete an image with its snapshots and unfinished copies, if it exists.
+
+    Raises ``Failed`` if it is in use, is a non-empty directory, or has snapshots that the order
+    does not expect.
+    """
     system = attempt.system
     path = work["path"]
     if await system.names(path):
         raise Failed(f"{path} is a directory, not an image")
-    # No list shows the leftovers of an image's file, so the image stays and tells of them.
+    # No orphan list covers image files, so the image stays and its error names the leftovers.
     if kept := await unexpected.snapshot_files(attempt, IMAGE, snapshot_files.directory(path)):
         raise Failed(
             f"{snapshot_files.directory(path)} has snapshots that the zone does not know:"
@@ -127,18 +150,24 @@ def check(info: ImageInfo) -> None:
 
 
 def _safe_addresses(origin: Origin, source: str) -> Sequence[str]:
-    """The leader's copy of a file comes through a port on loopback."""
+    """Return the loopback and link-local networks that a download of ``source`` may reach.
+
+    The leader's copy of a file comes through a port on loopback, so that is always allowed for it.
+    """
     return LOOPBACK if source == origin.get("fallback") else origin.get("safe_addresses", LOOPBACK)
 
 
 async def _permitted_source(mounts: Mounts, origin: Origin, datastores: str) -> str:
-    """The URL, or the real path of a file that users may import."""
-    given = origin["path"]
+    """Return the URL or real path to import from. Raise ``Failed`` if the path is not allowed.
+
+    If this host lacks the file and the leader offers a copy, return the URL of that.
+    """
+    requested = origin["path"]
     if origin.get("is_upload"):
-        return await mounts.system.real_path(given)
-    if given.startswith(("http://", "https://")):
-        return given
-    if not given.startswith("/") or "\0" in given:
+        return await mounts.system.real_path(requested)
+    if requested.startswith(("http://", "https://")):
+        return requested
+    if not requested.startswith("/") or "\0" in requested:
         raise Failed("PATH must be an absolute path, or an http:// or https:// URL")
     system = mounts.system
     # Each datastore may be a link to another file system.
@@ -148,16 +177,16 @@ async def _permitted_source(mounts: Mounts, origin: Origin, datastores: str) -> 
     # Before and after: a mount that hangs both times cannot have resolved the path in between.
     for directories in (private, restricted := list(origin["restricted_dirs"])):
         directories.extend(await _resolve(mounts, directories))
-    path = await system.real_user_path(given)
+    path = await system.real_user_path(requested)
     if await _is_within(mounts, path, private):
         raise Failed(
-            f"Not allowed to copy image file {given}: it is in a directory of OpenNebula or of"
+            f"Not allowed to copy image file {requested}: it is in a directory of OpenNebula or of"
             " the system. Move it to one of the datastore's SAFE_DIRS"
         )
     if await _is_within(mounts, path, restricted):
         if not await _is_within(mounts, path, origin["safe_dirs"]):
             raise Failed(
-                f"Not allowed to copy image file {given}: it is in the datastore's"
+                f"Not allowed to copy image file {requested}: it is in the datastore's"
                 " RESTRICTED_DIRS. Move it to one of its SAFE_DIRS, or add one with:"
                 " onedatastore update"
             )
@@ -167,9 +196,10 @@ async def _permitted_source(mounts: Mounts, origin: Origin, datastores: str) -> 
 
 
 async def _resolve(mounts: Mounts, directories: list[str]) -> list[str]:
-    """Their real paths. A directory on a hanging mount is taken as it is written."""
+    """Return the directories' real paths. One on a hanging mount is returned unchanged."""
 
     async def resolve(directory: str) -> str:
+        """Return a directory's real path, or the given path if its mount hangs."""
         try:
             return await mounts.read(mounts.system.real_path, directory)
         except Stalled:
@@ -179,4 +209,5 @@ async def _resolve(mounts: Mounts, directories: list[str]) -> list[str]:
 
 
 async def _is_within(mounts: Mounts, path: str, directories: list[str]) -> bool:
+    """Return True if a real path is in one of the directories, after resolving their links."""
     return is_within(path, await _resolve(mounts, directories))

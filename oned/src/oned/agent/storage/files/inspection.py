@@ -1,4 +1,4 @@
-"""Checks that a file is what an order takes it for, before it is overwritten or deleted.
+"""Checks that a disk file is of the expected kind, before it is overwritten or deleted.
 
 The database can be wrong, above all an imported or a restored one.
 """
@@ -17,33 +17,39 @@ from oned.agent.system import System
 
 
 async def require_kind(system: System, machine: Machine, disk: Disk) -> None:
-    """A write to this disk must reach its own file, or the image that it uses in place."""
+    """Raise ``Failed`` unless a disk is its own file, or if used in place, a link to its image.
+
+    A missing disk passes.
+    """
     path = f"{machine['directory']}/{disk['name']}"
     if not (disk["source"] and disk.get("kind") == "link"):
         await require_own(system, path)
     elif await system.exists(path):
         await require_link(system, path)
         image = disk["source"]["path"]
-        found = await system.real_path(path)
-        if found != await system.real_path(image):
-            raise Failed(f"{path} is a link to {found}, but the VM's disk is the image {image}")
+        target = await system.real_path(path)
+        if target != await system.real_path(image):
+            raise Failed(f"{path} is a link to {target}, but the VM's disk is the image {image}")
 
 
 async def require_own(system: System, path: str) -> None:
-    """Neither a disk nor its snapshots may be a link to other data."""
+    """Raise ``Failed`` if a disk, or its directory of snapshots, is a link to other data."""
     directory, name = split(path)
     own = f"{await system.real_path(directory)}/{name}"
     for link in (path, snapshot_files.directory(path)):
-        found = await system.real_path(link)
-        if found != own and not _is_within(found, snapshot_files.directory(own)):
+        target = await system.real_path(link)
+        if target != own and not _is_within(target, snapshot_files.directory(own)):
             raise Failed(
-                f"{link} is a link to {found}, which is not this disk's to change."
+                f"{link} is a link to {target}, which is not this disk's to change."
                 " Replace the link with a copy"
             )
 
 
 async def require_link(system: System, path: str) -> None:
-    """Where the link to an image belongs, a file may be the only copy of a guest's data."""
+    """Raise ``Failed`` if ``path`` exists and is not a symbolic link.
+
+    A file in place of the link to an image may be the only copy of a guest's data.
+    """
     if await system.exists(path) and not await system.facet(VOLUMES).is_link(path):
         raise Failed(
             f"{path} should be a link to an image, but is a file with data of its own."
@@ -70,14 +76,17 @@ async def require_savable(system: System, path: str, disk_format: str, image: Lo
 
 
 async def require_no_layer(system: System, path: str, disk: str) -> None:
-    """A qcow2 file must not depend on this disk or its snapshots, as OpenNebula's layers do."""
+    """Raise ``Failed`` if the qcow2 file ``path`` is backed by ``disk`` or one of its snapshots.
+
+    OpenNebula's layers are. A missing or damaged file passes.
+    """
     try:
         backing = (await system.facet(DISK_FILES).describe(path, "qcow2")).backing
     except Failed:
         return  # It is missing or damaged, and must not block the way to a sound state.
     snapshots = await system.real_path(snapshot_files.directory(disk))
-    if found := backing and await system.real_path(backing):
-        if found == await system.real_path(disk) or _is_within(found, snapshots):
+    if real_backing := backing and await system.real_path(backing):
+        if real_backing == await system.real_path(disk) or _is_within(real_backing, snapshots):
             raise Failed(
                 f"{path} has only the changes to {backing}. Run on the host, for it and each"
                 f" such file in {snapshots}: qemu-img rebase -f qcow2 -b '' {path}"

@@ -11,9 +11,10 @@ from oned.agent.storage.files.volume import data_path
 
 
 async def purge(attempt: Attempt, work: Work) -> Result:
-    """Delete a work's ``system_snapshots``: pairs of a qcow2 disk and names.
+    """Delete the internal qcow2 snapshots that ``work["system_snapshots"]`` lists for each disk.
 
-    A failure is only a warning, because a damaged disk must still be saved or deleted.
+    A failure is only a warning in the result, because a damaged disk must still be saved or
+    deleted.
     """
     result = Result(outcome="done")
     system = attempt.system

@@ -1,4 +1,7 @@
-"""Volumes as full copies on the host's own disk. Its journal alone keeps late orders out."""
+"""A VM's directory on the host's own disk, where each disk is a full copy.
+
+No other host uses it, so the host's journal is enough to reject outdated orders.
+"""
 
 from __future__ import annotations
 
@@ -12,21 +15,27 @@ class LocalStore:
     def __init__(self, attempt: Attempt, machine: Machine) -> None:
         self._attempt = attempt
         self._system = attempt.system
-        self._machine, self._directory = machine, machine["directory"]
+        self._machine = machine
+        self._directory = machine["directory"]
 
     def path(self, name: str) -> str:
+        """The path of a file in the VM's directory."""
         return f"{self._directory}/{name}"
 
     async def claim(self) -> None:
+        """Create the VM's directory unless it exists. Another VM's of that name is renamed."""
         await directories.claim(self._attempt, self._directory)
 
     async def require(self) -> None:
+        """Raise ``Failed`` unless the directory exists and belongs to this VM."""
         await directories.require(self._attempt, self._directory)
 
     async def activate(self) -> None:
+        """Only check that the directory is this VM's: there is no other host to lock out."""
         await self.require()
 
     async def create(self, disk: Disk) -> None:
+        """Create a disk unless it exists, and copy the listed snapshots of its image."""
         await self.require()
         await inspection.require_kind(self._system, self._machine, disk)
         await disks.create(self._attempt, self._directory, disk)
@@ -35,14 +44,19 @@ class LocalStore:
             await snapshot_files.copy(self._attempt, image, copy, disk.get("snapshots", ()))
 
     async def delete(self, name: str) -> None:
+        """Delete a disk and its known snapshots. Raise ``Failed`` if a guest has it open."""
         await self.require()
         await disks.delete(self._attempt, self.path(name))
         await snapshot_files.delete_expected(self._attempt, self.path(name))
 
     async def delete_all(self) -> None:
+        """Delete the VM's directory, except files unknown to the order. Another VM's stays."""
         await directories.delete(self._attempt, self._directory, "", self._check_unused)
 
     async def _check_unused(self, directory: str) -> None:
+        """Raise ``Failed`` if a guest has a file open, or a file stands in place of an image's
+        link.
+        """
         for name in await self._system.names(directory):
             if name in self._machine.get("links", ()):
                 await inspection.require_link(self._system, f"{directory}/{name}")

@@ -1,8 +1,9 @@
-"""Volumes on a file system that all hosts mount: copies, thin clones, and images used in place.
+"""A VM's directory on a file system that all hosts mount, with copies, thin clones and links.
 
-A host's journal knows nothing of other hosts. So each placement that takes over a VM adds an empty
-file with its epoch to the VM's directory, and the highest epoch owns the volumes. That needs no
-lock which a dead host could keep. QEMU's image lock covers the time between a check and its effect.
+A host's journal cannot reject the orders of other hosts. So each *placement* of a VM on a host has
+a higher *epoch*, and adds an empty file with that number to the VM's directory. The highest epoch
+owns the disks. That needs no lock which a dead host could keep. QEMU's image lock covers the time
+between a check and its effect.
 """
 
 from __future__ import annotations
@@ -22,6 +23,7 @@ from oned.agent.storage.files.local import LocalStore
 
 class SharedStore(LocalStore):
     def __init__(self, attempt: Attempt, machine: Machine) -> None:
+        """Open the store, and make ``attempt.check`` fail once a later epoch owns the directory."""
         self._epoch = machine["epoch"]
         # Each history counts for itself, because a restored zone repeats epochs.
         self._prefix = (
@@ -32,6 +34,7 @@ class SharedStore(LocalStore):
         attempt.guards[self._directory] = lambda: self._check_epoch(self._directory)
 
     async def claim(self) -> None:
+        """Mark the datastore as shared, create the VM's directory if needed, and activate it."""
         await self._attempt.mounts.require_shared(self._datastore)
         await self._system.make_directory(self._datastore)
         await self._mark(f"{self._datastore}/{SHARED_MARKER}")
@@ -39,16 +42,21 @@ class SharedStore(LocalStore):
         await self.activate()
 
     async def require(self) -> None:
+        """Raise ``Failed`` unless the directory is mounted, is this VM's, and has no later
+        epoch.
+        """
         await self._attempt.mounts.require_shared(self._datastore)
         await super().require()
         await self._check_epoch(self._directory)
 
     async def activate(self) -> None:
+        """Check the directory, and record this epoch in it, which locks out earlier ones."""
         await self.require()
         await self._attempt.check()
         await self._mark(self.path(f"{self._prefix}{self._epoch}"))
 
     async def create(self, disk: Disk) -> None:
+        """Create a disk unless it exists: empty, or as a copy, thin clone or link of its image."""
         source = disk["source"]
         kind = disk.get("kind", "copy")
         if source is None or kind == "copy":
@@ -77,6 +85,7 @@ class SharedStore(LocalStore):
             )
 
     async def delete_all(self) -> None:
+        """Delete the VM's directory, except files unknown to the order. Another VM's stays."""
         await self._attempt.mounts.require_shared(self._datastore)
         await self._system.remove(
             directories.scratch_path(self._attempt, self._directory, f".new-{self._epoch}")
@@ -86,10 +95,14 @@ class SharedStore(LocalStore):
         )
 
     async def _check_unused(self, directory: str) -> None:
+        """Raise ``Failed`` if a later epoch owns the directory, or its files are unsafe to
+        delete.
+        """
         await self._check_epoch(directory)
         await super()._check_unused(directory)
 
     async def _check_epoch(self, directory: str) -> None:
+        """Raise ``Failed`` if the directory has a later epoch than the order's."""
         numbers = (
             name.removeprefix(self._prefix)
             for name in await self._system.names(directory)
@@ -103,6 +116,7 @@ class SharedStore(LocalStore):
             )
 
     async def _mark(self, path: str) -> None:
+        """Create an empty file durably, unless it exists."""
         if not await self._system.exists(path):
             await self._system.write(path, b"")
         await self._system.sync(dirname(path))

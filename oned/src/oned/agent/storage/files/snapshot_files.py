@@ -14,14 +14,17 @@ from oned.agent.system import System
 
 
 def directory(path: str) -> str:
+    """Return the directory of the snapshots of the file at ``path``."""
     return path + SNAPSHOTS_SUFFIX
 
 
 def path_of(path: str, number: int) -> str:
+    """Return the path of snapshot ``number`` of the file at ``path``."""
     return f"{directory(path)}/{number}"
 
 
 async def numbers(system: System, file: Location) -> list[int]:
+    """Return the IDs in a file's directory of snapshots, in ascending order."""
     names = await system.names(directory(file["path"]), file["host"])
     return sorted(map(int, filter(str.isdecimal, names)))
 
@@ -30,13 +33,15 @@ async def copy(attempt: Attempt, source: Location, target: Location, wanted: Ite
     """Copy snapshots between a persistent image and its disk, replacing those with the same ID."""
 
     async def write(original: Location, temporary: str) -> None:
+        """Copy one snapshot to a temporary file on the target's host."""
         await attempt.say(f"Copying {disks.display(original)}")
         new = Location(host=target["host"], path=temporary)
         await attempt.system.copy(original, new, attempt.lock)
 
     for number in wanted:
         old, new = (
-            Location(host=it["host"], path=path_of(it["path"], number)) for it in (source, target)
+            Location(host=file["host"], path=path_of(file["path"], number))
+            for file in (source, target)
         )
         if not attempt.noted(f"copied {new['path']}"):
             await attempt.system.facet(TREES).make_directory(dirname(new["path"]), new["host"])
@@ -45,7 +50,11 @@ async def copy(attempt: Attempt, source: Location, target: Location, wanted: Ite
 
 
 async def save(attempt: Attempt, path: str, image: Location) -> None:
-    """Give a persistent image the snapshots of its disk. Its unexpected ones stay too."""
+    """Copy a disk's snapshots to its persistent image, and delete there those the disk lacks.
+
+    Snapshots that the order does not know stay. Nothing happens if the disk has no directory of
+    snapshots.
+    """
     system = attempt.system
     disk = disks.local(path)
     if await system.exists(directory(path)):
@@ -60,7 +69,10 @@ async def save(attempt: Attempt, path: str, image: Location) -> None:
 
 
 async def remove_former_name(attempt: Attempt, path: str) -> None:
-    """Remove the link of ``protocol.layer_names``, so that it is not copied like a snapshot."""
+    """Delete any link to the disk itself from among its snapshots, so that it is not copied.
+
+    The adoption of an OpenNebula VM leaves such a link: see ``protocol.layer_names``.
+    """
     system = attempt.system
     for number in await numbers(system, disks.local(path)):
         if await system.real_path(link := path_of(path, number)) == await system.real_path(path):
@@ -84,6 +96,7 @@ async def delete_expected(attempt: Attempt, path: str) -> None:
 
 
 async def delete_all(attempt: Attempt, path: str) -> None:
+    """Delete a file's directory of snapshots, if it exists."""
     if await attempt.system.exists(directory(path)):
         await attempt.check()
         await attempt.system.remove(directory(path))

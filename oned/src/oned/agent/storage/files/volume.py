@@ -1,4 +1,6 @@
-"""A disk that is a file in its VM's directory."""
+"""A disk that is a file in its VM's directory, or a link there to an image that is used in
+place.
+"""
 
 from __future__ import annotations
 
@@ -26,14 +28,23 @@ class FileVolume(Volume):
         await self._store.create(self._disk)
 
     async def open(self, guest: Guest | None) -> Content:
+        """Check the VM's directory, and return the disk's ``Content``.
+
+        ``guest`` is the running guest that has the disk open, if any.
+        """
         await self._store.require()
         path = data_path(self._machine, self._disk)
         return FileContent(self._attempt, path, self._disk["format"], guest)
 
     async def verify(self) -> None:
+        """Raise ``Failed`` if changing this disk would change another disk's or image's data."""
         await inspection.require_kind(self._attempt.system, self._machine, self._disk)
 
     async def set_aside(self) -> None:
+        """Free the disk's name by renaming the data of an earlier disk with this ID.
+
+        Raises ``Failed`` if a guest uses that data.
+        """
         attempt = self._attempt
         await self._store.require()
         present = await attempt.system.names(self._machine["directory"])
@@ -46,6 +57,10 @@ class FileVolume(Volume):
                 await files.rename(attempt.system, path, stale)
 
     async def delete(self) -> None:
+        """Delete the disk and its known snapshots.
+
+        Of an image used in place, delete only the link.
+        """
         if self._disk.get("kind") == "link":
             await inspection.require_link(
                 self._attempt.system, self._store.path(self._disk["name"])
@@ -53,6 +68,7 @@ class FileVolume(Volume):
         await self._store.delete(self._disk["name"])
 
     async def track(self, device: str) -> Tracked:
+        """Open the disk for a backup. ``device`` is its name in the domain, or "" if none runs."""
         file = DiskFile(await self._data_path(), self._disk["format"])
         if device:
             file = file._replace(uuid=self._machine["uuid"], device=device)
@@ -61,10 +77,12 @@ class FileVolume(Volume):
         return TrackedFile(self._attempt, file)
 
     async def replace(self) -> Replacement:
+        """Open the disk for a restore from a backup. Raise ``Failed`` if a guest has it open."""
         await require_closed(self._attempt, path := await self._data_path())
         return FileReplacement(self._attempt, self._disk, path)
 
     async def _data_path(self) -> str:
+        """Check the VM's directory, and return the real path of the file with the disk's data."""
         await self._store.require()
         return await self._attempt.system.real_path(data_path(self._machine, self._disk))
 

@@ -1,6 +1,14 @@
-"""The backend for LVM: disks are logical volumes of a group on a disk that all hosts share.
+"""The storage backend for LVM: disks are logical volumes of a group that all hosts share.
 
-``facet`` has its primitives, and ``linux`` implements them.
+A volume is *thin* if it is in a thin pool, and otherwise *thick*. Hosts coordinate through LVM
+tags. These name a volume's *owner* (its VM or image), its *holder* (the only host that may activate
+it for writing), and its *epoch* (a number that grows each time its VM is placed on a host).
+Changing a group's metadata needs the *group's lock*, which the leader grants. A *stand-in* is a
+placeholder device for a thin volume during a live migration.
+
+Begin reading at ``handle`` and ``holding``. ``activation`` and ``allocation`` build on them, and
+``volume``, ``content`` and ``images`` on those. ``facet`` is the interface to LVM, and ``linux``
+implements it.
 """
 
 from __future__ import annotations
@@ -40,6 +48,10 @@ class LvmBackend(Backend):
         return LvmVolume(attempt, machine, disk)
 
     async def measure(self, mounts: Mounts, query: Measure) -> Result:
+        """Return a volume group's space and health warnings, and its orphans if ``vms`` is given.
+
+        Without the group, measure the query's ``fallback`` directory, or else raise ``Failed``.
+        """
         name = query["directory"]
         group = mounts.system.facet(LVM)(name)
         if (space := await group.space()) is None:
@@ -60,6 +72,10 @@ class LvmBackend(Backend):
         return result
 
     async def diagnose(self, mounts: Mounts, place: Measure) -> list[str]:
+        """Return this host's problems with a volume group.
+
+        Raise ``Failed`` if it cannot run LVM.
+        """
         inspector = mounts.system.facet(diagnosis.LVM_FACTS)
         group = place["directory"]
         await inspector.require_tools()
@@ -69,31 +85,40 @@ class LvmBackend(Backend):
         return list(diagnosis.findings(group, facts, is_optional=False))
 
     async def stamp(self, mounts: Mounts, place: Measure) -> Stamp | None:
+        """Return a checksum of the group's UUID, to tell if hosts share it; None if it is
+        absent.
+        """
         uuid = await mounts.system.facet(diagnosis.LVM_FACTS).uuid(place["directory"])
         return Stamp(number=crc32(uuid.encode()) + 1, is_mounted=True) if uuid else None
 
     async def adopt_image(self, attempt: Attempt, work: Work) -> None:
+        """Tag the volume of an image that OpenNebula created with its owner."""
         await adoption.image(VolumeHandle(attempt, work["image"]))
 
     async def open_image(self, attempt: Attempt, image: Location, disk_format: str) -> LvmContent:  # noqa: ARG002
+        """Return the data of an image that no VM uses, or raise ``Failed`` if it is another's."""
         handle = VolumeHandle(attempt, image)
         handle.require_no_other_owner(activation.require(handle, await handle.read()))
         return LvmContent(handle, None, f"{attempt.system.home}/{handle.name}", stays=False)
 
     @asynccontextmanager
     async def reading(self, attempt: Attempt, image: Location) -> AsyncIterator[None]:
+        """Make an image readable on this host during the block, for ``export_image``."""
         async with activation.reading(VolumeHandle(attempt, image)):
             yield
 
     async def release_image(self, attempt: Attempt, image: Location) -> None:
+        """Deactivate an image that an interrupted order has left held by this host."""
         await images.release(VolumeHandle(attempt, image))
 
     async def abandon_image(self, attempt: Attempt, image: Location) -> None:
+        """Delete the unfinished copies of an export to this image, even those of a fenced host."""
         await images.reclaim(handle := VolumeHandle(attempt, image))
         await allocation.remove_partials(handle)
         await images.release(handle)
 
     async def export_image(self, attempt: Attempt, image: Location, path: str) -> None:
+        """Copy an active image to a new raw file."""
         handle = VolumeHandle(attempt, image)
         await handle.group.read(handle.name, path, "raw")
 

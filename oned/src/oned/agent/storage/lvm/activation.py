@@ -1,4 +1,9 @@
-"""Activates a volume on this host, and first finishes what an interrupted order has left."""
+"""Activates and deactivates a logical volume, and finishes what an interrupted order has left.
+
+``handle`` names the volume, and ``found`` or ``listing`` has all volumes of its group by name. Tags
+name a volume's *holder*, the only host that may activate it for writing, and the *epoch* of its
+VM's latest placement on a host. A *thick* volume is one outside a thin pool.
+"""
 
 from __future__ import annotations
 
@@ -12,6 +17,7 @@ from oned.agent.storage.lvm.handle import Found, VolumeHandle
 
 
 def require(handle: VolumeHandle, found: Found) -> Lv:
+    """Return the volume, or its pending replacement. Raise ``Failed`` if neither exists."""
     if (volume := handle.current(found)) is None:
         raise Failed(
             f"{handle.path} is missing or belongs to another VM. Check with: handle {handle.path}"
@@ -20,7 +26,11 @@ def require(handle: VolumeHandle, found: Found) -> Lv:
 
 
 async def activate(handle: VolumeHandle, found: Found) -> Lv:
-    """Become the holder, record the epoch, and return the active volume."""
+    """Make this host the holder, record the epoch, activate the volume, and return it.
+
+    An interrupted replacement or growth is finished. Raises ``Failed`` if another host holds the
+    volume.
+    """
     volume = require(handle, found)
     is_recorded = not handle.epoch_tag or handle.epoch_tag in volume.tags
     is_ready = is_recorded and volume.name == handle.name and holding.is_held(handle, found, volume)
@@ -32,7 +42,11 @@ async def activate(handle: VolumeHandle, found: Found) -> Lv:
 
 
 async def take(handle: VolumeHandle, group: Group, found: Found) -> Lv:
-    """As ``activate``, under the group's lock. A thick volume may still need ``finish_growth``."""
+    """Make this host the holder, record the epoch, activate the volume, and return it.
+
+    The caller holds the group's lock. A pending ``.next`` volume first replaces the old one, which
+    is deleted. A thick volume may still need ``finish_growth``.
+    """
     volume = require(handle, found)
     holding.require_available(handle, found, volume)
     if handle.epoch_tag and handle.epoch_tag not in volume.tags:
@@ -50,7 +64,10 @@ async def take(handle: VolumeHandle, group: Group, found: Found) -> Lv:
 
 
 async def finish_growth(handle: VolumeHandle, volume: Lv) -> Lv:
-    """Zero the new part of an active thick volume, before any guest or copy sees it."""
+    """Zero the new part of a grown, active thick volume if that is pending; return the volume.
+
+    This must happen before any guest or copy sees that part.
+    """
     if clean := tags.value(volume, tags.ZEROED):
         await handle.attempt.say(f"Zeroing the new part of {handle.path}")
         await handle.attempt.check()
@@ -64,7 +81,11 @@ async def finish_growth(handle: VolumeHandle, volume: Lv) -> Lv:
 
 
 async def deactivate(handle: VolumeHandle, found: Found | None = None) -> None:
-    """Give the volume up, unless a later placement on this host has it. It may be deleted."""
+    """Deactivate the volume and its snapshots on this host, and stop being their holder.
+
+    They stay active if a later placement on this host holds them. Stale devices are removed, even
+    if the volume has been deleted.
+    """
     found = await handle.group.volumes() if found is None else found
     if await handle.group.has_stand_in(handle.name) and not _is_kept(handle, found):
         await handle.group.remove_stand_in(handle.name)
@@ -81,19 +102,26 @@ async def deactivate(handle: VolumeHandle, found: Found | None = None) -> None:
 
 
 def holds_any(handle: VolumeHandle, found: Found) -> bool:
-    return any(holding.is_held(handle, found, it) for it in _related(handle, found))
+    """Return True if this host holds the volume, its pool, or a snapshot or copy of it."""
+    return any(holding.is_held(handle, found, volume) for volume in _related(handle, found))
 
 
 @asynccontextmanager
 async def briefly(handle: VolumeHandle) -> AsyncIterator[Lv]:
-    """Have a volume active for one order: an image, or the disk of a VM without a host."""
+    """Activate a volume, yield it, and deactivate it unless the order is going to be retried.
+
+    This is for an image, or the disk of a VM without a host.
+    """
     async with _finally(lambda: deactivate(handle)):
         yield await activate(handle, await handle.read())
 
 
 @asynccontextmanager
 async def reading(handle: VolumeHandle) -> AsyncIterator[Lv]:
-    """As ``briefly``, for an image that is only read. Other hosts may read a thick one too."""
+    """Keep an image active for reading during the block, and yield its volume.
+
+    Other copies of it on this host wait meanwhile. Other hosts may read a thick one concurrently.
+    """
     async with holding.host_lock(handle, "copy"):
         volume = require(handle, await handle.read())
         async with _shared(handle, volume) if volume.kind == "thick" else briefly(handle):
@@ -102,10 +130,12 @@ async def reading(handle: VolumeHandle) -> AsyncIterator[Lv]:
 
 @asynccontextmanager
 async def _shared(handle: VolumeHandle, volume: Lv) -> AsyncIterator[None]:
+    """Keep a thick image active during the block, without becoming its holder."""
     attempt = handle.attempt
     key = f"was active {handle.path}"
 
     async def restore() -> None:
+        """Try to deactivate the image, unless it was active before this order."""
         if not attempt.noted(key):
             with suppress(Failed):  # A guest has got it as a CD-ROM since.
                 await handle.group.deactivate([handle.name])
@@ -120,7 +150,11 @@ async def _shared(handle: VolumeHandle, volume: Lv) -> AsyncIterator[None]:
 
 @asynccontextmanager
 async def _finally(clean_up: Callable[[], Awaitable[None]]) -> AsyncIterator[None]:
-    """Clean up unless the order is going to be repeated. Its own error comes first."""
+    """Call ``clean_up`` after the block succeeds, or raises ``Failed`` or ``Superseded``.
+
+    After other errors, the order will be retried, so nothing is cleaned up. The block's error takes
+    precedence over that of the clean-up.
+    """
     try:
         yield
     except (Failed, Superseded):
@@ -130,14 +164,20 @@ async def _finally(clean_up: Callable[[], Awaitable[None]]) -> AsyncIterator[Non
     await clean_up()
 
 
-def _is_kept(handle: VolumeHandle, found: Found) -> bool:
-    volume = handle.current(found)
+def _is_kept(handle: VolumeHandle, listing: Found) -> bool:
+    """Return True if this host holds the volume for a later placement than the order's."""
+    volume = handle.current(listing)
     return (
-        volume is not None and handle.is_outdated(found) and holding.is_held(handle, found, volume)
+        volume is not None
+        and handle.is_outdated(listing)
+        and holding.is_held(handle, listing, volume)
     )
 
 
-def _related(handle: VolumeHandle, found: Found) -> list[Lv]:
-    """Return the related volumes and their pool, which an interrupted order may have left empty."""
-    pool = [found[handle.pool]] if handle.pool in found else []
-    return [*handle.partials(found), *handle.family(found), *pool]
+def _related(handle: VolumeHandle, listing: Found) -> list[Lv]:
+    """Return the volume, its snapshots, its temporary copies and its pool, as far as they exist.
+
+    An interrupted order may have left the pool empty.
+    """
+    pool = [listing[handle.pool]] if handle.pool in listing else []
+    return [*handle.partials(listing), *handle.family(listing), *pool]

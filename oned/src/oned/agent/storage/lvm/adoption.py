@@ -1,4 +1,8 @@
-"""Gives OpenNebula's logical volumes their tags. Nothing that a guest uses is deactivated."""
+"""Adopts OpenNebula's logical volumes, by tagging them with their owner and holder.
+
+The *holder* is the only host that may activate a volume for writing. Nothing that a guest uses is
+deactivated.
+"""
 
 from __future__ import annotations
 
@@ -16,9 +20,10 @@ _ACTIVATE_AT_BOOT = ".host"
 
 
 async def disk(handle: VolumeHandle, machine: Machine, link: str, *, is_shared: bool) -> None:
-    """Adopt a VM's volume, and become its holder unless the VM is stored.
+    """Adopt a VM's volume, and become its holder unless the VM is stopped or undeployed.
 
-    With ``is_shared`` it is a CD-ROM's image, which has an order of its own.
+    ``link`` is the disk's path in the VM's directory. With ``is_shared``, it is a CD-ROM's image:
+    unless thin, that is only checked here, and adopted by an order of its own.
     """
     system = handle.attempt.system
     is_placed = not machine.get("is_stored")
@@ -36,20 +41,24 @@ async def image(handle: VolumeHandle) -> None:
     await _mark(handle, _require(handle, await handle.read()), holds=False)
 
 
-def _require(handle: VolumeHandle, found: Found) -> Lv:
-    if (volume := found.get(handle.name)) is None or volume.kind == "pool":
+def _require(handle: VolumeHandle, listing: Found) -> Lv:
+    """Return the volume. Raise ``Failed`` if it is missing, or has another owner or holder."""
+    if (volume := listing.get(handle.name)) is None or volume.kind == "pool":
         raise Failed(f"{handle.path} is missing. Check with: handle {handle.group_name}")
     if not handle.is_owned(volume) and (owners := tags.named(volume, tags.OWNER)):
         raise Failed(
             f"{handle.path} belongs to another zone. If that no longer uses it, remove its tags"
             f" that begin with onezone, as in: lvchange --deltag {owners[0]} {handle.path}"
         )
-    holding.require_available(handle, found, volume)
+    holding.require_available(handle, listing, volume)
     return volume
 
 
 async def _check_use(handle: VolumeHandle, machine: Machine, link: str, volume: Lv) -> None:
-    """The name comes from the database. The link and the guest must agree with it."""
+    """Raise ``Failed`` if the disk's link leads elsewhere, or a running guest lacks the volume.
+
+    The volume's name comes from the database, which may be wrong.
+    """
     system = handle.attempt.system
     device = handle.group.device(handle.name)
     if link.rpartition("/")[2] in await system.names(machine["directory"]):
@@ -65,33 +74,40 @@ async def _check_use(handle: VolumeHandle, machine: Machine, link: str, volume: 
 
 
 async def _mark(handle: VolumeHandle, volume: Lv, *, holds: bool) -> None:
+    """Tag a volume with its owner, turn off its activation at boot, and convert its snapshots.
+
+    With ``holds``, this host becomes its holder. Otherwise a thin volume is deactivated here.
+    """
     if not volume.tags.issuperset(handle.new_tags):
-        async with handle.locked() as (group, found):
-            volume = _require(handle, found)
-            if holds and not holding.is_held(handle, found, volume):
+        async with handle.locked() as (group, listing):
+            volume = _require(handle, listing)
+            if holds and not holding.is_held(handle, listing, volume):
                 # Not with ``hold``, which would take the active devices for outdated ones.
-                held = holding.unit(found, volume)
+                held = holding.unit(listing, volume)
                 tag = tags.HOST + group.host
                 await group.retag(held.name, [tag], [])
-                found[held.name] = held._replace(tags=held.tags | {tag})
+                listing[held.name] = held._replace(tags=held.tags | {tag})
             for name in filter(None, (volume.pool, handle.name)):  # 7.0.0 lets pools activate too
                 await group.skip_activation(name)
-            await _sort_snapshots(handle, group, found)
+            await _sort_snapshots(handle, group, listing)
             await group.retag(
                 handle.name, handle.new_tags, []
-            )  # last, since it means that all is done
+            )  # These tags come last, because they mean that the adoption is complete.
     if volume.pool and not holds:
         await activation.deactivate(handle)
 
 
-async def _sort_snapshots(handle: VolumeHandle, group: Group, found: Found) -> None:
-    """Rename those of version 7.0, and delete those of backups: no backup continues from them."""
-    for each in list(found.values()):
-        if not each.name.startswith(handle.name) or each.kind != "thin":
+async def _sort_snapshots(handle: VolumeHandle, group: Group, listing: Found) -> None:
+    """Give OpenNebula 7.0's snapshots of a volume our names, and delete those of its backups.
+
+    No backup continues from the latter.
+    """
+    for snapshot in list(listing.values()):
+        if not snapshot.name.startswith(handle.name) or snapshot.kind != "thin":
             continue
-        suffix = each.name[len(handle.name) :]
+        suffix = snapshot.name[len(handle.name) :]
         if re.fullmatch(r"_one_backup(_[0-9]+)?", suffix):
-            await allocation.remove(handle, group, found, [each])
+            await allocation.remove(handle, group, listing, [snapshot])
         elif match := re.fullmatch(r"_s([0-9]+)", suffix):
-            if (name := old_snapshot_names(handle.name, int(match[1]))[0]) not in found:
-                await group.rename(each.name, name)
+            if (name := old_snapshot_names(handle.name, int(match[1]))[0]) not in listing:
+                await group.rename(snapshot.name, name)

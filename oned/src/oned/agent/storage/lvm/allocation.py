@@ -1,7 +1,11 @@
-"""Creates and deletes volumes. A volume is complete or absent, and holds no earlier data.
+"""Creates volumes atomically and without data of earlier ones, and grows and deletes them.
 
-Unless one command makes it complete, it is filled under a temporary name, and then renamed. A pool
-is always as large as all its volumes and snapshots together, so it cannot run full.
+Unless one command makes a volume complete, it is filled under a temporary name, and then renamed. A
+pool is always as large as all its volumes and snapshots together, so it cannot run full.
+
+``handle`` names the volume, and ``found`` or ``listing`` has all volumes of its group by name. A
+host *holds* a volume or pool if a tag says that only it may activate it. A *thick* volume is one
+outside a thin pool.
 """
 
 from __future__ import annotations
@@ -21,23 +25,29 @@ Write = Callable[[str], Awaitable[None]]
 
 
 async def is_published(handle: VolumeHandle) -> bool:
-    """Whether the volume exists. That of another VM or image is renamed."""
-    found = await handle.read()
-    if handle.is_owned(volume := handle.current(found)):
+    """Return True if the volume exists and has the expected owner.
+
+    A volume of that name with another owner is renamed by ``set_aside``, which may raise
+    ``Failed``.
+    """
+    listing = await handle.read()
+    if handle.is_owned(volume := handle.current(listing)):
         return True
     if volume is not None:
-        await set_aside(handle, found)
+        await set_aside(handle, listing)
     return False
 
 
 async def publish(handle: VolumeHandle, size_mb: int, write: Write | None) -> None:
-    """Create the missing volume, and leave it held by this host."""
+    """Create the missing volume, fill it with ``write`` if given, and leave it held by this
+    host.
+    """
     attempt = handle.attempt
     key = f"complete {handle.path}"
     await attempt.say(f"Creating {handle.path}")
     if write is None and handle.pool:
-        async with handle.locked() as (group, found):
-            await reserve(handle, group, found, handle.pool, size_mb)
+        async with handle.locked() as (group, listing):
+            await reserve(handle, group, listing, handle.pool, size_mb)
             await group.create_thin(handle.name, size_mb, handle.pool, handle.new_tags)
         return
     try:
@@ -50,18 +60,21 @@ async def publish(handle: VolumeHandle, size_mb: int, write: Write | None) -> No
         with suppress(AgentError):
             await delete(handle)
         raise
-    async with handle.locked() as (group, found):
-        await holding.hold(handle, group, found, found[name])
+    async with handle.locked() as (group, listing):
+        await holding.hold(handle, group, listing, listing[name])
         await group.rename(name, handle.name)
 
 
 async def begin(handle: VolumeHandle, size_mb: int, pool: str) -> str:
-    """Replace the unfinished copies with a new one, which is active. Return its name."""
+    """Create and activate a temporary volume, thin if there is a ``pool``, and return its name.
+
+    Abandoned copies of the volume are deleted first.
+    """
     name = f"{handle.name}{PARTIAL}{handle.attempt.unique_name()}"
-    async with handle.locked() as (group, found):
-        await remove(handle, group, found, _abandoned(handle, found))
+    async with handle.locked() as (group, listing):
+        await remove(handle, group, listing, _abandoned(handle, listing))
         if pool:
-            await reserve(handle, group, found, pool, size_mb)
+            await reserve(handle, group, listing, pool, size_mb)
             await group.create_thin(name, size_mb, pool, handle.new_tags)
         else:
             await group.create(name, size_mb, [*handle.new_tags, tags.HOST + group.host])
@@ -70,6 +83,7 @@ async def begin(handle: VolumeHandle, size_mb: int, pool: str) -> str:
 
 
 async def fill(handle: VolumeHandle, name: str, write: Write | None) -> None:
+    """Zero the new volume ``name`` if it is thick, then call ``write`` on it, if given."""
     if (volume := (await handle.read())[name]).kind == "thick":
         await handle.attempt.say(f"Zeroing {handle.path}")
         await handle.group.zero(name, 0, volume.size_mb)
@@ -81,21 +95,22 @@ async def fill(handle: VolumeHandle, name: str, write: Write | None) -> None:
 async def clone(handle: VolumeHandle, image: VolumeHandle, size_mb: int) -> bool:
     """Create the missing volume as a thin clone of a thick image, which becomes read-only.
 
-    Returns False if only a copy is possible now.
+    Return True on success, or False if the image is open here and has no clone yet. Then only a
+    copy is possible.
     """
     await handle.attempt.say(f"Cloning {image.path}")
-    async with holding.host_lock(image, "copy"), handle.locked() as (group, found):
-        origin = activation.require(image, found)
-        holding.require_available(image, found, origin)
+    async with holding.host_lock(image, "copy"), handle.locked() as (group, listing):
+        origin = activation.require(image, listing)
+        holding.require_available(image, listing, origin)
         # LVM refuses an active origin for the first clone. A VM here may have it as a CD-ROM.
-        is_first = not any(it.origin == origin.name for it in found.values())
+        is_first = not any(volume.origin == origin.name for volume in listing.values())
         if is_in_the_way := origin.is_active and is_first:
             if origin.is_open:
                 return False
             await group.deactivate([origin.name])
         if not origin.is_read_only:
             await group.make_read_only(origin.name)
-        await reserve(handle, group, found, handle.pool, max(size_mb, origin.size_mb))
+        await reserve(handle, group, listing, handle.pool, max(size_mb, origin.size_mb))
         await group.create_snapshot(handle.name, origin.name, handle.pool, handle.new_tags)
         if is_in_the_way and origin.is_read_only:
             await group.activate(origin.name)
@@ -103,12 +118,12 @@ async def clone(handle: VolumeHandle, image: VolumeHandle, size_mb: int) -> bool
 
 
 async def grow(handle: VolumeHandle, volume: Lv, size_mb: int) -> Lv:
-    """Grow a volume that is active here, if it is smaller."""
+    """Grow a volume that is active here if it is smaller, and return its current state."""
     if volume.size_mb >= size_mb:
         return volume
-    async with handle.locked() as (group, found):
+    async with handle.locked() as (group, listing):
         if volume.pool:
-            await reserve(handle, group, found, volume.pool, size_mb - volume.size_mb)
+            await reserve(handle, group, listing, volume.pool, size_mb - volume.size_mb)
         else:
             await group.retag(handle.name, [f"{tags.ZEROED}{volume.size_mb}"], [])
         await group.extend(handle.name, size_mb)
@@ -118,7 +133,10 @@ async def grow(handle: VolumeHandle, volume: Lv, size_mb: int) -> Lv:
 async def reserve(
     handle: VolumeHandle, group: Group, found: Found, pool: str, size_mb: int
 ) -> None:
-    """Under the group's lock, hold a pool, and make room in it for this much more."""
+    """Create or extend a thin pool to fit ``size_mb`` more, and make this host its holder.
+
+    The caller holds the group's lock.
+    """
     if (existing := found.get(pool)) and existing.kind != "pool":
         # lvcreate takes several steps, and a power failure can leave a plain volume.
         if not tags.value(existing, tags.HOST):
@@ -128,13 +146,16 @@ async def reserve(
         await group.create_pool(pool, size_mb, [tags.HOST + group.host])
         return
     await holding.hold(handle, group, found, found[pool])
-    size_mb += sum(it.size_mb for it in found.values() if it.pool == pool)
+    size_mb += sum(volume.size_mb for volume in found.values() if volume.pool == pool)
     if found[pool].size_mb < size_mb:
         await group.extend(pool, size_mb)
 
 
 async def remove(handle: VolumeHandle, group: Group, found: Found, volumes: list[Lv]) -> None:
-    """Under the group's lock, remove volumes that no other host holds. This updates ``found``."""
+    """Delete volumes, and drop them from ``found``. Raise ``Failed`` if another host holds one.
+
+    The caller holds the group's lock.
+    """
     for volume in volumes:
         if volume.kind != "thick" or volume.is_active or tags.value(volume, tags.HOST):
             await holding.hold(handle, group, found, volume)
@@ -143,41 +164,48 @@ async def remove(handle: VolumeHandle, group: Group, found: Found, volumes: list
 
 
 async def remove_partials(handle: VolumeHandle) -> None:
+    """Delete the volume's unfinished copies, except those that another host holds."""
     if _abandoned(handle, await handle.read()):
-        async with handle.locked() as (group, found):
-            await remove(handle, group, found, _abandoned(handle, found))
+        async with handle.locked() as (group, listing):
+            await remove(handle, group, listing, _abandoned(handle, listing))
 
 
 async def delete(handle: VolumeHandle, disk: str = IMAGE) -> None:
-    """Delete the volume with all that belongs to it, and its pool if that is empty then.
+    """Delete the volume with its snapshots and copies, and its pool if that is empty then.
 
-    If it has snapshots that the order does not expect of ``disk``, these are renamed and stay.
+    Another owner's volume stays. Snapshots that the order does not expect of ``disk`` are renamed
+    and stay. Raises ``Failed`` if the volume is in use or has clones.
     """
 
     def doomed(found: Found) -> list[Lv]:
+        """Return the volumes to delete: abandoned copies, and if ours, the volume and snapshots."""
         own = handle.family(found) if handle.is_owned(handle.current(found)) else []
         return [*_abandoned(handle, found), *own]
 
-    found = await handle.read()
-    if handle.is_owned(handle.current(found)):
-        await holding.require_unused(handle, found)
-    pools = {handle.pool, *(it.pool for it in doomed(found))} & found.keys()
-    if not (pools or doomed(found)):
+    listing = await handle.read()
+    if handle.is_owned(handle.current(listing)):
+        await holding.require_unused(handle, listing)
+    pools = {handle.pool, *(volume.pool for volume in doomed(listing))} & listing.keys()
+    if not (pools or doomed(listing)):
         return
-    async with handle.locked() as (group, found):
-        _require_no_clones(handle, found, doomed(found))
-        if handle.is_owned(handle.current(found)):
-            await _keep_unexpected(handle, group, found, disk)
-        await remove(handle, group, found, doomed(found))
-        for pool in (found[it] for it in sorted(pools & found.keys())):
-            if any(it.pool == pool.name for it in found.values()):
-                await holding.release(handle, group, found, [pool])
-            elif pool.kind == "pool" and not holding.is_elsewhere(handle, found, pool):
-                await remove(handle, group, found, [pool])
+    async with handle.locked() as (group, listing):
+        _require_no_clones(handle, listing, doomed(listing))
+        if handle.is_owned(handle.current(listing)):
+            await _keep_unexpected(handle, group, listing, disk)
+        await remove(handle, group, listing, doomed(listing))
+        for pool in (listing[name] for name in sorted(pools & listing.keys())):
+            if any(volume.pool == pool.name for volume in listing.values()):
+                await holding.release(handle, group, listing, [pool])
+            elif pool.kind == "pool" and not holding.is_elsewhere(handle, listing, pool):
+                await remove(handle, group, listing, [pool])
 
 
 async def set_aside(handle: VolumeHandle, found: Found) -> None:
-    """Rename a volume of this zone with its snapshots. Another cloud may need one that is not."""
+    """Deactivate a volume and its snapshots, and rename them to ``*.aside-*``.
+
+    Raises ``Failed`` if it is in use, or if this zone did not create it, since another cloud may
+    need it.
+    """
     if not tags.value(activation.require(handle, found), tags.zone(handle.attempt)):
         raise Failed(
             f"{handle.path} exists, and this zone did not create it. Give the zone a volume group"
@@ -196,27 +224,35 @@ async def set_aside(handle: VolumeHandle, found: Found) -> None:
             await group.rename(volume.name, volume.name + suffix)
 
 
-async def _keep_unexpected(handle: VolumeHandle, group: Group, found: Found, disk: str) -> None:
-    """Under the group's lock, rename a volume's unexpected snapshots. This updates ``found``."""
+async def _keep_unexpected(handle: VolumeHandle, group: Group, listing: Found, disk: str) -> None:
+    """Rename the snapshots that the order does not expect, warn of each, and update ``listing``.
+
+    The caller holds the group's lock.
+    """
     attempt = handle.attempt
-    for number in unexpected.snapshots(attempt, disk, map(str, handle.snapshots(found))):
+    for number in unexpected.snapshots(attempt, disk, map(str, handle.snapshots(listing))):
         name = handle.snapshot(int(number))
         aside = f"{name}{ASIDE}{attempt.order['id']}"
-        await holding.hold(handle, group, found, found[name])
+        await holding.hold(handle, group, listing, listing[name])
         await unexpected.report(attempt, [aside], handle.group_name)
         await group.rename(name, aside)
-        found[aside] = found.pop(name)._replace(name=aside)
+        listing[aside] = listing.pop(name)._replace(name=aside)
 
 
-def _abandoned(handle: VolumeHandle, found: Found) -> list[Lv]:
-    """The unfinished copies, except those that another host may still be writing."""
-    return [it for it in handle.partials(found) if not holding.is_elsewhere(handle, found, it)]
+def _abandoned(handle: VolumeHandle, listing: Found) -> list[Lv]:
+    """Return the unfinished copies, except those that another host may still be writing."""
+    return [
+        copy for copy in handle.partials(listing) if not holding.is_elsewhere(handle, listing, copy)
+    ]
 
 
-def _require_no_clones(handle: VolumeHandle, found: Found, volumes: list[Lv]) -> None:
-    """LVM would remove the clones of an image together with it."""
-    origins = {it.name for it in volumes if it.kind == "thick"}
-    if clones := sorted(it.name for it in found.values() if it.origin in origins):
+def _require_no_clones(handle: VolumeHandle, listing: Found, volumes: list[Lv]) -> None:
+    """Raise ``Failed`` if a thick one of these volumes has thin clones.
+
+    LVM would remove them together with it.
+    """
+    origins = {volume.name for volume in volumes if volume.kind == "thick"}
+    if clones := sorted(volume.name for volume in listing.values() if volume.origin in origins):
         raise Failed(
             f"{handle.path} still has the clone {clones[0]}. If no VM needs that, run:"
             f" lvremove {handle.group_name}/{clones[0]}"

@@ -17,11 +17,16 @@ from oned.agent.storage.lvm.handle import ASIDE, EXPORT, VolumeHandle
 
 
 class LvmContent:
-    """``scratch`` begins the names of its temporary files. With ``stays``, it is left active."""
+    """The data and snapshots of one logical volume."""
 
     def __init__(
         self, handle: VolumeHandle, guest: Guest | None, scratch: str, *, stays: bool
     ) -> None:
+        """Open a volume, which ``guest`` has open unless that is None.
+
+        ``scratch`` is the prefix of temporary files. With ``stays``, the volume is left active
+        after each operation.
+        """
         self._handle = handle
         self._attempt = handle.attempt
         self._guest = guest
@@ -32,13 +37,20 @@ class LvmContent:
         return activation.require(self._handle, await self._handle.recent()).size_mb
 
     async def grow(self, size_mb: int) -> None:
+        """Grow the volume if it is smaller. A guest that has it open sees the new size."""
         async with self._active() as volume:
             await self._announce(await allocation.grow(self._handle, volume, size_mb))
 
     async def snapshots(self) -> list[int]:
+        """List the complete snapshots, in ascending order."""
         return self._handle.snapshots(await self._handle.recent())
 
     async def create_snapshot(self, number: int) -> None:
+        """Create a snapshot. Raise ``Failed`` unless the volume is thin.
+
+        A leftover with this number is deleted if this VM created it since the zone's last restore,
+        and otherwise renamed.
+        """
         handle = self._handle
         attempt = self._attempt
         name = self._handle.snapshot(number)
@@ -56,13 +68,14 @@ class LvmContent:
             await self._capture(volume, name)
 
     async def revert(self, number: int) -> None:
+        """Give a volume that no guest has open the content and size of a snapshot."""
         handle = self._handle
         name = self._handle.snapshot(number)
         if name not in await holding.require_unused(handle, await handle.recent()):
             raise Failed(f"{handle.path} has no snapshot {number}")
-        async with self._active() as volume, handle.locked() as (group, found):
-            growth = max(found[name].size_mb - volume.size_mb, 0)
-            await allocation.reserve(handle, group, found, volume.pool, growth)
+        async with self._active() as volume, handle.locked() as (group, listing):
+            growth = max(listing[name].size_mb - volume.size_mb, 0)
+            await allocation.reserve(handle, group, listing, volume.pool, growth)
             marks = volume.tags if handle.epoch is None else {*volume.tags, handle.epoch_tag}
             await group.create_snapshot(handle.next, name, "", marks)
             await activation.take(handle, group, await handle.read())
@@ -72,6 +85,7 @@ class LvmContent:
             await self._remove(self._handle.snapshot(number))
 
     async def export(self, image: Location, snapshot: int | None) -> None:
+        """Copy a snapshot or the present content to a standalone image. A guest may be writing."""
         system = self._attempt.system
         async with self._active() as volume:
             await self._clean_up()
@@ -96,12 +110,17 @@ class LvmContent:
             )
 
     async def settle(self) -> None:
+        """Finish or clean up an interrupted operation, and tell a running guest the disk's size."""
         async with self._active() as volume:
             await self._clean_up()
             await self._announce(volume)
 
     @asynccontextmanager
     async def _active(self) -> AsyncIterator[Lv]:
+        """Activate the volume and yield it.
+
+        Deactivate it afterwards, unless it is to stay active.
+        """
         if self._stays:
             yield await activation.activate(self._handle, await self._handle.recent())
         else:
@@ -109,13 +128,14 @@ class LvmContent:
                 yield volume
 
     async def _announce(self, volume: Lv) -> None:
-        """Tell a guest the volume's size."""
+        """Pass the volume's size on to its running guest and to its stand-in device, if any."""
         if await self._handle.group.has_stand_in(volume.name):
             await self._handle.group.connect_stand_in(volume.name, volume.size_mb)
         if self._guest:
             await self._guest.resize(volume.size_mb)
 
     async def _to_volume(self, volume: Lv, snapshot: int | None, target: VolumeHandle) -> None:
+        """Copy a snapshot, or for None the present content, to the new volume ``target``."""
         if self._guest and not volume.pool:
             await sources.from_file(target, await self._mirror(volume), "raw", volume.size_mb)
         else:
@@ -123,11 +143,13 @@ class LvmContent:
             await sources.copy_volume(target, self._handle, source.name, source.size_mb)
 
     async def _to_file(self, volume: Lv, snapshot: int | None, image: Location) -> None:
+        """Copy a snapshot, or for None the present content, to the raw file ``image``."""
         attempt = self._attempt
         if self._guest and not volume.pool:
             mirror = disks.local(await self._mirror(volume))
 
             async def write(temporary: str) -> None:
+                """Copy QEMU's local copy of the disk to ``temporary`` on the image's host."""
                 await attempt.system.copy(mirror, {**image, "path": temporary}, attempt.lock)
 
             await disks.publish(attempt, image, write)
@@ -136,7 +158,7 @@ class LvmContent:
             await sources.to_file(self._handle, source.name, image, "raw", self._scratch)
 
     async def _mirror(self, volume: Lv) -> str:
-        """Have QEMU copy a thick disk to a file on this host."""
+        """Have the guest's QEMU copy the disk to a temporary raw file, and return its path."""
         attempt = self._attempt
         path = f"{self._scratch}.part-{self._attempt.unique_name()}"
         assert self._guest is not None
@@ -145,43 +167,52 @@ class LvmContent:
         return path
 
     async def _stable(self, volume: Lv, snapshot: int | None) -> Lv:
-        """Return an active volume with the wanted content, to which no guest writes."""
+        """Return an active volume to copy from, to which no guest writes.
+
+        That is the given snapshot. For None, it is ``volume`` itself, or a new temporary snapshot
+        if the guest runs.
+        """
         handle = self._handle
         if snapshot is None and self._guest is None:
             return volume
         name = handle.name + EXPORT if snapshot is None else handle.snapshot(snapshot)
         if snapshot is None:
             await self._capture(volume, name)
-        async with handle.locked() as (group, found):
-            if name not in found:
+        async with handle.locked() as (group, listing):
+            if name not in listing:
                 raise Failed(f"{handle.path} has no snapshot {snapshot}")
             await group.activate(name)
-            return found[name]
+            return listing[name]
 
     async def _capture(self, volume: Lv, name: str) -> None:
-        """Create a snapshot, unless it exists. The guest is frozen only once it is our turn."""
+        """Create a snapshot unless it exists. A guest is frozen only once the group is locked."""
         handle = self._handle
-        async with handle.locked() as (group, found), AsyncExitStack() as stack:
-            if name not in found:
-                await allocation.reserve(handle, group, found, volume.pool, volume.size_mb)
+        async with handle.locked() as (group, listing), AsyncExitStack() as stack:
+            if name not in listing:
+                await allocation.reserve(handle, group, listing, volume.pool, volume.size_mb)
                 if self._guest:
                     await stack.enter_async_context(self._guest.quiesced())
                 await group.create_snapshot(name, handle.name, "", handle.new_tags)
 
     async def _remove(self, name: str) -> None:
+        """Delete the logical volume ``name``, if it exists."""
         if name in await self._handle.recent():
-            async with self._handle.locked() as (group, found):
-                await allocation.remove(self._handle, group, found, [found[name]])
+            async with self._handle.locked() as (group, listing):
+                await allocation.remove(self._handle, group, listing, [listing[name]])
 
     async def _clean_up(self) -> None:
         """Remove the temporary snapshot and files, and deactivate the snapshots that were read."""
         handle = self._handle
         await disks.remove_partial(self._attempt.system, disks.local(self._scratch))
-        found = await handle.recent()
-        read = [it for it in map(handle.snapshot, handle.snapshots(found)) if found[it].is_active]
-        if read or handle.name + EXPORT in found:
-            async with handle.locked() as (group, found):
-                if read:
-                    await group.deactivate(read)
-                if export := found.get(handle.name + EXPORT):
-                    await allocation.remove(handle, group, found, [export])
+        listing = await handle.recent()
+        active = [
+            name
+            for name in map(handle.snapshot, handle.snapshots(listing))
+            if listing[name].is_active
+        ]
+        if active or handle.name + EXPORT in listing:
+            async with handle.locked() as (group, listing):
+                if active:
+                    await group.deactivate(active)
+                if export := listing.get(handle.name + EXPORT):
+                    await allocation.remove(handle, group, listing, [export])

@@ -1,4 +1,4 @@
-"""Judges whether a host can use a volume group. ``linux_facts`` gathers the facts."""
+"""Checks whether a host can use a volume group. ``linux_facts`` gathers the facts."""
 
 from __future__ import annotations
 
@@ -60,9 +60,10 @@ class Inspector(Protocol):
         """Raise ``Failed`` with the fix if a program or its sudo rule is missing."""
 
     async def uuid(self, group: str) -> str:
-        """Empty if this host has no such group."""
+        """Return a volume group's UUID, or "" if this host has no such group."""
 
-    async def facts(self, group: str) -> Facts | None: ...
+    async def facts(self, group: str) -> Facts | None:
+        """Return the facts about a volume group, or None if this host does not see it."""
 
     async def is_unlisted(self, group: str) -> bool:
         """Whether this host would see the group without its devices file."""
@@ -72,7 +73,10 @@ LVM_FACTS = Facet[Inspector]("lvm_facts", linux=f"{__package__}.linux_facts")
 
 
 async def absence(inspector: Inspector, group: str, *, is_optional: bool) -> str:
-    """Say why this host sees no such group; nothing if it needs none, and none is hidden."""
+    """Return a message that says why this host does not see a group.
+
+    Return "" if the group is optional, and not merely missing from LVM's devices file.
+    """
     if await inspector.is_unlisted(group):
         return (
             f"Volume group {group} is not in this host's devices file."
@@ -82,6 +86,10 @@ async def absence(inspector: Inspector, group: str, *, is_optional: bool) -> str
 
 
 def findings(group: str, facts: Facts | None, *, is_optional: bool) -> Iterator[str]:
+    """Yield a message for each problem with a group. ``facts`` is None if it is not visible.
+
+    An optional group that is not visible is no problem.
+    """
     if facts is None:
         if not is_optional:
             yield (
@@ -123,7 +131,7 @@ def findings(group: str, facts: Facts | None, *, is_optional: bool) -> Iterator[
 
 
 def _exposures(group: str, facts: Facts) -> Iterator[str]:
-    """Name each way in which a guest's data could make this host act."""
+    """Yield a message for each way in which udev or LVM could act on data that a guest wrote."""
     if not facts.has_udev_rule:
         yield (
             "udev reads what guests write to their volumes, and may assemble their RAID or take"

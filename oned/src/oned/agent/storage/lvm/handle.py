@@ -1,4 +1,8 @@
-"""One logical volume with its snapshots and unfinished copies, as an order sees them."""
+"""An order's handle on one logical volume, with its snapshots and unfinished copies.
+
+``found`` has all volumes of the group by name. A *placement* is a VM's stay on one host. Each has a
+higher *epoch* than the last, which it records in a tag on the VM's volumes.
+"""
 
 from __future__ import annotations
 
@@ -15,15 +19,16 @@ from oned.agent.storage.lvm import health, tags
 from oned.agent.storage.lvm.facet import LVM, Group, Lv
 
 PARTIAL = ".part-"
-"""Being filled. No guest gets such a volume, since it may hold earlier data."""
+"""In the name of a volume that is being filled. No guest gets it, since it may hold old data."""
 NEXT = ".next"
-"""Complete, and about to replace the volume."""
+"""The suffix of a complete volume that is about to replace the one without the suffix."""
 EXPORT = ".export"
-"""The snapshot from which a running guest's disk is copied."""
+"""The suffix of the snapshot from which a running guest's disk is copied."""
 ASIDE = ".aside-"
-"""Left by another VM or image with the same ID."""
+"""In the name of a leftover volume that was renamed, as that of another VM with the same ID."""
 
 Found = dict[str, Lv]
+"""A listing of a volume group: its logical volumes by name."""
 
 
 class VolumeHandle:
@@ -33,36 +38,44 @@ class VolumeHandle:
     """
 
     def __init__(self, attempt: Attempt, location: Location, epoch: int | None = None) -> None:
-        self.attempt, self.path, self.epoch = attempt, location["path"], epoch
+        self.attempt = attempt
+        self.path = location["path"]
+        self.epoch = epoch
         self.group_name, _, self.name = self.path.partition("/")
         self.group = attempt.system.facet(LVM)(self.group_name, attempt.lock)
         self.pool = pool_of(location)
         self.owner = tags.zone(attempt) + location.get("owner", attempt.order["subject"])
         self.epoch_tag = "" if epoch is None else f"{tags.epochs(attempt)}{epoch}"
-        self.next, self._snapshots = self.name + NEXT, snapshot_prefix(self.name)
+        self.next = self.name + NEXT
+        self._snapshots = snapshot_prefix(self.name)
         self._last: Found = {}
 
     @property
     def new_tags(self) -> list[str]:
+        """The tags for a new volume: its owner, and its epoch if it has one."""
         return list(filter(None, (self.owner, self.epoch_tag)))
 
     async def read(self) -> Found:
-        """List the group. Raises ``Failed`` if a later placement has taken the VM over."""
-        found = await self.group.volumes()
-        if self.is_outdated(found):
+        """List and cache the group's volumes. Raise ``Failed`` if the VM has a later epoch."""
+        listing = await self.group.volumes()
+        if self.is_outdated(listing):
             raise Failed(
                 f"The VM has moved on: {self.path} belongs to its placement of epoch"
-                f" {tags.latest_epoch(self.attempt, found.values())}, and this order is from epoch"
-                f" {self.epoch}"
+                f" {tags.latest_epoch(self.attempt, listing.values())}, and this order is from"
+                f" epoch {self.epoch}"
             )
-        self._last = found
-        return found
+        self._last = listing
+        return listing
 
     async def recent(self) -> Found:
-        """As ``read``, but reuse the last listing unless this object has taken the lock since."""
+        """Return the cached listing of the group, or else ``read`` it.
+
+        ``locked`` clears the cache.
+        """
         return self._last or await self.read()
 
     def is_outdated(self, found: Found) -> bool:
+        """Return True if any volume of the VM has a later epoch than this order's."""
         return self.epoch is not None and self.epoch < tags.latest_epoch(
             self.attempt, found.values()
         )
@@ -74,24 +87,29 @@ class VolumeHandle:
 
     @asynccontextmanager
     async def locked(self, *, checks_epoch: bool = True) -> AsyncIterator[tuple[Group, Found]]:
-        """Keep other hosts from changing the group. Only the yielded ``Group`` may change it."""
+        """Lock the volume group across hosts, and yield a ``Group`` and a fresh listing.
+
+        Make all changes through that ``Group``. Raises ``Failed`` if this host lacks a disk of the
+        group or, with ``checks_epoch``, if the VM has a later epoch.
+        """
         async with group_locks.hold(self.attempt, self.group_name) as lock:
             await self.require_whole()
-            found = await (self.read() if checks_epoch else self.group.volumes())
+            listing = await (self.read() if checks_epoch else self.group.volumes())
             await self.attempt.check()
             try:
                 yield (
                     self.attempt.system.facet(LVM)(self.group_name, self.attempt.lock, lock),
-                    found,
+                    listing,
                 )
             finally:
                 self._last = {}
 
     def current(self, found: Found) -> Lv | None:
-        """The volume, or what is about to replace it."""
+        """Return the volume's pending ``.next`` replacement, else the volume, else None."""
         return found.get(self.next) or found.get(self.name)
 
     def is_owned(self, volume: Lv | None) -> bool:
+        """Return True if a volume is tagged with the VM or image that the order expects."""
         return volume is not None and self.owner in volume.tags
 
     def is_known(self, volume: Lv) -> bool:
@@ -102,21 +120,30 @@ class VolumeHandle:
         return self.is_owned(volume) and bool(tags.named(volume, tags.epochs(self.attempt)))
 
     def require_no_other_owner(self, volume: Lv) -> None:
-        """For an image that is changed in place. One that was registered by SOURCE has no owner."""
+        """Raise ``Failed`` if another VM or image of this zone owns the volume.
+
+        Call this before changing an image in place. One without an owner, as registered by SOURCE,
+        passes.
+        """
         if (owner := tags.value(volume, tags.zone(self.attempt))) and not self.is_owned(volume):
             raise Failed(f"{self.path} belongs to {owner}")
 
     def snapshot(self, number: int) -> str:
+        """Return the name of the logical volume for the snapshot with this ID."""
         return f"{self._snapshots}{number}"
 
     def snapshots(self, found: Found) -> list[int]:
-        matches = (re.fullmatch(rf"{re.escape(self._snapshots)}([0-9]+)", it) for it in found)
-        return sorted(int(it[1]) for it in matches if it)
+        """Return the IDs of the volume's snapshots, in ascending order."""
+        matches = (re.fullmatch(rf"{re.escape(self._snapshots)}([0-9]+)", name) for name in found)
+        return sorted(int(match[1]) for match in matches if match)
 
     def partials(self, found: Found) -> list[Lv]:
-        return [it for it in found.values() if it.name.startswith(self.name + PARTIAL)]
+        """Return the volume's unfinished copies."""
+        return [volume for volume in found.values() if volume.name.startswith(self.name + PARTIAL)]
 
     def family(self, found: Found) -> list[Lv]:
-        """All but its unfinished copies. The volume itself comes last."""
+        """Return the snapshots, the volume and its pending replacement that exist, in this
+        order.
+        """
         names = *map(self.snapshot, self.snapshots(found)), self.name + EXPORT, self.name, self.next
         return [found[it] for it in names if it in found]

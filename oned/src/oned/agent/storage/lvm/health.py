@@ -1,4 +1,4 @@
-"""Judges whether a host may change a volume group: it sees all disks, and the metadata has room."""
+"""Checks that a host sees all disks of a volume group, and that the group's metadata has room."""
 
 from __future__ import annotations
 
@@ -27,16 +27,22 @@ class Health(NamedTuple):
 
     @property
     def room(self) -> int:
-        """Bytes for new volumes. The rest lets the existing ones be activated and deleted."""
+        """The bytes of metadata left for new volumes, after a reserve to activate and delete
+        all.
+        """
         return self.metadata_free - _RESERVE_BYTES - _TAG_BYTES * self.volumes
 
     @property
     def used_share(self) -> float:
+        """The fraction of the metadata's capacity that is used or reserved, at most 1."""
         return min(1 - self.room / max(self.metadata_bytes / 2, 1), 1)
 
 
 def incomplete(group: str, health: Health) -> str:
-    """Say why this host must write nothing: LVM would mark the disk as missing for all hosts."""
+    """Return an error message if this host lacks disks of the group, otherwise "".
+
+    Such a host must write nothing, because LVM would mark the disk as missing for all hosts.
+    """
     if not health.missing:
         return ""
     return (
@@ -48,7 +54,10 @@ def incomplete(group: str, health: Health) -> str:
 
 
 def crowded(group: str, health: Health) -> str:
-    """Warn of a metadata area that fills. Free space in the group says nothing about it."""
+    """Return a warning if the group's metadata is at least 60% full, otherwise "".
+
+    Free space in the group says nothing about that.
+    """
     if health.used_share < _WARNING_SHARE:
         return ""
     state = "full" if health.room <= 0 else f"{health.used_share:.0%} full"
@@ -59,4 +68,5 @@ def crowded(group: str, health: Health) -> str:
 
 
 def findings(group: str, health: Health) -> Iterator[str]:
+    """Return the messages about missing disks and nearly full metadata that apply."""
     return filter(None, (incomplete(group, health), crowded(group, health)))

@@ -1,7 +1,10 @@
-"""Keeps a writable volume active on one host only: its holder.
+"""Keeps a writable volume active on one host only: its *holder*, which an LVM tag names.
 
 The kernel reads a thin pool's metadata only once, so a pool that is active on two hosts gets
 corrupted. A host sets the tag before it activates anything, and removes it after deactivating.
+
+``handle`` names the volume, and ``found`` or ``listing`` has all volumes of its group by name. A
+*stand-in* is a device through which a migrated guest uses a thin volume.
 """
 
 from __future__ import annotations
@@ -21,19 +24,22 @@ _CLOSE_SECONDS = 10
 
 
 def unit(found: Found, volume: Lv) -> Lv:
-    """What carries a volume's holder: its pool, or else itself."""
+    """Return the volume that carries this one's holder tag: its pool, or else itself."""
     return found[volume.pool or volume.name]
 
 
 def is_held(handle: VolumeHandle, found: Found, volume: Lv) -> bool:
+    """Return True if this host is the volume's holder."""
     return tags.value(unit(found, volume), tags.HOST) == handle.group.host
 
 
 def is_elsewhere(handle: VolumeHandle, found: Found, volume: Lv) -> bool:
+    """Return True if another host is the volume's holder."""
     return tags.value(unit(found, volume), tags.HOST) not in ("", handle.group.host)
 
 
 def require_available(handle: VolumeHandle, found: Found, volume: Lv) -> None:
+    """Raise ``Failed`` if another host is the volume's holder."""
     if is_elsewhere(handle, found, volume):
         held = unit(found, volume)
         host = tags.value(held, tags.HOST)
@@ -45,7 +51,10 @@ def require_available(handle: VolumeHandle, found: Found, volume: Lv) -> None:
 
 
 async def hold(handle: VolumeHandle, group: Group, found: Found, volume: Lv) -> None:
-    """Become the holder, under the group's lock, or raise ``Failed``. This updates ``found``."""
+    """Make this host the holder, and update ``found``. Raise ``Failed`` if another host is.
+
+    The caller holds the group's lock. A new holder first removes its stale devices for the volume.
+    """
     require_available(handle, found, volume)
     if not is_held(handle, found, volume):
         held = unit(found, volume)
@@ -55,18 +64,27 @@ async def hold(handle: VolumeHandle, group: Group, found: Found, volume: Lv) -> 
 
 
 async def discard(handle: VolumeHandle, found: Found, held: Lv) -> None:
-    """Drop the devices that this host has kept although it was fenced. This updates ``found``."""
-    if active := [it for it in (*_members(found, held), held) if it.is_active]:
+    """Remove this host's stale devices for the volume or pool ``held``, and update ``found``.
+
+    A host that was fenced may still have such devices.
+    """
+    if active := [volume for volume in (*_members(found, held), held) if volume.is_active]:
         async with _naming_foreign_devices(handle, active):
             await _remove_stand_ins(handle, active)
             await handle.group.discard(held.name)
-        found.update({it.name: it._replace(is_active=False, is_open=False) for it in active})
+        found.update(
+            {volume.name: volume._replace(is_active=False, is_open=False) for volume in active}
+        )
 
 
 async def evict(handle: VolumeHandle, is_anothers: Callable[[Lv], bool]) -> None:
-    """Remove a fenced host's tags, also from a pool or a copy that it has left unfinished."""
+    """Remove other hosts' holder tags from the volume, its pool and its copies, after fencing.
+
+    Do nothing if ``is_anothers`` says that the volume belongs to another VM or image.
+    """
 
     def held_elsewhere(found: Found) -> set[Lv]:
+        """Return the volumes and pools whose tag must go; none if the volume is another's."""
         if (volume := handle.current(found)) and is_anothers(volume):
             return set()
         own = (
@@ -74,22 +92,26 @@ async def evict(handle: VolumeHandle, is_anothers: Callable[[Lv], bool]) -> None
             *handle.partials(found),
             *filter(None, [found.get(handle.pool)]),
         )
-        return {unit(found, it) for it in own if is_elsewhere(handle, found, it)}
+        return {unit(found, related) for related in own if is_elsewhere(handle, found, related)}
 
     if held_elsewhere(await handle.read()):
-        async with handle.locked() as (group, found):
-            for held in sorted(held_elsewhere(found)):
+        async with handle.locked() as (group, listing):
+            for held in sorted(held_elsewhere(listing)):
                 await group.retag(held.name, [], tags.named(held, tags.HOST))
 
 
 async def release(handle: VolumeHandle, group: Group, found: Found, volumes: Iterable[Lv]) -> None:
-    """Under the group's lock, deactivate these, and give up each pool with no active volume."""
-    own = [it for it in volumes if is_held(handle, found, it)]
-    for held in {unit(found, it) for it in own}:
-        active = [it for it in _members(found, held) if it.is_active]
-        leaving = [it for it in active if it in own]
+    """Deactivate those of the volumes that this host holds, and remove its holder tags.
+
+    A pool stays active and held while another volume in it is active. The caller holds the group's
+    lock.
+    """
+    own = [volume for volume in volumes if is_held(handle, found, volume)]
+    for held in {unit(found, volume) for volume in own}:
+        active = [volume for volume in _members(found, held) if volume.is_active]
+        leaving = [volume for volume in active if volume in own]
         is_last = len(leaving) == len(active)
-        names = [it.name for it in leaving]
+        names = [volume.name for volume in leaving]
         if is_last:
             names.append(held.name)
         async with _naming_foreign_devices(handle, [*leaving, held]):
@@ -101,7 +123,10 @@ async def release(handle: VolumeHandle, group: Group, found: Found, volumes: Ite
 
 
 async def require_unused(handle: VolumeHandle, found: Found) -> Found:
-    """Raise ``Failed`` if another host holds the volume, or a program here has it open."""
+    """Wait briefly for the volume to be closed here, and return the latest listing.
+
+    Its stand-in is removed. Raises ``Failed`` if it stays open, or if another host holds it.
+    """
     deadline = clock() + _CLOSE_SECONDS
     while volume := found.get(handle.name):
         require_available(handle, found, volume)
@@ -140,6 +165,7 @@ async def host_lock(handle: VolumeHandle, purpose: str) -> AsyncIterator[None]:
 
 
 async def _require_no_foreign_devices(handle: VolumeHandle, volumes: Iterable[Lv]) -> None:
+    """Raise ``Failed`` if other software, such as mdadm, has built a device on these volumes."""
     for volume in volumes:
         if devices := await handle.group.foreign_devices(volume.name):
             raise Failed(
@@ -152,7 +178,10 @@ async def _require_no_foreign_devices(handle: VolumeHandle, volumes: Iterable[Lv
 
 @asynccontextmanager
 async def _naming_foreign_devices(handle: VolumeHandle, volumes: list[Lv]) -> AsyncIterator[None]:
-    """LVM and dmsetup say only that a device is busy."""
+    """Replace a ``Failed`` from the block with one that names devices on these volumes, if any.
+
+    LVM and dmsetup say only that a device is busy.
+    """
     try:
         yield
     except Failed:
@@ -160,8 +189,9 @@ async def _naming_foreign_devices(handle: VolumeHandle, volumes: list[Lv]) -> As
         raise
 
 
-def _members(found: Found, held: Lv) -> list[Lv]:
-    return [it for it in found.values() if it.pool == held.name]
+def _members(listing: Found, held: Lv) -> list[Lv]:
+    """Return the thin volumes in the pool ``held``; none if it is not a pool."""
+    return [volume for volume in listing.values() if volume.pool == held.name]
 
 
 async def _remove_stand_ins(handle: VolumeHandle, volumes: Iterable[Lv]) -> None:

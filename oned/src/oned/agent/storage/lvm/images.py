@@ -1,6 +1,7 @@
-"""Orders about images in a volume group: thick and read-only, or thin if they are persistent.
+"""Creates and deletes images in a volume group: read-only volumes, or thin ones if persistent.
 
-They are the orders for files, with the logical volume as ``volume``. The file is only for staging.
+``work`` has the same arguments as for image files, plus the logical volume as ``volume``. The file
+at ``path`` is only for staging. A host *holds* a volume if a tag says that only it may activate it.
 """
 
 from __future__ import annotations
@@ -19,6 +20,7 @@ from oned.agent.storage.lvm.handle import VolumeHandle
 
 
 async def import_file(attempt: Attempt, work: Work) -> Result:
+    """Create an image's volume from a user's file or URL, and report its format and size."""
     image = VolumeHandle(attempt, work["volume"])
     path = work["path"]
     try:
@@ -35,6 +37,7 @@ async def import_file(attempt: Attempt, work: Work) -> Result:
 
 
 async def create(attempt: Attempt, work: Work) -> Result:
+    """Create an empty image or a copy, unless it exists, and report its format and size."""
     image = VolumeHandle(attempt, work["volume"])
     disk = work["disk"]
     if not await allocation.is_published(image):
@@ -49,10 +52,12 @@ async def create(attempt: Attempt, work: Work) -> Result:
 
 
 async def restore(attempt: Attempt, work: Work, fetch: Fetch) -> None:
+    """Create an image's volume from the backup that ``fetch`` downloads, unless it exists."""
     image = VolumeHandle(attempt, work["volume"])
     chain = list[str]()
 
     async def write(name: str) -> None:
+        """Write the backup to the volume ``name``, fetching it first if needed."""
         await overwrite(image, name, chain or (await fetch()).chain)
 
     if not await allocation.is_published(image):
@@ -72,12 +77,16 @@ async def overwrite(handle: VolumeHandle, name: str, chain: list[str]) -> None:
 
 
 async def remove(attempt: Attempt, work: Work) -> Result:
+    """Delete an image's volume and staging file, and release the ``original`` of a clone.
+
+    Raises ``Failed`` if another host holds an unfinished copy.
+    """
     image = VolumeHandle(attempt, work["volume"])
     if original := work.get("original"):
         await release(VolumeHandle(attempt, original))
     await allocation.delete(image)
-    for left in image.partials(found := await image.read()):
-        host = tags.value(holding.unit(found, left), tags.HOST)
+    for left in image.partials(listing := await image.read()):
+        host = tags.value(holding.unit(listing, left), tags.HOST)
         raise Failed(
             f"{image.path} has an unfinished copy, which is active on {host}. Run there:"
             f" sudo lvremove {image.group_name}/{left.pool or left.name}"
@@ -86,22 +95,31 @@ async def remove(attempt: Attempt, work: Work) -> Result:
 
 
 async def release(image: VolumeHandle) -> None:
-    """A cancelled order cannot get the group's lock, so it leaves this to the next one."""
+    """Deactivate an image and stop holding it, if this host holds it.
+
+    A cancelled order cannot get the group's lock, so it leaves this to the next one.
+    """
     if activation.holds_any(image, await image.read()):
         async with holding.host_lock(image, "copy"):
             await activation.deactivate(image)
 
 
 async def reclaim(image: VolumeHandle) -> None:
-    """Take the target of a VM's export. Another host can have it only if that was fenced since."""
-    await holding.evict(image, lambda it: not image.is_owned(it))
+    """Remove other hosts' holder tags from the image that a VM's disk is exported to.
+
+    Another host can hold it only if that host has been fenced since.
+    """
+    await holding.evict(image, lambda volume: not image.is_owned(volume))
 
 
 async def seal(image: VolumeHandle) -> Result:
-    """Give up a new image. A thick one never changes again, so all hosts may read it at once."""
-    found = await image.read()
-    volume = activation.require(image, found)
-    await activation.deactivate(image, found)
+    """Deactivate a new image, make it read-only unless it is thin, and report its size.
+
+    All hosts may read a read-only image concurrently.
+    """
+    listing = await image.read()
+    volume = activation.require(image, listing)
+    await activation.deactivate(image, listing)
     if volume.kind == "thick" and not volume.is_read_only:
         async with image.locked() as (group, _):
             await group.make_read_only(image.name)

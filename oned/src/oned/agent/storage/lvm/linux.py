@@ -1,4 +1,9 @@
-"""LVM, through ``sudo lvm`` and ``sudo dmsetup``. Data goes through the devices, as group disk."""
+"""Implements ``facet.Group`` with ``sudo lvm`` and ``sudo dmsetup``.
+
+Data is copied without sudo, as a member of the Unix group ``disk``. A *thick* volume is one outside
+a thin pool. A *stand-in* is a device-mapper device that QEMU opens in place of a thin volume during
+a live migration.
+"""
 
 from __future__ import annotations
 
@@ -27,9 +32,12 @@ _POOL_PARTS = ("", "-tpool", "_tdata", "_tmeta")
 _METADATA_MB_MIN = 8
 _METADATA_MB_MAX = 15_000
 _NEW = ("--setactivationskip=y", "--activate=n", "--monitor=n")
-"""No boot activates a volume, and dmeventd extends no pool: neither would ask other hosts."""
+"""The options that keep boots from activating a new volume, and dmeventd from extending a pool.
+
+Neither would coordinate with other hosts.
+"""
 _ERRORS_AS_TEXT = "--config=log/report_command_log=0"
-"""Since 2.03.26, LVM would put them into the report, instead of on standard error."""
+"""Keeps errors on standard error. Since 2.03.26, LVM would put them into the report."""
 _BEING_WRITTEN = re.compile(
     r"checksum|metadata (location|text)|Couldn't read volume group", re.IGNORECASE
 )
@@ -39,15 +47,18 @@ class Group:
     def __init__(
         self, group: str, lock: Lock | None = None, group_lock: Lock | None = None
     ) -> None:
+        """Use the volume group ``group``. Programs that change it inherit both locks."""
         self._group = group
         self._lock = lock
         self._group_lock = group_lock
 
     @property
     def host(self) -> str:
+        """This host's name, as it may appear in a tag."""
         return re.sub(r"[^\w.-]", "_", socket.gethostname(), flags=re.ASCII)
 
     async def space(self) -> Space | None:
+        """Return the volume group's space, or None if this host has no such group."""
         if (row := await self.fields("vg_size,vg_free")) is None:
             return None
         total = int(row["vg_size"]) // MB
@@ -55,12 +66,16 @@ class Group:
         return Space(total_mb=total, used_mb=total - free, free_mb=free)
 
     async def health(self) -> Health:
+        """Return the group's missing disks and metadata usage; raise ``Failed`` if it is absent."""
         fields = ("vg_missing_pv_count", "vg_mda_size", "vg_mda_free", "lv_count")
         (row,) = await self._report("vgs", "vg", ",".join(fields), self._group)
         return Health(*(int(row[it]) for it in fields))
 
     async def fields(self, names: str, *options: str) -> dict[str, str] | None:
-        """Return None if there is no such group. ``--select`` would also skip an unreadable one."""
+        """Return the comma-separated fields ``names`` of ``vgs``, or None if the group is absent.
+
+        ``--select`` is not used, because it would also skip an unreadable group.
+        """
         try:
             return (await self._report("vgs", "vg", names, *options, self._group))[0]
         except Failed as error:
@@ -69,12 +84,15 @@ class Group:
             raise
 
     async def volumes(self) -> dict[str, Lv]:
+        """Return the group's volumes by name. Raise ``Failed`` if this host has no such group."""
         rows = await self._report("lvs", "lv", _FIELDS, self._group)
         devices = _device_names()
         return {it["lv_name"]: self._parse(it, devices) for it in rows}
 
     def _parse(self, row: dict[str, str], devices: Collection[str]) -> Lv:
-        name, (kind, permission, _, _, state, is_open) = row["lv_name"], list(row["lv_attr"][:6])
+        """Convert a row of ``lvs`` to an ``Lv``. ``devices`` are the host's device-mapper names."""
+        name = row["lv_name"]
+        kind, permission, _, _, state, is_open = list(row["lv_attr"][:6])
         is_pool = kind == "t"
         return Lv(
             name=name,
@@ -89,6 +107,7 @@ class Group:
         )
 
     async def create(self, name: str, size_mb: int, tags: Collection[str]) -> None:
+        """Create a thick volume. It holds whatever its extents held before."""
         await self._create(name, tags, f"--size={size_mb}m", "--zero=n", "-Wn", self._group)
 
     async def create_pool(self, name: str, size_mb: int, tags: Collection[str]) -> None:
@@ -104,10 +123,16 @@ class Group:
     async def create_snapshot(
         self, name: str, origin: str, pool: str, tags: Collection[str]
     ) -> None:
+        """Create a writable thin volume with the content of ``origin``.
+
+        That is thin, and then ``pool`` is empty; or it is an external origin for ``pool``: thick,
+        read-only, and inactive here unless it is an origin already.
+        """
         options = [f"--thinpool={pool}"] if pool else []
         await self._create(name, tags, "--snapshot", "-prw", *options, self._path(origin))
 
     async def extend(self, name: str, size_mb: int) -> None:
+        """Extend a smaller volume or pool. A thick volume's new part holds earlier data."""
         fields = "lv_metadata_size"
         (row,) = await self._report("lvs", "lv", fields, self._path(name))
         if row[fields] and int(row[fields]) < _metadata_mb(size_mb) * MB:
@@ -119,16 +144,18 @@ class Group:
         await self._lvm("lvrename", self._group, name, target)
 
     async def retag(self, name: str, add: Collection[str], remove: Collection[str]) -> None:
-        options = (*(f"--addtag={it}" for it in add), *(f"--deltag={it}" for it in remove))
+        options = (*(f"--addtag={tag}" for tag in add), *(f"--deltag={tag}" for tag in remove))
         await self._lvm("lvchange", *options, self._path(name))
 
     async def make_read_only(self, name: str) -> None:
         await self._lvm("lvchange", "--permission=r", self._path(name))
 
     async def skip_activation(self, name: str) -> None:
+        """Keep hosts from activating a volume or pool of OpenNebula when they boot."""
         await self._lvm("lvchange", "--setactivationskip=y", self._path(name))
 
     async def remove(self, name: str) -> None:
+        """Remove a volume that is not open here, and all whose pool or external origin it is."""
         await self._lvm("lvremove", "--yes", self._path(name))
 
     async def activate(self, name: str) -> None:
@@ -138,8 +165,13 @@ class Group:
         await self._lvm("lvchange", "--activate=n", *map(self._path, names))
 
     async def discard(self, name: str) -> None:
+        """Remove this host's stale devices for a thick volume, or for a pool and its volumes.
+
+        The volume itself may be gone. Nothing is written to the shared disk. Raises ``Failed`` if a
+        device is open.
+        """
         own = self._own_devices(name, _device_names())
-        for device in dict.fromkeys(user for it in own for user in _users(it)):
+        for device in dict.fromkeys(user for part in own for user in _users(part)):
             if device not in own:
                 await self._sudo("dmsetup", "remove", "--retry", device)
         # A pool writes its outdated metadata when it is removed.
@@ -149,6 +181,7 @@ class Group:
             await self._sudo("dmsetup", "remove", "--retry", device)
 
     async def foreign_devices(self, name: str) -> list[str]:
+        """Return the devices that other software has built on a volume or on its stand-in."""
         devices = _device_names()
         stand_in = self._stand_in(name)
         names = {kernel: mapped for mapped, kernel in devices.items()}
@@ -158,16 +191,20 @@ class Group:
             for path in glob.iglob(f"/sys/block/{devices[own]}/holders/*")
         )
         return sorted(
-            f"/dev/mapper/{names[it]}" if it in names else f"/dev/{it}"
-            for it in holders
-            if names.get(it) != stand_in
+            f"/dev/mapper/{names[holder]}" if holder in names else f"/dev/{holder}"
+            for holder in holders
+            if names.get(holder) != stand_in
         )
 
     async def link(self, name: str, path: str) -> None:
+        """Make ``path`` a symbolic link to the volume's device, which need not exist yet."""
         await _link(path, self.device(name))
 
     async def is_linked(self, name: str, datastore: str) -> bool:
+        """Return True if any VM directory in the directory ``datastore`` links to the volume."""
+
         def search(directory: str) -> bool:
+            """Return True if any ``*/disk.*`` in the directory is a link to the volume."""
             for path in glob.iglob(f"{glob.escape(directory)}/*/disk.*"):
                 with suppress(OSError):
                     if os.readlink(path) == self.device(name):
@@ -177,6 +214,7 @@ class Group:
         return await files.in_thread(search, datastore)
 
     async def create_stand_in(self, name: str, size_mb: int, path: str) -> None:
+        """Create a volume's stand-in, on which all I/O fails at first, and link ``path`` to it."""
         device = self._stand_in(name)
         # With this prefix, LVM does not look for a guest's own volume groups in it.
         options = (f"--uuid=LVM-{device}", f"--table=0 {size_mb * _SECTORS} error")
@@ -187,6 +225,7 @@ class Group:
         return self._stand_in(name) in _device_names()
 
     async def connect_stand_in(self, name: str, size_mb: int) -> None:
+        """Map a stand-in to its active volume, with this size. It then keeps the volume open."""
         table = f"--table=0 {size_mb * _SECTORS} linear {self.device(name)} 0"
         await self._sudo("dmsetup", "load", self._stand_in(name), table)
         await self._sudo("dmsetup", "resume", "--nolockfs", self._stand_in(name))
@@ -195,6 +234,7 @@ class Group:
         await self._sudo("dmsetup", "remove", "--retry", self._stand_in(name))
 
     def device(self, name: str) -> str:
+        """Return the path under which programs open an active volume."""
         return f"/dev/{self._path(name)}"
 
     async def sector_bytes(self, name: str) -> int:
@@ -210,6 +250,7 @@ class Group:
             await programs.run("sync", self.device(name), lock=self._lock)
 
     async def write(self, name: str, path: str, disk_format: str, *, is_zero: bool) -> None:
+        """Copy a file or a ``device`` to the start of a volume. With ``is_zero``, skip zeroes."""
         options = ["-n", "-t", "none", "-O", "raw"]
         if is_zero:
             options.append("--target-is-zero")
@@ -219,12 +260,15 @@ class Group:
         await programs.run("sync", self.device(name), lock=self._lock)
 
     async def read(self, name: str, path: str, disk_format: str) -> None:
+        """Copy a volume to a new sparse file."""
         await self._convert("-f", "raw", "-T", "none", "-O", disk_format, self.device(name), path)
 
     async def _convert(self, *arguments: str) -> None:
+        """Run ``qemu-img convert``."""
         await self._copy("qemu-img", "convert", *arguments)
 
     async def _copy(self, *command: str) -> None:
+        """Run a command on a volume's data. If access is denied, add the fix to the error."""
         try:
             await programs.run(*command, lock=self._lock)
         except ProgramFailed as error:
@@ -233,12 +277,18 @@ class Group:
             raise
 
     async def _create(self, name: str, tags: Collection[str], *arguments: str) -> None:
-        if (found := await self.health()).room <= 0:
-            raise Failed(crowded(self._group, found))
+        """Run lvcreate for an inactive volume. Raise ``Failed`` if the group's metadata is full."""
+        if (health := await self.health()).room <= 0:
+            raise Failed(crowded(self._group, health))
         added = (f"--addtag={it}" for it in sorted(tags))
         await self._lvm("lvcreate", "--yes", f"--name={name}", *_NEW, *added, *arguments)
 
     async def _report(self, command: str, kind: str, *arguments: str) -> list[dict[str, str]]:
+        """Run ``lvs`` or ``vgs``, and return the rows under the JSON key ``kind``.
+
+        The first argument lists the fields. Raises ``Unavailable`` if another host seems to be
+        writing the metadata.
+        """
         options = (_ERRORS_AS_TEXT, "--reportformat=json", "--units=b", "--nosuffix", "--options")
         try:
             output = await self._sudo("lvm", command, *options, *arguments, is_query=True)
@@ -251,9 +301,14 @@ class Group:
             raise
 
     async def _lvm(self, command: str, *arguments: str) -> None:
+        """Run an LVM command that makes a change, with sudo and without dmeventd's monitoring."""
         await self._sudo("lvm", command, "--config=activation/monitoring=0", *arguments)
 
     async def _sudo(self, program: str, *arguments: str, is_query: bool = False) -> str:
+        """Run a program with sudo, and return its output or raise ``Failed``.
+
+        A query has a timeout. Any other command inherits the locks, and is never killed.
+        """
         command = ("sudo", "-n", programs.find(program), *arguments)
         try:
             if is_query:
@@ -268,48 +323,59 @@ class Group:
             raise Failed(f"{program} {arguments[0]} failed: {error}{advice}") from error
 
     def _path(self, name: str) -> str:
+        """Return a volume's name in the form ``group/name``."""
         return f"{self._group}/{name}"
 
     def _mapped(self, name: str) -> str:
+        """Return a volume's device-mapper name."""
         return mapped_name(self._path(name))
 
     def _own_devices(self, name: str, present: Collection[str]) -> list[str]:
-        """The devices of a volume or pool that exist, each before those that it uses."""
+        """Return the ``present`` devices of a volume or pool, each before those that it uses."""
         devices = (self._mapped(name) + suffix for suffix in _POOL_PARTS)
         return [it for it in devices if it in present]
 
     def _stand_in(self, name: str) -> str:
+        """Return the device-mapper name of a volume's stand-in."""
         return f"onezone.{self._group}.{name}".replace("-", "_")
 
 
 def facet() -> Groups:
+    """Return the implementation of this module's interface, for ``System.facet``."""
     return Group
 
 
 def _metadata_mb(size_mb: int) -> int:
-    """Twice LVM's own estimate of 64 bytes for each block, in steps that double."""
+    """Return the metadata size for a thin pool of ``size_mb``.
+
+    It is twice LVM's own estimate of 64 bytes for each block, rounded up to a power of two, within
+    fixed limits.
+    """
     return min(max(1 << (size_mb // 512).bit_length(), _METADATA_MB_MIN), _METADATA_MB_MAX)
 
 
 def _device_names() -> dict[str, str]:
-    """The kernel's names, such as dm-3, by those of the device mapper."""
-    found = {}
+    """Return the kernel's name, such as dm-3, for each device-mapper name on this host."""
+    names = {}
     for path in glob.iglob("/sys/block/dm-*/dm/name"):
         with suppress(OSError), open(path) as file:
-            found[file.read().strip()] = path.split("/")[3]
-    return found
+            names[file.read().strip()] = path.split("/")[3]
+    return names
 
 
 def _users(device: str) -> list[str]:
-    """The devices that are built on this one, each before those that it uses."""
+    """Return all device-mapper devices built on this one, each before those that it uses."""
     names = _device_names()
     holders = os.listdir(f"/sys/block/{names[device]}/holders")
     direct = [name for name, kernel in names.items() if kernel in holders]
-    return [each for name in direct for each in (*_users(name), name)]
+    return [user for name in direct for user in (*_users(name), name)]
 
 
 async def _link(path: str, target: str) -> None:
+    """Make ``path`` a symbolic link to ``target``, atomically replacing what is there."""
+
     def replace(link: str) -> None:
+        """Create the link under a temporary name, and rename it to ``link``."""
         temporary = f"{link}.part-link"
         with suppress(FileNotFoundError):
             os.unlink(temporary)

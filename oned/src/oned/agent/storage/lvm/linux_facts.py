@@ -1,4 +1,4 @@
-"""Reads the facts for ``diagnosis``. No command here changes a group."""
+"""Reads the facts about an LVM volume group for ``diagnosis``. No command here changes a group."""
 
 from __future__ import annotations
 
@@ -16,60 +16,67 @@ from oned.agent.storage.lvm.linux import Group
 
 class _Reader(Group):
     async def require_tools(self) -> None:
+        """Raise ``Failed`` with the fix if a program or its sudo rule is missing."""
         await self._sudo("lvm", "version", is_query=True)
         await self._sudo("dmsetup", "version", is_query=True)
         programs.find("thin_check")
 
     async def is_unlisted(self) -> bool:
+        """Whether this host would see the group without its devices file."""
         with suppress(Failed):  # LVM before 2.03.12 has no devices file.
             return bool(await self.fields("vg_name", "--shared", "--devicesfile="))
         return False
 
     async def scans_volumes(self) -> bool:
+        """Return True if LVM looks for volume groups inside logical volumes (``scan_lvs``)."""
         arguments = ("config", "--typeconfig=full", "devices/scan_lvs")
         return "=1" in await self._sudo("lvm", *arguments, is_query=True)
 
     async def luns(self) -> list[Lun]:
-        """Return those that this host sees."""
+        """Return the group's disks that this host sees."""
         rows = await self._report("vgs", "vg", "pv_name,dev_size,pe_start,pv_size", self._group)
-        found = []
+        luns = []
         for row in rows:
             if size := int(row["dev_size"]):
                 tail = size - int(row["pe_start"]) - int(row["pv_size"])
-                found.append(Lun(row["pv_name"], size, tail, _other_paths(row["pv_name"])))
-        return found
+                luns.append(Lun(row["pv_name"], size, tail, _other_paths(row["pv_name"])))
+        return luns
 
     async def automatic(self) -> list[str]:
+        """Return the names of the volumes that this host would activate when it boots."""
         try:
             fields = "lv_name,lv_attr,lv_autoactivation,vg_autoactivation"
             rows = await self._report("lvs", "lv", fields, self._group)
         except Failed:  # LVM before 2.03.12 lacks the last two.
             rows = await self._report("lvs", "lv", "lv_name,lv_attr", self._group)
-        names = [it["lv_name"] for it in rows if all(it.values()) and it["lv_attr"][-1] != "k"]
+        names = [row["lv_name"] for row in rows if all(row.values()) and row["lv_attr"][-1] != "k"]
         with suppress(Failed):  # Without the setting, all groups are activated.
             setting = "activation/auto_activation_volume_list"
             listed = re.findall(
                 r'"(.*?)"', await self._sudo("lvm", "config", setting, is_query=True)
             )
-            return [it for it in names if self._group in listed or self._path(it) in listed]
+            return [name for name in names if self._group in listed or self._path(name) in listed]
         return names
 
 
 class _Inspector:
     async def require_tools(self) -> None:
+        """Raise ``Failed`` with the fix if a program or its sudo rule is missing."""
         await _Reader("").require_tools()
 
     async def uuid(self, group: str) -> str:
-        found = await _Reader(group).fields("vg_uuid", "--shared")
-        return found["vg_uuid"] if found else ""
+        """Return a volume group's UUID, or "" if this host has no such group."""
+        row = await _Reader(group).fields("vg_uuid", "--shared")
+        return row["vg_uuid"] if row else ""
 
     async def facts(self, group: str) -> Facts | None:
+        """Return the facts about a volume group, or None if this host does not see it."""
         reader = _Reader(group)
-        if (found := await reader.fields("vg_systemid,vg_lock_type", "--shared")) is None:
+        if (row := await reader.fields("vg_systemid,vg_lock_type", "--shared")) is None:
             return None
-        lock_type = found["vg_lock_type"].replace("none", "")
+        lock_type = row["vg_lock_type"].replace("none", "")
         return Facts(
-            system_id=found["vg_systemid"],
+            system_id=row["vg_systemid"],
             lock_type=lock_type,
             automatic=[] if lock_type else await reader.automatic(),
             is_in_disk_group=_is_in_disk_group(),
@@ -80,20 +87,24 @@ class _Inspector:
         )
 
     async def is_unlisted(self, group: str) -> bool:
+        """Whether this host would see the group without its devices file."""
         return await _Reader(group).is_unlisted()
 
 
 def facet() -> Inspector:
+    """Return the implementation of this module's interface, for ``System.facet``."""
     return _Inspector()
 
 
 def _is_in_disk_group() -> bool:
+    """Return True if this process is in the Unix group ``disk``."""
     with suppress(KeyError):
         return grp.getgrnam("disk").gr_gid in os.getgroups()
     return False
 
 
 def _has_udev_rule() -> bool:
+    """Return True if ``UDEV_FILE`` has ``UDEV_RULE``, or if this user may not read the file."""
     try:
         with open(UDEV_FILE, errors="replace") as file:
             lines = file.read().replace("\\\n", "").splitlines()
@@ -103,7 +114,7 @@ def _has_udev_rule() -> bool:
 
 
 def _other_paths(device: str) -> list[str]:
-    """The SCSI disks that have the same WWID as this disk or partition."""
+    """Return the other SCSI disks that have the same WWID as this disk or partition."""
     wwids = {}
     for path in glob.iglob("/sys/block/sd*/device/wwid"):
         with suppress(OSError), open(path, "rb") as file:

@@ -1,4 +1,4 @@
-"""Gives a new disk or image its first content."""
+"""Creates the logical volume that ``handle`` names from a source, and copies volumes to files."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from oned.agent.storage.lvm.handle import VolumeHandle
 
 
 async def copy_volume(handle: VolumeHandle, source: VolumeHandle, name: str, size_mb: int) -> None:
-    """Create the missing volume from an active one."""
+    """Create the missing volume as a copy of the active volume ``name`` in ``source``'s group."""
     await allocation.publish(
         handle, size_mb, partial(_write, handle, source.group.device(name), "raw")
     )
@@ -25,13 +25,14 @@ async def from_image(handle: VolumeHandle, image: VolumeHandle, size_mb: int) ->
 
 
 async def from_file(handle: VolumeHandle, path: str, disk_format: str, size_mb: int) -> None:
+    """Create the missing volume with the content of a local disk file."""
     await allocation.publish(handle, size_mb, partial(_write, handle, path, disk_format))
 
 
 async def staged(handle: VolumeHandle, disk: Disk, scratch: str) -> None:
-    """Create the missing volume from a file on a storage host, with a file system, or empty.
+    """Create the missing volume: from an image file, with a new file system, or empty.
 
-    What must be a file on this host first gets a name that begins with ``scratch``.
+    The content is staged in a temporary local file, whose name begins with ``scratch``.
     """
     system = handle.attempt.system
     lock = handle.attempt.lock
@@ -40,6 +41,7 @@ async def staged(handle: VolumeHandle, disk: Disk, scratch: str) -> None:
     disk_format = disk.get("source_format", "raw")
 
     async def write(name: str) -> None:
+        """Fetch or format the staging file, and copy it to the volume ``name``."""
         await system.make_directory(dirname(scratch))
         await system.remove(path)
         if source:
@@ -59,12 +61,16 @@ async def staged(handle: VolumeHandle, disk: Disk, scratch: str) -> None:
 async def to_file(
     handle: VolumeHandle, name: str, target: Location, disk_format: str, scratch: str
 ) -> None:
-    """Create or replace a file, which may be on a storage host, with an active volume."""
+    """Copy the active volume ``name`` atomically to a file, which may be on a storage host.
+
+    The content is staged in a temporary local file, whose name begins with ``scratch``.
+    """
     attempt = handle.attempt
     system = handle.attempt.system
     path = f"{scratch}.part-staged"
 
     async def write(temporary: str) -> None:
+        """Copy the volume to the staging file, and that to ``temporary`` on the target's host."""
         await attempt.say(f"Copying {handle.path} to {disks.display(target)}")
         await system.make_directory(dirname(scratch))
         await system.remove(path)
@@ -79,4 +85,5 @@ async def to_file(
 
 
 async def _write(handle: VolumeHandle, path: str, disk_format: str, name: str) -> None:
+    """Copy a file or device to the volume ``name``, which must already read as zeros."""
     await handle.group.write(name, path, disk_format, is_zero=True)

@@ -1,4 +1,7 @@
-"""The tags on logical volumes: all that hosts know of each other."""
+"""The LVM tags through which hosts coordinate their use of logical volumes.
+
+An *epoch* is a number that grows each time a VM is placed on a host.
+"""
 
 from __future__ import annotations
 
@@ -19,26 +22,31 @@ ZEROED = "onezone.zeroed="
 
 
 def value(volume: Lv, key: str) -> str:
-    """Empty if it has no such tag."""
-    return next((it[len(key) :] for it in named(volume, key)), "")
+    """Return the rest of the volume's first tag that begins with ``key``, or "" if it has none."""
+    return next((tag[len(key) :] for tag in named(volume, key)), "")
 
 
 def named(volume: Lv, key: str) -> list[str]:
+    """Return the volume's tags that begin with ``key``, sorted."""
     return sorted(it for it in volume.tags if it.startswith(key))
 
 
 def zone(attempt: Attempt) -> str:
-    """Begins the owner tags of this zone, also after a restore."""
+    """Return the prefix of this zone's owner tags, which a restore does not change."""
     return f"{OWNER}{attempt.leader.token['history'].partition('.')[0]}/"
 
 
 def epochs(attempt: Attempt) -> str:
-    """Begins this VM's epoch tags. A restored zone repeats epochs, so it has its own."""
+    """Return the prefix of the epoch tags of the order's VM.
+
+    It changes with each restore, because a restored zone repeats epochs.
+    """
     history = sha256(attempt.leader.token["history"].encode()).hexdigest()[:12]
     return f"{EPOCH}{attempt.order['subject']}/{history}/"
 
 
 def latest_epoch(attempt: Attempt, volumes: Iterable[Lv]) -> int:
+    """Return the highest epoch of the order's VM on these volumes, or 0 if there is none."""
     prefix = epochs(attempt)
     numbers = (value(it, prefix) for it in volumes)
     return max(map(int, filter(str.isdecimal, numbers)), default=0)

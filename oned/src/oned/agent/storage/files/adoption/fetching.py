@@ -1,4 +1,4 @@
-"""Copies images and the files of stopped VMs from the old front-end, which keeps its own."""
+"""Copies images and the files of stopped VMs from OpenNebula's front-end. The originals stay."""
 
 from __future__ import annotations
 
@@ -19,8 +19,12 @@ from oned.agent.storage.files.adoption.layers import Chain
 async def image(
     attempt: Attempt, path: str, front_ends: Sequence[str], layers: Sequence[int] | None
 ) -> None:
-    """Fetch an image and its snapshots, unless it is here. With ``layers``, it is converted."""
-    system, (directory, name) = attempt.system, split(path)
+    """Fetch an image and its snapshots from the first front-end that has it, unless it is here.
+
+    Unless ``layers`` is None, its qcow2 chain is converted, and keeps the snapshots with those IDs.
+    """
+    system = attempt.system
+    directory, name = split(path)
     scratch = f"{path}.part-fetch"
     snapshots = snapshot_files.directory(name)
     if not await system.exists(path):
@@ -33,16 +37,16 @@ async def image(
         # The image comes last. A VM may have saved its newer disk there meanwhile.
         if not await system.exists(path):
             await snapshot_files.delete_all(attempt, path)
-            for each in names:
+            for entry in names:
                 await attempt.check()
-                await files.rename(system, f"{scratch}/{each}", f"{directory}/{each}")
+                await files.rename(system, f"{scratch}/{entry}", f"{directory}/{entry}")
     await system.remove(scratch)
 
 
 async def vm_directory(
     attempt: Attempt, directory: str, former: str, front_ends: Sequence[str]
 ) -> None:
-    """Fetch the directory of a stopped or undeployed VM, unless that is done."""
+    """Copy a stopped or undeployed VM's ``former`` directory to ``directory``, unless done."""
     system = attempt.system
     if not await directories.is_owned(attempt, directory):
         # This host is last, for an administrator who has copied the files by hand.
@@ -56,6 +60,7 @@ async def vm_directory(
 
 
 async def _holder(attempt: Attempt, path: str, hosts: Sequence[str]) -> str:
+    """Return the first of the hosts on which ``path`` exists, or raise ``Failed``."""
     for host in hosts:
         if await attempt.system.exists(path, host):
             return host
@@ -64,6 +69,10 @@ async def _holder(attempt: Attempt, path: str, hosts: Sequence[str]) -> str:
 
 
 async def _copy(attempt: Attempt, source: Location, names: list[str], scratch: str) -> None:
+    """Recreate the directory ``scratch``, and copy these entries of ``source`` into it.
+
+    This waits for the host's other large writes, and raises ``Failed`` if space is lacking.
+    """
     system = attempt.system
     leftovers = attempt.system.facet(OPENNEBULA)
     await attempt.check()

@@ -1,8 +1,9 @@
 """Turns OpenNebula's chain of qcow2 layers into a disk file and independent snapshots, in place.
 
-There, ``<disk>.snap/<n>`` is snapshot n, with its parent as backing file, and the guest writes to
-the layer with the highest number. ``<n>.current`` names the file of a snapshot whose parent was
-deleted. A persistent image on shared storage is its own first layer, through a link.
+In OpenNebula, ``<disk>.snap/<n>`` is snapshot n, with its parent as backing file. The guest writes
+to the *top* layer, which has the highest number. ``<n>.current`` names the file of a snapshot whose
+parent was deleted. A persistent image on shared storage is its own first layer, through a link. The
+*base* is the image that a thin disk keeps as its backing file.
 
 First each layer gets the data of those below it, which changes no content. Then files are only
 renamed. A disk without snapshots has one layer, and no data is copied.
@@ -37,7 +38,7 @@ class Chain:
     """One qcow2 disk or image. Each step inspects first, so it can be killed anywhere.
 
     Args:
-        attempt: the order's.
+        attempt: the agent's run of the order.
         path: the name that the disk has afterwards.
         base: the image that it may keep as its backing file; empty if it must stand alone.
         guest: the running guest that has it open.
@@ -67,8 +68,14 @@ class Chain:
         self._leftovers = attempt.system.facet(OPENNEBULA)
 
     async def convert(self, snapshots: Sequence[int]) -> None:
-        """Keep these snapshots. Layers that the database does not know are set aside."""
-        layers = {it: found for it in snapshots if (found := await self._layer_of(it))}
+        """Convert the chain into a disk file, and an independent file for each of these snapshots.
+
+        Other layers are renamed to ``*.stale-*``. Raises ``Failed`` if the disk is missing or
+        cannot be converted safely.
+        """
+        layers = {
+            snapshot: path for snapshot in snapshots if (path := await self._layer_of(snapshot))
+        }
         top = await self._top(list(layers.values()))
         if not await self._system.exists(top):
             raise Failed(f"{self._path} is missing. Check that its datastore is mounted")
@@ -77,8 +84,9 @@ class Chain:
         await self._check_users(top)
         await self._check_own([top, *layers.values()])
         await self._repair_names([top, *layers.values()])
-        # A disk is thin or not, also after a revert.
-        if not all([(await self._below(it))[1] for it in (top, *layers.values())]):
+        # Keep the base only if all layers have it, so that a revert cannot change whether the disk
+        # is thin.
+        if not all([(await self._below(file))[1] for file in (top, *layers.values())]):
             self._base = ""
         await self._merge(top, self._guest, is_top=True)
         for number in sorted(layers, reverse=True):
@@ -91,6 +99,7 @@ class Chain:
         await self._leave_link()
 
     async def is_thin(self) -> bool:
+        """Return True if the disk has a backing file."""
         return bool(await self._backing(self._path))
 
     async def reserved_number(self) -> int:
@@ -100,10 +109,14 @@ class Chain:
 
     @property
     def _marker(self) -> str:
-        """A link to its own directory, through which layers on shared storage name each other."""
+        """The path of the link from ``<disk>.snap`` to itself, which OpenNebula creates.
+
+        Layers on shared storage name each other through it.
+        """
         return f"{self._directory}/{basename(self._directory)}"
 
     async def _layer_of(self, number: int) -> str:
+        """Return the real path of a snapshot's layer, or "" if it is missing."""
         path = snapshot_files.path_of(self._path, number)
         if not await self._system.exists(path):
             named = await self._system.read(path + _CURRENT) or b""
@@ -113,7 +126,11 @@ class Chain:
         return await self._system.real_path(path)
 
     async def _top(self, snapshots: list[str]) -> str:
-        """OpenNebula links a VM to the last layer of an image. A VM's own file is its top."""
+        """Return the real path of the top layer, given the real paths of the snapshots' layers.
+
+        For an image on shared storage, it is the last layer unless that is a snapshot. Otherwise
+        the disk's own path leads to it.
+        """
         is_image = self._entry != self._path
         if (
             is_image
@@ -128,6 +145,10 @@ class Chain:
         return await self._system.real_path(self._path)
 
     async def _check_users(self, top: str) -> None:
+        """Raise ``Failed`` if the VM uses another layer than ``top``.
+
+        Also raise it if ``top`` has to be renamed, and an unknown guest has it open.
+        """
         for path in filter(None, (await self._guest_path(), self._entry)):
             real = await self._system.real_path(path)
             if real != top and await self._system.exists(real):
@@ -136,7 +157,10 @@ class Chain:
             await disks.require_unused(self._system, top)
 
     async def _check_own(self, layers: list[str]) -> None:
-        """Links may lead to the files of other disks."""
+        """Raise ``Failed`` unless each layer is the disk's file, or in its directory of snapshots.
+
+        Links may lead to the files of other disks.
+        """
         own = await self._own_name(self._path)
         directory = await self._own_name(self._directory)
         for layer in layers:
@@ -147,7 +171,10 @@ class Chain:
                 )
 
     async def _repair_names(self, layers: list[str]) -> None:
-        """Layers that were copied here may name their backing files in the former directory."""
+        """Point the layers' backing file names at this disk's directory, unless the guest runs.
+
+        Layers that were copied here may still name the former directory. This empties ``layers``.
+        """
         seen: set[str] = set()
         while layers:
             if (layer := layers.pop()) in seen or not (backing := await self._backing(layer)):
@@ -162,7 +189,11 @@ class Chain:
                 layers.append(real)
 
     async def _merge(self, layer: str, guest: Guest | None, *, is_top: bool) -> None:
-        """Make a layer depend on nothing but the base."""
+        """Copy the data of lower layers into ``layer``, so that it depends on the base at most.
+
+        With ``guest``, its QEMU does so. Raises ``Failed`` if space is lacking, or if that would
+        damage the top layer's system snapshots.
+        """
         if guest:
             await self._wait_for_pull(guest)
         lower, base = await self._below(layer)
@@ -194,6 +225,7 @@ class Chain:
             raise Failed(f"The layers below {layer} were not merged. Is its datastore full?")
 
     async def _wait_for_pull(self, guest: Guest) -> None:
+        """Report progress until the guest's disk has no block pull job."""
         delay = POLL_SECONDS
         while job := await self._leftovers.pull_progress(guest.uuid, guest.device):
             await self._attempt.say(progress.line(f"Merging the layers of {self._path}", *job))
@@ -201,7 +233,7 @@ class Chain:
             delay = progress.SECONDS
 
     async def _below(self, layer: str) -> tuple[list[str], str]:
-        """Return the files between a layer and the base, and the base if the chain ends there."""
+        """Return the backing files of a layer except the base, and the base if reached, else ""."""
         source = self._source and await self._system.real_path(self._source)
         lower: list[str] = []
         while backing := await self._backing(layer):
@@ -213,10 +245,15 @@ class Chain:
         return lower, ""
 
     async def _backing(self, layer: str) -> str:
+        """Return the path of a layer's backing file, or "" if it has none."""
         return (await self._qemu.describe(layer, "qcow2")).backing
 
     async def _tidy(self, top: str, layers: dict[int, str]) -> None:
-        """Put every layer but the top one in its place, and clear away leftovers."""
+        """Delete ``.current`` files and unused links among the snapshots, and rename unknown
+        layers.
+
+        ``top`` and the snapshots in ``layers`` stay as they are.
+        """
         in_use = basename(await self._former_name())
         for name in await self._system.names(self._directory):
             path = f"{self._directory}/{name}"
@@ -231,21 +268,25 @@ class Chain:
                 await self._set_aside(path)
 
     async def _set_aside(self, path: str) -> None:
+        """Rename a file to a unique ``*.stale-*`` name."""
         await self._rename(path, f"{path}.stale-{self._attempt.unique_name()}")
 
     async def _leave_link(self) -> None:
-        """Keep the path in the running domain's definition valid."""
+        """Link the top layer's old path to the disk, if the running domain still names that
+        path.
+        """
         if (former := await self._former_name()) and not await self._system.exists(former):
             await self._attempt.check()
             await self._system.facet(VOLUMES).link(former, f"../{basename(self._path)}")
             await self._system.sync(self._directory)
 
     async def _former_name(self) -> str:
-        """Return the layer that the running domain names, if it names one."""
+        """Return the running domain's path for the disk if it is in ``<disk>.snap``, else ""."""
         path = await self._guest_path()
         return path if layer_names.disk_of(path) != path else ""
 
     async def _guest_path(self) -> str:
+        """Return the disk's path in the running domain's XML, or "" if there is none."""
         if self._guest is None:
             return ""
         drives = await self._system.facet(MIGRATIONS).drives(self._guest.uuid)
@@ -255,6 +296,7 @@ class Chain:
         return await links.is_link(self._system, path)
 
     async def _own_name(self, path: str) -> str:
+        """Resolve the symbolic links in a path's directory, but not in its last part."""
         return await links.own_name(self._system, path)
 
     async def _rename(self, path: str, target: str) -> None:
@@ -267,6 +309,7 @@ class Chain:
             await self._system.sync(dirname(path))
 
     async def _remove(self, path: str) -> None:
+        """Delete an entry of the directory of snapshots durably, if it exists."""
         if await self._system.exists(path):
             await self._attempt.check()
             await self._system.remove(path)

@@ -15,7 +15,10 @@ from oned.agent.system import System
 
 
 async def own_name(system: System, path: str) -> str:
-    """Resolve the directory, but not the last part: datastores are often links."""
+    """Return a path with its directory resolved, but not its last part.
+
+    Datastores are often symbolic links.
+    """
     return f"{await system.real_path(dirname(path))}/{basename(path)}"
 
 
@@ -24,7 +27,9 @@ async def is_link(system: System, path: str) -> bool:
 
 
 async def check(system: System, machine: Machine, disk: Disk) -> None:
-    """Raise ``Failed`` unless the file is what the order takes it for."""
+    """Raise ``Failed`` if a disk links to a device, or is a copy instead of a link or the
+    reverse.
+    """
     path = f"{machine['directory']}/{disk['name']}"
     source = disk["source"]
     if is_device(real := await system.real_path(path)):
@@ -50,7 +55,10 @@ async def check(system: System, machine: Machine, disk: Disk) -> None:
 
 
 async def renew(attempt: Attempt, machine: Machine, disk: Disk) -> None:
-    """OpenNebula links to the image's top layer, whose name a later snapshot may get."""
+    """Point a disk's link directly at its image, atomically. A regular file is left alone.
+
+    OpenNebula links to the image's top layer, whose name a later snapshot may get.
+    """
     system = attempt.system
     link = f"{machine['directory']}/{disk['name']}"
     if await system.exists(link) and not await is_link(system, link):

@@ -18,7 +18,11 @@ SPARE_MB = 256
 async def taken(
     attempt: Attempt, directory: str, size_mb: int, purpose: str
 ) -> AsyncIterator[None]:
-    """Wait for the host's turn, and raise ``Failed`` unless the directory has this much space."""
+    """Hold the host's lock for large writes during the block.
+
+    Raises ``Failed``, with ``purpose`` in the message, unless the directory has ``size_mb`` plus
+    ``SPARE_MB`` free.
+    """
     system = attempt.system
     while (lock := await system.try_lock(journal.lock_path(system, "adoption"))) is None:
         await attempt.say("Waiting for other disks on this host")
