@@ -37,11 +37,11 @@ _GRACE_SECONDS = 0.5
 
 
 class NotRun(OnedError):
-    """The peer has not run the call, and never will. The message is a predicate about the peer."""
+    """The peer has not run the call, and never will. The message completes "the peer ..."."""
 
 
 class NoReply(OnedError):
-    """The peer may have run the call. The message is a predicate about the peer."""
+    """The peer may have run the call. The message completes "the peer ..."."""
 
 
 class _LinkCalls:
@@ -227,14 +227,18 @@ async def _wait_for_reply(
     now = asyncio.get_running_loop().time
     deadline = now() + seconds
     reply = calls.replies[request_id.number]
-    first_probe = None
+    unanswered_probes = 0
+    segments_received = 0
     while not reply.done() and now() < deadline:
         if is_replaced():
             if calls.stream.unsent_bytes(request_id):
                 return
-            first_probe = first_probe or now()
-            if (tcp := link.observe()) and tcp.is_owed:
-                silence = min(tcp.silence, now() - first_probe)
+            if tcp := link.observe():
+                # Count probes, not seconds: this server's own delay must not look like silence.
+                is_unanswered = tcp.is_owed and tcp.received == segments_received
+                unanswered_probes = unanswered_probes + 1 if is_unanswered else 0
+                segments_received = tcp.received
+                silence = min(tcp.silence, unanswered_probes * _POLL_SECONDS)
                 if silence > _UNACKNOWLEDGED_SECONDS + tcp.answer_seconds:
                     return
             link.knock()
