@@ -5,7 +5,16 @@ from __future__ import annotations
 from random import Random
 
 from oned.errors import PeerError
-from oned.node.transport.codec import PROTOCOL, Adopt, Hello, decode, encode
+from oned.node.transport.codec import (
+    PROTOCOL,
+    Adopt,
+    CallAck,
+    CallCancel,
+    CallChunk,
+    Hello,
+    decode,
+    encode,
+)
 from oned.raft.messages import (
     AppendReply,
     AppendRequest,
@@ -36,6 +45,9 @@ FRAMES = tuple(
         TimeoutNow(_T, _A, _B),
         ReadIndexRequest(_T, _A, _B, 1),
         ReadIndexReply(_T, _A, _B, 1, _I),
+        CallChunk(1, is_reply=False, data=b"r{}", is_last=True),
+        CallAck(1),
+        CallCancel(1),
     )
 )
 _WORDS = (

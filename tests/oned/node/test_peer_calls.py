@@ -7,16 +7,20 @@ import pytest
 from structlog.testing import capture_logs
 
 from oned.api.auditor import Auditor
+from oned.api.oidc_logins import RECORD_SIGN_ON, ProviderLogins
 from oned.api.peer_calls import Cause, Destination, PeerFailure, Procedure
-from oned.errors import OutcomeUnknown
+from oned.errors import Busy, OutcomeUnknown
 from oned.model.audit.records import RECORDS
 from oned.model.calls.failures import Code, Failure, FailureKind
 from oned.net.tcp import TcpState
 from oned.node import call_channel
 from oned.node.transport import codec
 from oned.node.transport.links import Link
+from oned.resources.accounts.provider_users import Person
 from tests.oned.node.zone_of_nodes import until
 from tests.oned.node.zone_with_api import running_zone_with_api
+
+pytestmark = pytest.mark.usefixtures("virtual_time")
 
 READ = Procedure("read", str, str, writes=False)
 WRITE = Procedure("write", str, str, writes=True)
@@ -186,13 +190,18 @@ async def test_a_foreign_or_disconnected_peer_gets_neither_call_nor_fallback(cal
     assert calls.started == []
 
 
-@pytest.mark.parametrize("is_older", [False, True])
-async def test_only_an_older_peer_is_called_on_its_api_port(tmp_path, monkeypatch, is_older):
-    if is_older:
+@pytest.fixture(params=["current", "older"])
+def _each_release(request, monkeypatch):
+    """Run with peers that announce calls and with peers that do not. Break the other transport."""
+    if request.param == "older":
         monkeypatch.setattr(codec, "SUPPORTS", (codec.DIGESTS, codec.SAMPLES, codec.FITNESS))
         monkeypatch.delattr(Link, "send_reliably")
     else:
         monkeypatch.delattr("oned.api.forwarding.Forwarder.forward")
+
+
+@pytest.mark.usefixtures("_each_release")
+async def test_only_an_older_peer_is_called_on_its_api_port(tmp_path):
     async with running_zone_with_api(tmp_path, servers=2) as zone:
         auditors = {name: Auditor(api.internals.dispatcher) for name, api in zone.apis.items()}
         services = zone.apis[CALLER].internals.services
@@ -201,3 +210,18 @@ async def test_only_an_older_peer_is_called_on_its_api_port(tmp_path, monkeypatc
         await auditors[CALLER].store_notes()
         records = RECORDS.find(zone.nodes[LEADER].reader)
         assert sum("192.0.2.1" in record.details for record in records) == 1
+
+
+@pytest.mark.usefixtures("_each_release")
+async def test_a_sign_on_is_retried_until_the_leader_decides(tmp_path, monkeypatch):
+    monkeypatch.setattr(ProviderLogins, "sign", lambda *_: "signature")  # They have no one_key.
+    errors = [Busy(), OutcomeUnknown(), Failure(Code.AUTHENTICATION, "disabled"), Busy()]
+
+    async def fail(_sign_on, _address):
+        raise errors.pop(0)
+
+    async with running_zone_with_api(tmp_path, servers=2) as zone:
+        zone.apis[LEADER].peer_calls.serve(RECORD_SIGN_ON, fail)
+        with pytest.raises(Failure, match="disabled"):
+            await zone.apis[CALLER].provider_logins.record(Person("a#b", "carol", {1}), "attempt")
+    assert len(errors) == 1
