@@ -22,6 +22,7 @@ from typing_extensions import override
 from oned.api import attempts
 from oned.api.forwarding import CONNECT_TIMEOUT_SECONDS, HOPS_HEADER, Forwarder
 from oned.api.steps.request import Envelope
+from oned.background import Supervisor
 from oned.errors import PeerError
 from oned.fitness.reports import FitnessReport
 from oned.net.tcp import TcpState
@@ -112,27 +113,22 @@ class SimPeers(Peers):
         self._events = events
         self.zone_uuid = zone_uuid
         self._links: dict[str, list[Link]] = {}
-        self._dialers: dict[tuple[str, str], asyncio.Task[None]] = {}
-        self._closing: set[asyncio.Task[None]] = set()
+        self._wanted = set()
+        self._dialers = Supervisor()
+        self._tasks = Supervisor()
         self._refusals: dict[str, tuple[str, float]] = {}
         self._redialed_at = float("-inf")
         self._lost = {}
-        self._runner = self._listener = self._watch = None
+        self._runner = self._listener = None
 
     async def start(self) -> None:
         self._machine.listening = True
         if self._link_type is SimLink:
-            self._watch = asyncio.create_task(self._watch_leader())
+            self._tasks.keep("watch of the leader", self._watch_leader)
 
     async def stop(self) -> None:
         self._machine.listening = False
         await super().stop()
-
-    def reach(self, members: Mapping[str, str]) -> None:
-        # In the order of names: a set's own order differs from one run to the next.
-        for name in sorted(members):
-            known = {key[0]: key[1] for key in self._dialers} | {name: members[name]}
-            super().reach({n: a for n, a in known.items() if n in members})
 
     async def _connect(self, name: str, address: str) -> bool:
         remembered = self._events.remembers(name)

@@ -193,9 +193,9 @@ class Peers:
     def reach(self, members: Mapping[str, str]) -> None:
         """Keep a connection to each of these peers, given as name → ``host:port``."""
         wanted = {(name, address) for name, address in members.items() if name != self._name}
-        for key in self._wanted - wanted:
+        for key in sorted(self._wanted - wanted):
             self._dialers.cancel(key)
-        for key in wanted - self._wanted:
+        for key in sorted(wanted - self._wanted):
             self._dialers.keep("peer connection", partial(self._dial, *key), key=key, peer=key[0])
         self._wanted = wanted
 
