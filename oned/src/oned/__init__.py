@@ -1,4 +1,12 @@
-"""OpenNebula front-end daemon in Python, kept available by Raft."""
+"""The OpenNebula front-end daemon in Python, made highly available by Raft.
+
+A *zone* is the control plane of one cloud: a few *servers*, each an ``oned`` process with its own
+copy of the database. Their leader executes all changes, and sends *orders* to the *agent* on each
+*host*, a machine that runs VMs.
+
+ARCHITECTURE.md lists the packages, and the modules beside them are shared helpers. Begin reading at
+``server.assembly``, which wires a server together, or at ``api.dispatcher`` to follow a call.
+"""
 
 from oned import compat
 

@@ -103,6 +103,7 @@ class Supervisor:
         """Start a task that calls ``work`` now, and again ``seconds`` after each return."""
 
         async def loop() -> None:
+            """Call ``work`` forever, with a pause after each call."""
             while True:
                 await work()
                 await asyncio.sleep(seconds)
@@ -121,6 +122,7 @@ class Supervisor:
         """Start a task that runs ``work`` once. Its error is logged and stops the server."""
 
         def fail(error: Exception) -> None:
+            """Log the task's exception, and pass it to ``stop_server``."""
             _log.exception("this server cannot go on", task=name)
             stop_server(error)
 
@@ -182,7 +184,11 @@ class Supervisor:
         key: Hashable,
         on_error: Callable[[Exception], None] | None,
     ) -> asyncio.Task[_T]:
-        """Create a task, and hold a reference to it until it ends."""
+        """Create and return a task, and hold a reference to it until it ends.
+
+        The previous task with the same ``key`` is cancelled. If the new task raises an exception,
+        ``on_error`` is called with it.
+        """
         self.cancel(key)
         task = asyncio.create_task(work, name=name)
         self._unfinished[task] = False

@@ -1,4 +1,8 @@
-"""A server's clocks and random numbers, which the simulator replaces."""
+"""A server's clocks and random numbers, which the simulator replaces.
+
+The *zone's time* is the wall-clock time on which the servers agree. It differs from their system
+clocks after these have jumped: see ``oned.fitness.clocks``.
+"""
 
 from __future__ import annotations
 
@@ -13,10 +17,12 @@ from oned.clock_offsets import NO_OFFSETS, ClockOffsets
 
 
 def _token(size: int) -> str:
+    """Return ``size`` cryptographically random bytes, in hex."""
     return os.urandom(size).hex()
 
 
 def _asleep() -> float:
+    """Return the seconds for which the machine has been suspended since it booted."""
     return time.clock_gettime(time.CLOCK_BOOTTIME) - time.clock_gettime(time.CLOCK_MONOTONIC)
 
 
@@ -30,7 +36,7 @@ class Sources:
         random: a number in [0, 1).
         token: the given number of cryptographically random bytes, in hex.
         asleep: the seconds for which the machine was suspended, which ``now`` does not count.
-        is_sure: whether ``wall`` may decide what cannot be undone.
+        is_sure: whether ``wall`` is reliable enough for irreversible actions, such as deletions.
         is_proven: unused; release 0.5 accepted it.
         offsets: how other times differ from ``wall``, as of its last call.
     """
@@ -45,15 +51,19 @@ class Sources:
     offsets: Callable[[], ClockOffsets] = field(default=lambda: NO_OFFSETS, kw_only=True)
 
     def shown_time(self) -> float:
-        """Return what the servers' clocks show, for comparisons with other systems."""
+        """Return the Unix time on the servers' system clocks, for comparisons with other
+        systems.
+        """
         return self.wall() + self.offsets().shown
 
     def expiry_time(self) -> float:
-        """Return the time by which tokens and logins expire."""
+        """Return the current Unix time to use when checking whether a token or login has
+        expired.
+        """
         return self.wall() + self.offsets().expiry
 
     def uuid(self) -> str:
-        """A random UUID."""
+        """Return a random UUID."""
         return str(UUID(int=int.from_bytes(bytes.fromhex(self.token(16)), "little"), version=4))
 
 

@@ -1,4 +1,8 @@
-"""What decisions know about clocks that have moved away from the zone's time."""
+"""Describes how the servers' system clocks differ from the zone's time.
+
+The *zone's time* is the wall-clock time on which the servers agree. It does not immediately follow
+a *leap*, a sudden jump of their clocks. ``oned.fitness.clocks`` computes these values.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +28,7 @@ class ClockOffsets:
         former: the time before a leap that was just taken for a pause.
         expiry: the time by which logins expire, which does not follow a small step back.
         since: no offset, but the zone's time when the clocks leapt away from it.
-        is_held: nothing is deleted by time, because of a leap.
+        is_held: deletions by age are suspended, because of a leap.
         leap: how the zone's time last caught up with the clocks.
     """
 
@@ -37,7 +41,11 @@ class ClockOffsets:
     leap: Leap | None = None
 
     def candidates(self, now: int) -> list[int]:
-        """Return the times that a phone or an identity provider may have at the zone's ``now``."""
+        """Return the times that a phone or identity provider may show when the zone's is ``now``.
+
+        They are the system clocks' time, the zone's, and the time before a leap, without
+        duplicates.
+        """
         return [now + offset for offset in dict.fromkeys((self.shown, 0, self.former))]
 
 

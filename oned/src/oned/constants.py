@@ -18,10 +18,10 @@ FEDERATION_PORT = 2638
 """Between the leaders of federated zones, mutual TLS."""
 
 FEDERATION_TOKEN_PREFIX = "zone1-"  # noqa: S105
-"""Tells a token of ``onezone federation invite`` from a file's name."""
+"""Distinguishes a token of ``onezone federation invite`` from a file name."""
 
 WRONG_MASTER_PASSWORD = "oneadmin has another password in the master"  # noqa: S105
-"""Part of a join's refusal, on which the command asks for that password."""
+"""Part of the error of a refused federation join. It makes the CLI prompt for that password."""
 
 SERVER_NAME = r"[A-Za-z0-9]([A-Za-z0-9._-]{0,126}[A-Za-z0-9])?"
 """The pattern of a server's name, which is also part of its certificate and of file names."""

@@ -26,7 +26,10 @@ OnedError
 
 
 def describe(error: BaseException) -> str:
-    """Return an error's text, or its kind if it has none, as asyncio's timeouts do."""
+    """Return an error's message or, if that is empty, "timed out" or the name of its class.
+
+    asyncio's timeouts have no message.
+    """
     return str(error) or ("timed out" if isinstance(error, TimeoutError) else type(error).__name__)
 
 
@@ -93,7 +96,7 @@ class JoinError(OnedError):
 
 
 class HookError(OnedError):
-    """A hook failed; it is tried again while its role lasts."""
+    """A leader hook failed. It is retried for as long as the server keeps its role."""
 
 
 class ProposalError(OnedError):
@@ -101,19 +104,19 @@ class ProposalError(OnedError):
 
 
 class NotLeader(ProposalError):
-    """Certainly not made: this server does not lead, or not in the term asked for."""
+    """The change was not made: this server is not the leader, or not in the requested term."""
 
 
 class Busy(ProposalError):
-    """Certainly not made: the queue of proposals is full."""
+    """The change was not made: the queue of proposals is full."""
 
 
 class MembershipPending(ProposalError):
-    """Certainly not made: another membership change is pending, or the quorum would be lost."""
+    """The membership was not changed: another change is pending, or the quorum would be lost."""
 
 
 class Rejected(ProposalError):
-    """Committed, but a constraint rejected it, on every server alike."""
+    """The entry was committed, but a database constraint rejected it on every server."""
 
 
 class OutcomeUnknown(ProposalError):

@@ -12,10 +12,10 @@ CONTROLS: Final = re.compile(
 
 
 def printable(text: str) -> str:
-    r"""Replaces each control character with its JSON escape, such as ``\u009b``."""
-    return CONTROLS.sub(lambda found: f"\\u{ord(found[0]):04x}", text)
+    r"""Replace each control character but newline and tab with its escape, such as ``\u009b``."""
+    return CONTROLS.sub(lambda match: f"\\u{ord(match[0]):04x}", text)
 
 
 def one_line(text: str) -> str:
-    """Also escapes newlines and tabs, which could forge a row or a column."""
+    """Escape all control characters, including newlines and tabs, which could forge table cells."""
     return printable(text).replace("\n", "\\n").replace("\t", "\\t")

@@ -22,7 +22,7 @@ def begin() -> None:
 
 def mend(directory: Path) -> None:
     """Remove group and other permissions from existing database files and snapshots."""
-    for path in (found for pattern in _STATE for found in directory.glob(pattern)):
+    for path in (file for pattern in _STATE for file in directory.glob(pattern)):
         with suppress(OSError):
             mode = path.lstat().st_mode
             if stat.S_ISREG(mode) and mode & _OTHERS:
@@ -30,9 +30,9 @@ def mend(directory: Path) -> None:
 
 
 def give_back(database: Path) -> None:
-    """Give a database that root has created to the owner of its directory.
+    """Change the owner of a database's root-owned files to the owner of their directory.
 
-    Otherwise a server that does not run as root cannot open it.
+    Otherwise a server that does not run as root cannot open them. Does nothing unless run as root.
     """
     owner = database.parent.stat()
     if os.geteuid() != 0 or owner.st_uid == 0:
@@ -43,10 +43,11 @@ def give_back(database: Path) -> None:
 
 
 def give_back_credentials(var: Path) -> None:
-    """Give a ``.one`` that root has copied or created, and its credentials, to the server's user.
+    """Change the owner of a root-owned ``var/.one`` and its credentials to the owner of ``var``.
 
-    That user controls ``var``, so links are not followed. Errors are ignored, because the
-    directory may be read-only, and the server reports a file that it cannot read.
+    Does nothing unless run as root. The server's user controls ``var``, so links are not followed.
+    Errors are ignored, because the directory may be read-only, and the server reports a file that
+    it cannot read.
     """
     with suppress(OSError), ExitStack() as stack:
         owner = var.stat()

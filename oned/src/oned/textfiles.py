@@ -82,10 +82,12 @@ def first_line(text: str) -> str:
 
 
 def _normalised(text: str) -> str:
+    """Convert line ends to LF, and remove byte order marks from the start of each line."""
     return _LEADING_MARKS.sub("", _LINE_END.sub("\n", text))
 
 
 def _encoding_of(content: bytes) -> str:
+    """Detect the encoding from a byte order mark, zero bytes or an XML declaration; else UTF-8."""
     for mark, encoding in _MARKS:
         if content.startswith(mark):
             return encoding
@@ -104,6 +106,7 @@ def _encoding_of(content: bytes) -> str:
 
 
 def _declared_or_utf8(content: bytes) -> str:
+    """Return an XML declaration's 8-bit encoding if the content is invalid UTF-8, else "UTF-8"."""
     declared = _DECLARED.match(content)
     # An editor that saves as UTF-8 leaves the old declaration in place.
     if declared and content.decode(errors="ignore").encode() != content:

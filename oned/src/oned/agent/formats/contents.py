@@ -1,6 +1,7 @@
-"""Recognizes files that would pass for raw disks but cannot boot: archives, pages, cut-off disks.
+"""Recognizes files that would pass for raw disks but cannot boot.
 
-A raw disk has no magic number and may hold anything, so only positive evidence refuses a file.
+These are archives, web pages and truncated disks. A raw disk has no magic number and may hold
+anything, so a file is refused only on positive evidence. ``start`` is always a file's first bytes.
 """
 
 from __future__ import annotations
@@ -75,6 +76,7 @@ def is_disk(start: bytes) -> bool:
 
 
 def _declared_length(start: bytes) -> int:
+    """Return the size in bytes that a disk's partition table or file system needs; 0 if unknown."""
     padded = start.ljust(2 * _ISO_OFFSET, b"\0")
     return _iso_end(padded) or _partitions_end(padded) or _ext_end(padded)
 
@@ -84,7 +86,10 @@ def _has_boot_sector(start: bytes) -> bool:
 
 
 def is_tar(start: bytes) -> bool:
-    """By the header's checksum, since the oldest format has no magic number."""
+    """Return True if a file begins with a valid tar header.
+
+    The header's checksum decides, since the oldest format has no magic number.
+    """
     try:
         tarfile.TarInfo.frombuf(start[:_SECTOR], "latin-1", "replace")
     except tarfile.HeaderError:
@@ -93,16 +98,19 @@ def is_tar(start: bytes) -> bool:
 
 
 def _iso_end(start: bytes) -> int:
+    """Return the size in bytes of the ISO 9660 file system, or 0 if there is none."""
     blocks, block_size = _ISO_VOLUME.unpack_from(start, _ISO_OFFSET)
     return int(blocks * block_size) if start.startswith(b"\x01CD001", _ISO_OFFSET) else 0
 
 
 def _ext_end(start: bytes) -> int:
+    """Return the size in bytes of the ext2, ext3 or ext4 file system, or 0 if there is none."""
     blocks, exponent, magic = _EXT_SUPERBLOCK.unpack_from(start, _EXT_OFFSET)
     return int(blocks * 1024 << exponent) if magic == b"\x53\xef" and exponent in range(7) else 0
 
 
 def _partitions_end(start: bytes) -> int:
+    """Return the byte offset at which the last MBR or GPT partition ends; 0 without a table."""
     entries = list(_MBR_PARTITION.iter_unpack(start[446:510]))
     # The boot sector of a FAT or NTFS file system has code or text in place of the table.
     is_volume = re.match(rb"(?s).{3}(NTFS|EXFAT)|(.{54}|.{82})FAT", start)
@@ -114,7 +122,10 @@ def _partitions_end(start: bytes) -> int:
 
 
 def _gpt_end(start: bytes) -> int:
-    """The backup table does not count: shrunk images lack it, and boot."""
+    """Return the byte offset at which the last GPT partition ends, or 0 without a valid table.
+
+    The backup table does not count: shrunk images lack it, and still boot.
+    """
     sector, count, step = _GPT_HEADER.unpack_from(start, _SECTOR)
     if not start.startswith(b"EFI PART", _SECTOR) or not step:
         return 0

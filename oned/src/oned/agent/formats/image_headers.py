@@ -29,10 +29,13 @@ _OTHERS = (
 
 
 def identify(header: bytes) -> ImageInfo | None:
-    """None for a raw image, whose size is that of its file."""
+    """Return an image's format and, for qcow2, its virtual size and whether it names other files.
+
+    Return None for a raw image, whose size is that of its file.
+    """
     if not header.startswith(b"QFI\xfb"):
-        found = (name for name, offset, magic in _OTHERS if header.startswith(magic, offset))
-        return next((ImageInfo(name, 0) for name in found), None)
+        formats = (name for name, offset, magic in _OTHERS if header.startswith(magic, offset))
+        return next((ImageInfo(name, 0) for name in formats), None)
     version, backing, size, encrypted, features = _QCOW.unpack_from(header.ljust(_QCOW.size, b"\0"))
     if version not in (2, 3):
         return ImageInfo(f"qcow version {version}", 0)

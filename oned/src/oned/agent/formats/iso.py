@@ -1,6 +1,6 @@
-"""A CD image: ISO 9660, with Rock Ridge for Unix and Joliet for Windows.
+"""Writes and lists CD images: ISO 9660, with Rock Ridge for Unix and Joliet for Windows.
 
-Written here so that hosts need no mkisofs. The same input gives the same bytes.
+So hosts need no mkisofs. The same input gives the same bytes.
 """
 
 from __future__ import annotations
@@ -34,11 +34,12 @@ class Extent(NamedTuple):
 
     @property
     def sector(self) -> int:
+        """The number of the extent's first sector."""
         return self.offset // _SECTOR
 
     @property
     def end(self) -> int:
-        """The start of the next sector."""
+        """The byte offset of the first sector after the extent."""
         return self.offset + _sectors(self.size) * _SECTOR
 
 
@@ -77,6 +78,7 @@ def header(label: str, sizes: Mapping[str, int]) -> bytes:
 
 
 def padding(size: int) -> bytes:
+    """Return the zero bytes that fill up the last sector of a file of ``size`` bytes."""
     return bytes(-size % _SECTOR)
 
 
@@ -96,9 +98,14 @@ class _Tree:
         self.directories = [""]
         for path in self.directories:  # breadth first, as path tables need it
             self.directories += [it for it in self._children.get(path, ()) if it.endswith("/")]
-        self.table, self.places = Extent(), dict.fromkeys(["", *self._keys], Extent())
+        self.table = Extent()
+        self.places = dict.fromkeys(["", *self._keys], Extent())
 
     def path_table(self, byte_order: str) -> bytes:
+        """Encode the table of all directories.
+
+        ``byte_order`` is ``<`` or ``>``, as in ``struct``.
+        """
         numbers = {path: number for number, path in enumerate(self.directories, 1)}
         table = b""
         for path in self.directories:
@@ -109,7 +116,10 @@ class _Tree:
         return table
 
     def directory(self, path: str) -> bytes:
-        """Its first two records are ``.`` (named 0) and ``..`` (named 1)."""
+        """Encode the records of a directory, padded to full sectors.
+
+        The first two are ``.`` (named 0) and ``..`` (named 1).
+        """
         rock_ridge = _field(b"SP", b"\xbe\xef\0") + _field(b"ER", b"\x0a\0\0\x01RRIP_1991A")
         data = self._record(b"\0", path, b"" if path else rock_ridge)
         data += self._record(b"\1", _parent(path))
@@ -122,6 +132,10 @@ class _Tree:
         return _whole_sectors(data)
 
     def _record(self, key: bytes, path: str, before: bytes = b"", after: bytes = b"") -> bytes:
+        """Encode the directory record of ``path``, with ``key`` as its file identifier.
+
+        ``before`` and ``after`` are Rock Ridge fields around the file mode. Joliet omits all three.
+        """
         is_directory = not path or path.endswith("/")
         unix = before + _mode(0o040555 if is_directory else 0o100555) + after
         flags = _DIRECTORY if is_directory else 0
@@ -129,10 +143,12 @@ class _Tree:
 
 
 def _name(path: str) -> str:
+    """Return the last component of a path, without a trailing slash."""
     return path.rstrip("/").rpartition("/")[2]
 
 
 def _parent(path: str) -> str:
+    """Return a path's parent directory with a trailing slash, or "" for the root directory."""
     return "".join(path.rstrip("/").rpartition("/")[:2])
 
 
@@ -145,28 +161,32 @@ def _short_name(path: str, number: int) -> bytes:
 
 
 async def contents(read: Callable[[int, int], Awaitable[bytes]]) -> dict[str, Extent]:
-    """List an image by its Rock Ridge names, as ``header`` takes them. Links are left out.
+    """Return the extent of each file and directory of an image, by its Rock Ridge path.
 
-    ``read`` takes an offset and a size. What is no such image has no contents.
+    Directories end in a slash, as for ``header``. Links are left out. ``read`` takes an offset and
+    a size. The result is empty if the data is not an ISO 9660 image.
     """
     volume = await read(16 * _SECTOR, _SECTOR)
-    found = dict[str, Extent]()
+    extents = dict[str, Extent]()
     if len(volume) < _SECTOR or not volume.startswith(b"\x01CD001"):
-        return found
+        return extents
     _, sector, size, *_ = _RECORD.unpack_from(volume, 156)
     pending = [("", Extent(sector * _SECTOR, size))]
-    while pending and len(found) < _ENTRIES_READ_MAX:
+    while pending and len(extents) < _ENTRIES_READ_MAX:
         parent, place = pending.pop()
         data = await read(place.offset, min(place.size, _ENTRIES_READ_MAX * 256))
         for name, flags, extent in _records(data):
             if "/" not in name and fits(path := parent + name):
                 if flags & _DIRECTORY:
                     pending.append((path := f"{path}/", extent))
-                found[path] = extent
-    return found
+                extents[path] = extent
+    return extents
 
 
 def _records(data: bytes) -> Iterator[tuple[str, int, Extent]]:
+    """Parse a directory, and yield the Rock Ridge name, flags and extent of each entry but
+    links.
+    """
     for start in range(0, len(data), _SECTOR):
         rest = data[start : start + _SECTOR]
         while len(rest) >= _RECORD.size and rest[0]:
@@ -183,11 +203,15 @@ def _records(data: bytes) -> Iterator[tuple[str, int, Extent]]:
 
 
 def _sectors(size: int) -> int:
+    """Return the number of sectors that ``size`` bytes need."""
     return -(-size // _SECTOR)
 
 
 def _descriptor(tree: _Tree, label: str, total_sectors: int) -> bytes:
+    """Encode the primary or the Joliet volume descriptor, depending on ``tree``."""
+
     def text(value: str, size: int) -> bytes:
+        """Encode a text field, padded with spaces or truncated to ``size`` bytes."""
         return value.ljust(size).encode(tree.encoding)[:size]
 
     fields = [
@@ -212,28 +236,32 @@ def _descriptor(tree: _Tree, label: str, total_sectors: int) -> bytes:
 
 
 def _record(name: bytes, place: Extent, flags: int, extensions: bytes = b"") -> bytes:
+    """Encode a directory record. ``extensions`` are its Rock Ridge fields."""
     body = _both("I", place.sector) + _both("I", place.size) + _DATE + bytes([flags, 0, 0])
     body += _both("H", 1) + _padded(bytes([len(name)]) + name, 2) + _padded(extensions, 2)
     return bytes([len(body) + 2, 0]) + body
 
 
 def _mode(mode: int) -> bytes:
-    """With one link, and owned by root."""
+    """Encode the Rock Ridge PX field of a file with this mode, one link, and root as its owner."""
     return _field(b"PX", b"".join(_both("I", number) for number in (mode, 1, 0, 0)))
 
 
 def _field(signature: bytes, data: bytes) -> bytes:
+    """Encode a Rock Ridge field: its two-letter signature, length, version and data."""
     return signature + bytes([len(data) + 4, 1]) + data
 
 
 def _both(code: str, number: int) -> bytes:
-    """A number in both byte orders."""
+    """Pack a number as the ``struct`` type ``code``, first little-endian and then big-endian."""
     return struct.pack(f"<{code}", number) + struct.pack(f">{code}", number)
 
 
 def _whole_sectors(data: bytes) -> bytes:
+    """Pad ``data`` with zero bytes to a multiple of the sector size."""
     return _padded(data, _SECTOR)
 
 
 def _padded(data: bytes, multiple: int) -> bytes:
+    """Pad ``data`` with zero bytes until its length is divisible by ``multiple``."""
     return data + bytes(-len(data) % multiple)

@@ -1,4 +1,4 @@
-"""Reads ``/proc/self/mounts``, and judges the options of NFS mounts. No mount is touched."""
+"""Parses ``/proc/self/mounts``, and finds unsafe options of NFS mounts. No mount is accessed."""
 
 from __future__ import annotations
 
@@ -50,37 +50,40 @@ _NFS_FAULTS = {
 
 
 def parse(table: str) -> dict[str, Mount]:
-    """Return the visible mounts by their mount point. That of the root directory is empty."""
-    found = {}
+    """Return the visible mounts by their mount point. The root directory's key is ""."""
+    mounts = {}
     for line in filter(None, table.split("\n")):
         _, escaped, kind, options, *_ = line.split(" ")
         point = re.sub(r"\\([0-7]{3})", lambda code: chr(int(code[1], 8)), escaped).rstrip("/")
-        found[point] = Mount(point, kind, tuple(options.split(",")))
-    return found
+        mounts[point] = Mount(point, kind, tuple(options.split(",")))
+    return mounts
 
 
 def mount_of(mounts: Mapping[str, Mount], path: str) -> Mount:
-    """Return the mount that holds a real path."""
+    """Return the mount that contains ``path``, which must be free of symbolic links."""
     while path not in mounts and path:
         path = path.rpartition("/")[0]
     return mounts.get(path, Mount("", "", ()))
 
 
 def faults(mount: Mount) -> list[Fault]:
-    """List why a mount is unsafe for the disks of VMs."""
-    found = []
+    """Return the cause and remedy for each NFS option that makes a mount unsafe for VM disks."""
+    risks = []
     for options, fault in _NFS_FAULTS.items() if mount.kind in ("nfs", "nfs4") else ():
         if option := next((it for it in options if it in mount.options), None):
-            found.append(Fault(fault.cause.format(option), fault.remedy.format(option)))
-    return found
+            risks.append(Fault(fault.cause.format(option), fault.remedy.format(option)))
+    return risks
 
 
 def warnings(table: str, directories: Iterable[str]) -> list[str]:
-    """Return a warning for each unsafe mount that holds one of these real paths."""
+    """Return a warning for each unsafe mount that holds one of ``directories``, up to a limit.
+
+    ``table`` is the text of ``/proc/self/mounts``. The paths must be free of symbolic links.
+    """
     mounts = parse(table)
     return [
-        f"{mount.point or '/'} {UNSAFE_MOUNT}: {'; '.join(it.cause for it in found)}."
-        f" Mount it {', and '.join(it.remedy for it in found)}"
-        for mount in sorted({mount_of(mounts, it) for it in directories})
-        if (found := faults(mount))
+        f"{mount.point or '/'} {UNSAFE_MOUNT}: {'; '.join(risk.cause for risk in risks)}."
+        f" Mount it {', and '.join(risk.remedy for risk in risks)}"
+        for mount in sorted({mount_of(mounts, path) for path in directories})
+        if (risks := faults(mount))
     ][:WARNINGS_MAX]

@@ -30,7 +30,10 @@ _VERDICT = re.compile(r"\s*(?:(jump|goto) (\S+)|(accept|drop|reject|return)\b)")
 
 
 class Packet(NamedTuple):
-    """``leaves`` is empty for a packet to the host itself. It is TCP without a ``udp_port``."""
+    """A packet to trace: its IP version, and the interfaces on which it arrives and leaves.
+
+    ``leaves`` is empty for a packet to the host itself. Without a ``udp_port``, it is TCP.
+    """
 
     version: int
     arrives: str
@@ -39,7 +42,7 @@ class Packet(NamedTuple):
 
 
 class Table(NamedTuple):
-    """``hooks`` has the hook and the policy of each base chain."""
+    """An nftables table: the rules of each chain, and the hook and policy of each base chain."""
 
     family: str
     chains: dict[str, list[str]]
@@ -47,46 +50,49 @@ class Table(NamedTuple):
 
 
 def foreign_tables(listing: str) -> list[str]:
-    """Read ``list tables``: those that see IP packets and are not ours, such as ``ip filter``."""
-    found = re.findall(r"^table ((?:inet|ip6?) [\w./-]+)$", listing, re.MULTILINE)
-    return [it for it in found if it not in TABLES]
+    """Return the IP tables in the output of ``list tables`` that are not ours: ``ip filter``."""
+    tables = re.findall(r"^table ((?:inet|ip6?) [\w./-]+)$", listing, re.MULTILINE)
+    return [table for table in tables if table not in TABLES]
 
 
 def parse(listing: str) -> dict[str, Table]:
-    """Read the output of ``list table``, for any number of tables."""
+    """Parse the output of one or more ``list table`` commands into tables by family and name."""
     tables: dict[str, Table] = {}
     table = Table("", {}, {})
     chain = ""
     for line in listing.splitlines():
-        if found := re.match(r"table ((\w+) \S+) \{", line):
-            table = tables[found[1]] = Table(found[2], {}, {})
-        elif found := re.match(r"\tchain (\S+) \{", line):
-            chain = found[1]
+        if match := re.match(r"table ((\w+) \S+) \{", line):
+            table = tables[match[1]] = Table(match[2], {}, {})
+        elif match := re.match(r"\tchain (\S+) \{", line):
+            chain = match[1]
             table.chains[chain] = []
         elif not line.startswith("\t\t"):
             chain = chain if not line.strip() else ""
-        elif chain and (found := _HOOK.search(line)):
-            table.hooks[chain] = (found[1], found[2])
+        elif chain and (match := _HOOK.search(line)):
+            table.hooks[chain] = (match[1], match[2])
         elif chain:
             table.chains[chain].append(line.strip())
     return tables
 
 
 def dropping(tables: Mapping[str, Table], packet: Packet, hook: str) -> Iterator[str]:
-    """Name the tables that drop the packet at this hook, whatever its addresses are."""
+    """Yield the name of each table that drops the packet at ``hook``, whatever its addresses."""
     for name, table in tables.items():
         if table.family in ("inet", "ip6" if packet.version == 6 else "ip"):  # noqa: PLR2004
             walk = _Walk(table, packet)
-            for chain, (own, policy) in table.hooks.items():
+            for chain, (chain_hook, policy) in table.hooks.items():
                 passing = {"accept", "return"} if policy == "accept" else {"accept"}
-                if own == hook and passing.isdisjoint(walk.verdicts(chain)):
+                if chain_hook == hook and passing.isdisjoint(walk.verdicts(chain)):
                     yield name
                     break
 
 
 class _Walk:
+    """Traces one packet through the chains of one table."""
+
     def __init__(self, table: Table, packet: Packet) -> None:
-        self._chains, self._known = table.chains, dict[str, set[str]]()
+        self._chains = table.chains
+        self._known = dict[str, set[str]]()
         self._is_bridged = bool(packet.leaves)
         protocol = "udp" if packet.udp_port else "tcp"
         self._facts = {
@@ -100,13 +106,19 @@ class _Walk:
         self._addresses = "ip6 " if packet.version == 6 else "ip "  # noqa: PLR2004
 
     def verdicts(self, chain: str, depth: int = 0) -> set[str]:
-        """Return those that the packet may get; ``return`` if it may come to the chain's end."""
+        """Return the verdicts that the packet may get in a chain, and cache them.
+
+        They include ``return`` if the packet may reach the chain's end.
+        """
         if chain not in self._known:
             self._known[chain] = self._follow(chain, depth) if depth < _DEPTH_MAX else {"return"}
         return self._known[chain]
 
     def _follow(self, chain: str, depth: int) -> set[str]:
-        found: set[str] = set()
+        """Evaluate a chain's rules and jumps in order, and return the packet's possible
+        verdicts.
+        """
+        possible: set[str] = set()
         for rule in self._chains.get(chain, ()):
             is_certain, rest = self._match(_WITHOUT_EFFECT.sub("", rule))
             if not (verdict := _VERDICT.match(rest)):
@@ -114,17 +126,21 @@ class _Walk:
             way, target, final = verdict.groups()
             results = self.verdicts(target, depth + 1) if way else {final}
             comes_back = way == "jump" and "return" in results
-            found |= results - {"return"} if way == "jump" else results
+            possible |= results - {"return"} if way == "jump" else results
             if is_certain and not comes_back:
-                return found
-        return found | {"return"}
+                return possible
+        return possible | {"return"}
 
     def _match(self, rule: str) -> tuple[bool, str]:
-        """Consume the conditions that may hold. Return whether they all must, and the rest."""
+        """Test a rule's leading conditions against the packet.
+
+        Return whether they certainly hold, and the rest of the rule. Conditions on addresses and
+        sets are uncertain. Return ``(False, "")`` if a condition cannot hold.
+        """
         is_certain = True
         while True:
-            if found := _CONDITION.match(rule):
-                field, negation, values = found.groups()
+            if condition := _CONDITION.match(rule):
+                field, negation, values = condition.groups()
                 if field.endswith("addr") or values.startswith("@"):
                     if field.endswith("addr") and not field.startswith(self._addresses):
                         return False, ""
@@ -133,13 +149,14 @@ class _Walk:
                     return False, ""
             # A host has no route to the guests on a bridge.
             elif not (
-                self._is_bridged and (found := _BRIDGED.match(rule) or _UNROUTED.match(rule))
+                self._is_bridged and (condition := _BRIDGED.match(rule) or _UNROUTED.match(rule))
             ):
                 return is_certain, rule
-            rule = rule[found.end() :]
+            rule = rule[condition.end() :]
 
 
 def _is_among(value: str, listed: str) -> bool:
+    """Return True if ``value`` matches an item, numeric range or wildcard in an nft value list."""
     for item in re.findall(r'[^\s{},"]+', listed):
         if span := re.fullmatch(r"(\d+)-(\d+)", item):
             if value.isdecimal() and int(span[1]) <= int(value) <= int(span[2]):

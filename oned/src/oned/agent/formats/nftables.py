@@ -1,4 +1,4 @@
-"""Renders a rule set for nftables.
+"""Renders a host's rule set (its security groups and anti-spoofing filters) for nftables.
 
 The bridge table decides, and finds a tap's rules with one hash lookup. Not every kernel has
 conntrack in that family, so the inet table tracks connections through br_netfilter and marks their
@@ -126,7 +126,10 @@ chain from_host {{
 
 
 def render(ruleset: Ruleset, zones: Mapping[str, int]) -> str:
-    """Return a script that replaces both tables in one transaction."""
+    """Return an nft script that replaces both tables in one transaction.
+
+    ``zones`` has the conntrack zone of each bridge.
+    """
     ports = {_quoted(tap): port for tap, port in sorted(ruleset["ports"].items())}
     bridge = [*_sources(ports), *_networks(ruleset)]
     for way in ("in", "out"):
@@ -144,8 +147,11 @@ def render(ruleset: Ruleset, zones: Mapping[str, int]) -> str:
 
 
 def _sources(ports: Mapping[str, Port]) -> Iterator[str]:
-    yield _collection("set mac_checked", "type ifname", (it for it in ports if ports[it]["macs"]))
-    yield _collection("set ip_checked", "type ifname", (it for it in ports if ports[it]["ips"]))
+    """Yield the anti-spoofing sets: the taps to check, and their allowed source MACs and IPs."""
+    yield _collection(
+        "set mac_checked", "type ifname", (tap for tap in ports if ports[tap]["macs"])
+    )
+    yield _collection("set ip_checked", "type ifname", (tap for tap in ports if ports[tap]["ips"]))
     macs = (f"{tap} . {_word(mac)}" for tap, port in ports.items() for mac in port["macs"])
     yield _collection("set macs", "type ifname . ether_addr", macs)
     ips = [(tap, ip_address(_word(ip))) for tap, port in ports.items() for ip in port["ips"]]
@@ -157,6 +163,7 @@ def _sources(ports: Mapping[str, Port]) -> Iterator[str]:
 
 
 def _networks(ruleset: Ruleset) -> Iterator[str]:
+    """Yield an IPv4 and an IPv6 set with the address ranges of each virtual network."""
     for oid, ranges in sorted(ruleset["networks"].items()):
         for version in _FAMILIES:
             yield _collection(
@@ -167,10 +174,15 @@ def _networks(ruleset: Ruleset) -> Iterator[str]:
 
 
 def _direction(ruleset: Ruleset, ports: Mapping[str, Port], way: str) -> Iterator[str]:
-    """Render a chain for each group, and one for each combination of groups that a tap has."""
+    """Yield the chains for one direction ("in" or "out"), and the map from taps to chains.
+
+    There is a chain for each security group, and for each combination of groups that a tap has.
+    """
     for oid, rules in sorted(ruleset["groups"].items()):
-        own = [rule for rule in rules if rule["is_inbound"] == (way == "in")]
-        yield _block(f"chain group_{int(oid)}_{way}", (it for rule in own for it in _rule(rule)))
+        directed = [rule for rule in rules if rule["is_inbound"] == (way == "in")]
+        yield _block(
+            f"chain group_{int(oid)}_{way}", (line for rule in directed for line in _rule(rule))
+        )
     combinations = sorted({tuple(port["groups"]) for port in ports.values()})
     names = {groups: f"nic_{number}_{way}" for number, groups in enumerate(combinations)}
     for groups, name in names.items():
@@ -181,6 +193,7 @@ def _direction(ruleset: Ruleset, ports: Mapping[str, Port], way: str) -> Iterato
 
 
 def _rule(rule: Rule) -> Iterator[str]:
+    """Yield the nft ``accept`` statements for one rule of a security group."""
     versions, number, field = _PROTOCOLS[rule["protocol"]]
     side = "saddr" if rule["is_inbound"] else "daddr"
     remotes = [""]
@@ -195,36 +208,48 @@ def _rule(rule: Rule) -> Iterator[str]:
 
 
 def _addresses(bounds: list[str]) -> str:
+    """Format a first and a last IP address as an nft interval."""
     return _interval(*map(_exploded, bounds))
 
 
 def _version(address: str) -> int:
+    """Return the IP version of an address: 4 or 6."""
     return 6 if ":" in address else 4
 
 
 def _exploded(address: str) -> str:
-    """``ipaddress`` would take seconds for a large rule set, in which the agent answers no ping."""
+    """Return an IPv6 address with all its zeros written out, or an IPv4 address unchanged.
+
+    ``ipaddress`` would take seconds for a large rule set, during which the agent answers no ping.
+    """
     return inet_pton(AF_INET6, address).hex(":", 2) if ":" in _word(address) else address
 
 
 def _interval(first: str, last: str) -> str:
+    """Return ``first-last``, or only ``first`` if both are equal."""
     return first if first == last else f"{first}-{last}"
 
 
 def _collection(head: str, declaration: str, elements: Iterable[str]) -> str:
+    """Render an nft set or map, such as ``set macs``, with its type declaration and elements."""
     listed = ",\n".join(elements)
     return _block(head, [declaration, f"elements = {{ {listed} }}" if listed else ""])
 
 
 def _block(head: str, lines: Iterable[str]) -> str:
+    """Render ``head``, followed by ``lines`` in braces."""
     return "\n".join((f"{head} {{", *lines, "}\n"))
 
 
 def _quoted(name: str) -> str:
+    """Put an interface name in double quotes. Raise ``Failed`` if it has unsafe characters."""
     return f'"{_word(name)}"'
 
 
 def _word(text: str) -> str:
+    """Return ``text`` unchanged, or raise ``Failed`` if it is not safe to put into an nft
+    script.
+    """
     if not re.fullmatch(r"[\w.:-]+", text, re.ASCII):
         raise Failed(f"{text!r} is not an interface name or an address")
     return text
