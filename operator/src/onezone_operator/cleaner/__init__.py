@@ -13,5 +13,7 @@ servers in it, and:
 - resets open connections to a dead server, so that the client gets an error at once.
 
 It needs CAP_NET_ADMIN in the host network, and no access to the Kubernetes API. `decisions` is
-pure, `conntrack` and `entries` talk to the kernel, and `service` runs the loops.
+pure, `conntrack` talks to the kernel, `entries` parses its replies, and `service` runs the loops.
+Begin with `service`. A *flow* is one connection in the conntrack table, and an *attempt* is a flow
+that has had no reply yet.
 """

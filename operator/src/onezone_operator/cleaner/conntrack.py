@@ -66,12 +66,13 @@ class Conntrack:
         return await self._list(status=0, status_mask=ANSWERED)
 
     async def _list(self, **filters: int) -> set[Flow]:
-        """Dump the table with a filter in the kernel: a busy node has 100,000 other entries.
+        """Return the TCP connections to the servers' ports that match the netlink ``filters``.
 
-        A dump still takes some milliseconds. We filter once by the service's port and once by the
-        server's: they differ behind a NodePort, and older kernels cannot filter by the latter.
+        The kernel does the filtering, because a busy node has 100,000 other entries. A dump still
+        takes some milliseconds. We filter once by the service's port and once by the server's: they
+        differ behind a NodePort, and older kernels cannot filter by the latter.
         """
-        found = set()
+        flows = set()
         for port in self._ports:
             for direction, end in (("orig", "dport"), ("reply", "sport")):
                 wanted = self._tuple(proto=socket.IPPROTO_TCP, **{end: port})
@@ -83,8 +84,8 @@ class Conntrack:
                 ):
                     flow = entry.flow(self._family)
                     if flow is not None and flow.server.port == port:
-                        found.add(flow)
-        return found
+                        flows.add(flow)
+        return flows
 
     async def forget(self, flow: Flow) -> None:
         """Delete a connection's entry, if it still exists."""
@@ -118,7 +119,7 @@ class Conntrack:
             ]
         }
         state = {"attrs": [["CTA_PROTOINFO_TCP_STATE", SYN_SENT]]}
-        there = self._tuple(
+        outgoing = self._tuple(
             proto=socket.IPPROTO_TCP,
             saddr=own.ip,
             sport=own.port,
@@ -127,8 +128,8 @@ class Conntrack:
         )
         message = nfct_msg()
         message["attrs"] = [
-            ["CTA_TUPLE_ORIG", {"attrs": there.attrs()}],
-            ["CTA_TUPLE_REPLY", {"attrs": there.reverse().attrs()}],
+            ["CTA_TUPLE_ORIG", {"attrs": outgoing.attrs()}],
+            ["CTA_TUPLE_REPLY", {"attrs": outgoing.reverse().attrs()}],
             ["CTA_PROTOINFO", {"attrs": [["CTA_PROTOINFO_TCP", state]]}],
             ["CTA_TIMEOUT", _ENTRY_SECONDS],
             [
@@ -153,9 +154,11 @@ class Conntrack:
             return str(probe.getsockname()[0])
 
     def _tuple(self, **fields: Any) -> NFCTAttrTuple:
+        """Build a conntrack tuple (protocol, addresses, ports) of this address family."""
         return NFCTAttrTuple(family=self._family, **fields)
 
     def _original(self, flow: Flow) -> NFCTAttrTuple:
+        """Build the conntrack tuple of a flow's original direction, from client to service."""
         return self._tuple(
             proto=socket.IPPROTO_TCP,
             saddr=flow.client.ip,

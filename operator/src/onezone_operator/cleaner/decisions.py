@@ -85,7 +85,12 @@ class Cleaner:
     _servers: dict[Address, _Server] = field(default_factory=dict)
 
     def stuck(self, flows: Iterable[Flow], now: float) -> list[Flow]:
-        """Return the attempts to delete, so that their next packet is routed again."""
+        """Record the unanswered attempts in ``flows``, and return those that are stuck.
+
+        An attempt is stuck once it has been seen for ``UNANSWERED_SECONDS``. The caller deletes its
+        entry, so that its next packet is routed again. Attempts to a server's own address are
+        ignored.
+        """
         self._attempts = {
             flow: self._attempts.get(flow, now)
             for flow in flows
@@ -122,10 +127,11 @@ class Cleaner:
         return tuple(self._servers)
 
     def probed(self, answers: Mapping[Address, bool]) -> Changes:
-        """Record which of ``servers`` answered the probe.
+        """Record one round of probes, and return the servers that began or ceased to answer.
 
-        A server is reported as gone only once, until it answers again: its address may be reused by
-        a pod that this node cannot probe, or a NetworkPolicy may have been added.
+        A server is reported as gone after ``SILENT_PROBES`` missed probes, and only once until it
+        answers again: its address may be reused by a pod that this node cannot probe, or a
+        NetworkPolicy may have been added.
         """
         changes = Changes(set(), set())
         for address, has_answered in answers.items():

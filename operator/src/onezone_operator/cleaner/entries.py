@@ -38,7 +38,10 @@ _TYPE_BITS = 0x3FFF
 
 
 class Entry(dict[str, Any]):
-    """Replaces pyroute2's message class. Its socket only needs the header."""
+    """A lazily parsed conntrack entry, used in place of pyroute2's message class.
+
+    pyroute2's socket only needs the key ``header``.
+    """
 
     def __init__(self, data: bytes, offset: int) -> None:
         length, kind, flags = _MESSAGE.unpack_from(data, offset)
@@ -50,24 +53,24 @@ class Entry(dict[str, Any]):
 
     def flow(self, family: socket.AddressFamily) -> Flow | None:
         """Parse the entry. Return None if it is not TCP, or if the connection was reset."""
-        found = _attributes(self._body)
-        tcp = _attributes(found.get(_PROTOCOL_INFO, b"")).get(_TCP)
+        attributes = _attributes(self._body)
+        tcp = _attributes(attributes.get(_PROTOCOL_INFO, b"")).get(_TCP)
         if tcp is None or (stage := _attributes(tcp)[_TCP_STATE][0]) == _RESET:
             return None
-        if not int.from_bytes(found[_STATUS]) & ANSWERED:
+        if not int.from_bytes(attributes[_STATUS]) & ANSWERED:
             state = State.ATTEMPT
         else:
             state = State.OPEN if stage in (SYN_SENT, _ESTABLISHED) else State.CLOSED
-        client, service = _ends(found[_ORIGINAL], family)
-        server, _ = _ends(found[_REPLY], family)
+        client, service = _ends(attributes[_ORIGINAL], family)
+        server, _ = _ends(attributes[_REPLY], family)
         return Flow(client, service, server, state)
 
 
 def _ends(data: bytes, family: socket.AddressFamily) -> list[Address]:
-    """Source and destination of one direction."""
-    found = _attributes(data)
-    ips = _attributes(found[_IPS])
-    ports = _attributes(found[_PORTS])
+    """Parse a conntrack tuple, and return its source and destination addresses."""
+    attributes = _attributes(data)
+    ips = _attributes(attributes[_IPS])
+    ports = _attributes(attributes[_PORTS])
     return [
         Address(
             socket.inet_ntop(family, ips[_SOURCE_IP[family] + end]),
@@ -78,11 +81,14 @@ def _ends(data: bytes, family: socket.AddressFamily) -> list[Address]:
 
 
 def _attributes(data: bytes) -> dict[int, bytes]:
-    """Parse netlink attributes by type: length, type and value, padded to four bytes."""
-    found = {}
-    at = 0
-    while at < len(data):
-        length, kind = _ATTRIBUTE.unpack_from(data, at)
-        found[kind & _TYPE_BITS] = data[at + _ATTRIBUTE.size : at + length]
-        at += (length + 3) & ~3
-    return found
+    """Parse netlink attributes, and return their raw values by type.
+
+    Each consists of length, type and value, padded to four bytes.
+    """
+    attributes = {}
+    offset = 0
+    while offset < len(data):
+        length, kind = _ATTRIBUTE.unpack_from(data, offset)
+        attributes[kind & _TYPE_BITS] = data[offset + _ATTRIBUTE.size : offset + length]
+        offset += (length + 3) & ~3
+    return attributes

@@ -33,7 +33,7 @@ LEARN_SHARE = 0.05
 """The whole table is read at this interval, or less often to stay within this share of a core."""
 
 RESETS_MAX = 256
-"""Connections that are reset at once: each takes a socket."""
+"""The most connections that are reset concurrently. Each needs a socket."""
 
 _NO_LINGER = struct.pack("ii", 1, 0)
 
@@ -64,6 +64,7 @@ async def clean(ports: Collection[int]) -> None:
 
 
 async def _free_attempts(cleaner: Cleaner, table: Conntrack) -> None:
+    """Poll the table and delete the entries of stuck connection attempts, until cancelled."""
     async with table:
         while True:
             started = time.monotonic()
@@ -78,6 +79,7 @@ async def _free_attempts(cleaner: Cleaner, table: Conntrack) -> None:
 
 
 async def _watch_servers(cleaner: Cleaner, table: Conntrack) -> None:
+    """Probe the servers in the table, and reset connections to dead ones, until cancelled."""
     learn_at = time.monotonic()
     async with table:
         while True:
@@ -97,6 +99,7 @@ async def _watch_servers(cleaner: Cleaner, table: Conntrack) -> None:
 
 
 async def _reset(table: Conntrack, gone: Collection[Address]) -> None:
+    """Reset all open connections to the servers in ``gone``, and count and log the resets."""
     flows = [f for f in await table.flows() if f.state is State.OPEN and f.server in gone]
     for first in range(0, len(flows), RESETS_MAX):
         await asyncio.gather(*map(table.reset, flows[first : first + RESETS_MAX]))
@@ -119,7 +122,7 @@ def _families() -> list[socket.AddressFamily]:
 
 
 async def _answers(server: Address) -> bool:
-    """Probe an address. "Connection refused" counts as an answer."""
+    """Return True if the server accepts, refuses or resets a TCP connection within the timeout."""
     with socket.socket(socket.AF_INET6 if ":" in server.ip else socket.AF_INET) as probe:
         probe.setblocking(False)
         # Close with a reset. Otherwise the probe's own entry would keep the server on the list.

@@ -42,6 +42,7 @@ async def check_admission(kube: KubeApi, zone: OneZone, observed: ObservedZone, 
 
 
 def _build_needed(zone: OneZone, observed: ObservedZone, step: Step) -> Manifest | None:
+    """Return the pod or StatefulSet to dry-run before ``step``, or None if none is needed."""
     ready = observed.ready_servers
     match step:
         case RecreateStatefulSet():
@@ -60,6 +61,9 @@ def _build_needed(zone: OneZone, observed: ObservedZone, step: Step) -> Manifest
 
 
 def _stays(zone: OneZone, server: str) -> bool:
+    """Return True if the server's ordinal is below ``spec.replicas``, so its pod is still
+    wanted.
+    """
     ordinal = naming.server_ordinal(zone.name, server)
     return ordinal is not None and ordinal < zone.spec.replicas
 

@@ -1,6 +1,10 @@
 """Writes the bundle for a sealed backup, and restores a new zone's spec and Secrets from one.
 
-A restore never overwrites an object, and records its end last, so it is safe to repeat.
+A *sealed* backup is encrypted. Its *bundle* holds the OneZone's spec, Secrets and ConfigMaps. The
+*deposit* is the encrypted bundle, which the servers get in a Secret and add to their backups.
+
+A restore never overwrites a Secret or ConfigMap, and records its completion last, so it is safe to
+repeat.
 """
 
 from __future__ import annotations
@@ -50,17 +54,23 @@ _SECRET_TYPES = frozenset({_TLS, "kubernetes.io/dockerconfigjson", "kubernetes.i
 
 @dataclass(frozen=True, slots=True)
 class Bundles:
+    """Executes the steps that write or read one zone's bundle."""
+
     kube: KubeApi
     zone: OneZone
     observed: ObservedZone
 
     @singledispatchmethod
     async def execute(self, step: BundleStep) -> None:
-        """Dispatch on the type of the step."""
+        """Execute the step with the method that is registered for its type."""
         raise NotImplementedError(type(step).__name__)
 
     @execute.register
     async def _start_backup(self, step: StartSealedBackup) -> None:
+        """Write a new deposit, and create the backup's Job.
+
+        If the deposit is refused, mark the backup as failed and raise ``FactsChanged``.
+        """
         try:
             await self._write_deposit(step.backup.uid)
         except (Forbidden, Invalid) as error:
@@ -75,7 +85,14 @@ class Bundles:
         await self._write_deposit()
 
     async def _write_deposit(self, backup_uid: str = "") -> None:
-        """Write key and deposit into one Secret, so that a server always has a matching pair."""
+        """Encrypt the current bundle, and write it with the sealing key to the servers' Secret.
+
+        Both are in one Secret, so that a server always has a matching pair. The pods are then
+        annotated, so that the kubelet refreshes their volumes.
+
+        Raises:
+            Invalid: there is no usable sealing key, or the Secret belongs to something else.
+        """
         zone = self.zone
         if (sealing := zone.spec.sealing) is None:
             raise Invalid("spec.sealing was removed")
@@ -98,6 +115,11 @@ class Bundles:
                 )
 
     async def _collect(self) -> Bundle:
+        """Read the zone's spec, Secrets and ConfigMaps, and return them as a bundle.
+
+        Raises:
+            FactsChanged: the spec has changed since it was observed.
+        """
         zone = self.zone
         live = await self.kube.get(naming.KIND, zone.namespace, zone.name)
         if live["metadata"]["generation"] != zone.metadata.generation:
@@ -118,6 +140,7 @@ class Bundles:
         return Bundle(zone=zone.name, spec=saved_spec.saved_part(spec), own=own, objects=objects)
 
     async def _read_named_objects(self, spec: OneZoneSpec) -> AsyncIterator[SavedObject]:
+        """Yield the existing, allowed Secrets and ConfigMaps that ``spec`` refers to."""
         for kind, name in sorted({key for _, key in saved_spec.named_objects(spec)}):
             # A zone keeps running if its spec.config names a Secret that is not allowed.
             use = Use("", name, "secrets" if kind == "Secret" else "config_maps")
@@ -129,6 +152,13 @@ class Bundles:
 
     @execute.register
     async def _restore_settings(self, _: RestoreSettings) -> None:
+        """Merge the bundle's spec into the OneZone, and create missing Secrets and ConfigMaps.
+
+        Finally, an annotation on the OneZone records what was left out or postponed.
+
+        Raises:
+            Invalid: the merged spec is refused, or an existing Secret has a different ``one_key``.
+        """
         zone = self.zone
         secret = await self._find("Secret", naming.bundle_secret_name(zone.name))
         bundle = Bundle.unpack(secret_data(secret).get(BUNDLE_KEY, b""))
@@ -156,6 +186,10 @@ class Bundles:
 
     @execute.register
     async def _restore_addresses(self, _: RestoreAddresses) -> None:
+        """Add the fields that were postponed until activation to the OneZone's spec.
+
+        The same patch removes them from the annotation that held them.
+        """
         record = self.zone.unsealed
         assert record is not None
         live = await self._read_with_managed_fields()
@@ -163,6 +197,10 @@ class Bundles:
         await self._write_spec(live, spec, record.model_copy(update={"when_active": {}}))
 
     async def _check_one_key(self, final: OneZone, bundle: Bundle) -> None:
+        """Raise ``Invalid`` if the zone's Secrets and the bundle have different ``one_key``.
+
+        That key decrypts the encrypted attributes in the backup's database.
+        """
         saved = _decoded(bundle.own.get("auth", {})).get(naming.ONE_KEY, b"").strip()
         for name in (final.auth_secret_name, naming.peers_secret_name(final.name)):
             present = _decoded(await self._data(name)).get(naming.ONE_KEY, b"").strip()
@@ -173,7 +211,11 @@ class Bundles:
                 )
 
     async def _create_own_secrets(self, final: OneZone, bundle: Bundle) -> list[str]:
-        """Create the zone's missing Secrets, and return those that exist with other values."""
+        """Create the zone's missing SSH, credentials, peer and CA Secrets from the bundle.
+
+        Returns:
+            "Secret NAME" for each SSH or credentials Secret that already exists with other values.
+        """
         zone = self.zone
         auth = bundle.own.get("auth", {})
         kept = []
@@ -196,7 +238,10 @@ class Bundles:
         return kept
 
     async def _create_authority(self, values: dict[str, bytes]) -> None:
-        """Keep the CA that clients trust. With a new UUID, no server can join the original."""
+        """Create the CA's Secret from the saved ``values``, with a new zone UUID.
+
+        Clients keep trusting the CA, and the new UUID keeps servers from joining the original zone.
+        """
         annotations = {naming.UUID_ANNOTATION: str(uuid.uuid4())}
         if NEXT_CERTIFICATE in values:
             now = datetime.now(UTC).isoformat(timespec="seconds")
@@ -207,7 +252,11 @@ class Bundles:
         )
 
     async def _create_named_objects(self, final: OneZone, bundle: Bundle) -> list[str]:
-        """Create what the spec names, without an owner. Return what exists with other values."""
+        """Create the bundle's missing Secrets and ConfigMaps that the spec refers to, unowned.
+
+        Returns:
+            "KIND NAME" for each one that already exists with other values, and is left as it is.
+        """
         named = {key for _, key in saved_spec.named_objects(final.spec)}
         kept = []
         for saved in bundle.objects:
@@ -230,6 +279,11 @@ class Bundles:
     async def _write_spec(
         self, live: Manifest, spec: Manifest, record: Unsealed | None = None
     ) -> Manifest:
+        """Patch the OneZone to have ``spec`` and ``record``'s annotation, and return the result.
+
+        Raises:
+            FactsChanged: the OneZone has changed since ``live`` was read.
+        """
         metadata = {"resourceVersion": live["metadata"]["resourceVersion"]}
         if record is not None:
             metadata["annotations"] = record.annotations()
@@ -237,6 +291,10 @@ class Bundles:
         return await self._patch({"metadata": metadata, **({"spec": change} if change else {})})
 
     async def _patch(self, change: Manifest) -> Manifest:
+        """Patch the OneZone and return it.
+
+        Raise ``FactsChanged`` on a conflict or if it is gone.
+        """
         zone = self.zone
         try:
             return await self.kube.patch(
@@ -246,12 +304,14 @@ class Bundles:
             raise FactsChanged("the OneZone was changed meanwhile") from error
 
     async def _find(self, kind: str, name: str) -> Manifest | None:
+        """Read an object in the zone's namespace, or return None if it does not exist."""
         try:
             return await self.kube.get(kind, self.zone.namespace, name)
         except NotFound:
             return None
 
     async def _data(self, secret: str) -> dict[str, str]:
+        """Read a Secret's base64 values, without any recovery key. Return {} if it is missing."""
         return _saved_data(await self._find("Secret", secret))
 
 
@@ -262,4 +322,5 @@ def _saved_data(live: Manifest | None) -> dict[str, str]:
 
 
 def _decoded(data: dict[str, str]) -> dict[str, bytes]:
+    """Decode the base64 values of a Secret."""
     return secret_data({"data": data})

@@ -1,7 +1,9 @@
-"""Executes one step.
+"""Executes one planned step of a OneZone's reconciliation, through Kubernetes or the zone's API.
 
-The facts may have changed since the step was planned. Critical writes therefore have preconditions
-(uid, resourceVersion), and the membership is read again from the leader right before it is changed.
+The observed state may have changed since the step was planned. Critical writes therefore have
+preconditions (uid, resourceVersion), and the membership is read again from the leader right before
+it is changed. A failed precondition raises ``FactsChanged``. In names, *authority* is the zone's
+CA.
 """
 
 from __future__ import annotations
@@ -116,6 +118,8 @@ _MESSAGE_MAX = 1024
 
 @dataclass(frozen=True, slots=True)
 class Executor:
+    """Executes steps for one zone, given the state that the reconciliation observed."""
+
     kube: KubeApi
     zone_api: ZoneApi
     zone: OneZone
@@ -133,16 +137,17 @@ class Executor:
 
     @singledispatchmethod
     async def _do(self, step: Step) -> None:
-        """Dispatch on the type of the step."""
+        """Execute the step with the method that is registered for its type."""
         raise NotImplementedError(type(step).__name__)
 
     @_do.register(Rest)
     @_do.register(SwitchProtocols)
     async def _rest(self, step: Rest | SwitchProtocols) -> None:
-        pass
+        """Do nothing. These steps only appear in the status, which the caller writes."""
 
     @_do.register
     async def _set_credentials_owner(self, step: SetCredentialsOwner) -> None:
+        """Set or remove the owner reference by which a Secret is deleted with the OneZone."""
         await set_secret_owner(self.kube, self.zone, step.secret, owned=step.owned)
 
     @_do.register
@@ -151,10 +156,12 @@ class Executor:
 
     @_do.register
     async def _mark_copy(self, step: MarkCopy) -> None:
+        """Set or remove the annotation that marks the OneZone as a copy of another."""
         await write_copy_mark(self.kube, self.zone, step.mark)
 
     @_do.register
     async def _protect_objects(self, step: ProtectObjects) -> None:
+        """Annotate the step's objects, so that Argo CD never prunes them."""
         for key in step.objects:
             await protect_object(self.kube, self.zone, key)
 
@@ -164,6 +171,7 @@ class Executor:
 
     @_do.register
     async def _drop_certificates(self, step: DropCertificates) -> None:
+        """Remove the certificates and keys of the step's servers from the peers' Secret."""
         await self._issue_certificates((), spare=step.servers)
 
     @_do.register
@@ -176,6 +184,7 @@ class Executor:
 
     @_do.register
     async def _use_bundle(self, step: BundleStep) -> None:
+        """Delegate a step that saves or restores a sealed backup's settings to ``Bundles``."""
         await Bundles(self.kube, self.zone, self.observed).execute(step)
 
     @_do.register
@@ -184,9 +193,10 @@ class Executor:
 
     @_do.register
     async def _record_bootstrap(self, _: RecordBootstrap) -> None:
+        """Annotate the CA's Secret, to record that the zone's database has been created."""
         name = naming.authority_secret_name(self.zone.name)
-        noted = {naming.BOOTSTRAPPED_ANNOTATION: "true"}
-        await annotate_secret(self.kube, self.zone, name, noted)
+        annotations = {naming.BOOTSTRAPPED_ANNOTATION: "true"}
+        await annotate_secret(self.kube, self.zone, name, annotations)
 
     @_do.register
     async def _set_replicas(self, step: SetReplicas) -> None:
@@ -194,11 +204,16 @@ class Executor:
 
     @_do.register
     async def _set_placement(self, step: SetPlacement) -> None:
+        """Apply the StatefulSet with new limits on the nodes that its pods may use.
+
+        Up-to-date pods are annotated first, so that the change does not make them outdated.
+        """
         await mark_current_pods(self.kube, self.zone, self.observed)
         await apply_objects(self.kube, (step.manifest,), seen=self.observed.objects)
 
     @_do.register
     async def _fence_server(self, step: FenceServer) -> None:
+        """Set or remove the pod annotation that cuts a server off from its zone."""
         await fence_pod(self.kube, self.zone, step.server, uid=step.uid, is_fenced=step.is_fenced)
 
     @_do.register
@@ -214,24 +229,33 @@ class Executor:
 
     @_do.register
     async def _recreate_stateful_set(self, step: RecreateStatefulSet) -> None:
+        """Delete the StatefulSet but not its pods, so that a later reconciliation recreates it.
+
+        If it has placement limits, the up-to-date pods are annotated first, so that they stay up to
+        date.
+        """
         if read_placement(step.manifest):  # Its successor may get other limits.
             await mark_current_pods(self.kube, self.zone, self.observed)
         await delete_stateful_set(self.kube, self.zone, uid=step.uid, version=step.version)
 
     @_do.register
     async def _report_task(self, step: ReportTask) -> None:
+        """Write the status of a OneZoneTask."""
         await write_task_status(self.kube, step.task, step.status)
 
     @_do.register
     async def _keep_volume(self, step: KeepVolume) -> None:
+        """Make a server's volume outlive its PVC, and mark the replacement task as started."""
         await start_with_kept_volume(self.kube, self.zone, step)
 
     @_do.register
     async def _report_backup(self, step: ReportBackup) -> None:
+        """Write the status of a OneZoneBackup."""
         await write_backup_status(self.kube, step.backup, step.status)
 
     @_do.register
     async def _create_authority(self, step: CreateAuthority) -> None:
+        """Generate the zone's CA, and a zone UUID if the step has none. Store both in a Secret."""
         zone_uuid = step.zone_uuid or str(uuid.uuid4())
         annotations = {naming.UUID_ANNOTATION: zone_uuid}
         if step.bootstrapped:
@@ -249,6 +273,7 @@ class Executor:
 
     @_do.register
     async def _create_credentials(self, step: CreateCredentials) -> None:
+        """Create the Secret with oneadmin's credentials, with a random password."""
         name = naming.auth_secret_name(self.zone.name)
         text = f"oneadmin:{secrets.token_urlsafe(_PASSWORD_BYTES)}"
         await create_secret(
@@ -273,12 +298,17 @@ class Executor:
 
     @_do.register
     async def _write_companion_keys(self, step: WriteCompanionKeys) -> None:
+        """Ask the leader for serveradmin's login, and write the Secret of FireEdge and OneFlow."""
         address, session, _ = await self._confirm_leader(step.leader)
         answer = await self.zone_api.read_companion_access(address, session)
         await write_keys(self.kube, self.zone, answer, step.version)
 
     async def _read_authority(self) -> tuple[Manifest, dict[str, bytes], str]:
-        """The CA's Secret, its values, and the zone's uuid."""
+        """Return the CA's Secret, its decoded values, and the zone's UUID.
+
+        Raises:
+            FactsChanged: the Secret or the UUID is missing.
+        """
         name = naming.authority_secret_name(self.zone.name)
         secret = await read_secret(self.kube, self.zone, name)
         facts = self.observed.authority
@@ -289,7 +319,11 @@ class Executor:
     async def _issue_certificates(
         self, servers: tuple[str, ...], *, spare: tuple[str, ...] = ()
     ) -> None:
-        """Issue certificates for ``servers``. Keep the current CA's others, except ``spare``."""
+        """Rewrite the peers' Secret with new certificates for ``servers``.
+
+        Other certificates of the current CA are kept, except those of the servers in ``spare``. The
+        trusted CAs and the key that encrypts attributes are written too.
+        """
         zone = self.zone
         _, authority, zone_uuid = await self._read_authority()
         peers_name = naming.peers_secret_name(zone.name)
@@ -311,15 +345,17 @@ class Executor:
         await replace_secret(self.kube, zone, peers_name, values, live=secret)
 
     async def _one_key(self, peers: dict[str, bytes]) -> bytes:
-        """Return the key that encrypts attributes, generating it if there is none.
+        """Return the key that encrypts attributes, and save it with the credentials if possible.
 
-        It is stored with the credentials: retained volumes need it, and it cannot be recreated.
+        If the credentials' Secret lacks it, it is taken from ``peers`` or from the import's source,
+        or else generated. It is saved there because retained volumes need it, and it cannot be
+        recreated.
         """
         name = self.zone.auth_secret_name
         secret = await read_secret(self.kube, self.zone, name)
-        kept = secret_data(secret).get(naming.ONE_KEY)
-        if kept:
-            return kept
+        stored_key = secret_data(secret).get(naming.ONE_KEY)
+        if stored_key:
+            return stored_key
         key = (
             peers.get(naming.ONE_KEY)
             or await read_imported_key(self.kube, self.zone)
@@ -373,6 +409,7 @@ class Executor:
 
     @_do.register
     async def _register_member(self, step: RegisterMember) -> None:
+        """Ask the leader to add the server. Raise ``FactsChanged`` if it is already a member."""
         address, session, report = await self._confirm_leader(step.leader)
         if any(member.name == step.server for member in report.members):
             raise FactsChanged(f"{step.server} is a member already")
@@ -382,6 +419,10 @@ class Executor:
 
     @_do.register
     async def _remove_member(self, step: RemoveMember) -> None:
+        """Ask the leader to remove the server.
+
+        Raise ``FactsChanged`` unless its ID still matches.
+        """
         address, session, report = await self._confirm_leader(step.leader)
         names = {member.id: member.name for member in report.members}
         if names.get(step.server_id) != step.server:
@@ -389,7 +430,12 @@ class Executor:
         await self.zone_api.delete_server(address, session, server_id=step.server_id)
 
     async def _confirm_leader(self, leader: str) -> tuple[ApiAddress, str, ServerReport]:
-        """Check that the server still leads, and return its address, a session and its report."""
+        """Check that the server still leads, and return its address, a session and its report.
+
+        Raises:
+            FactsChanged: it cannot be called, does not lead this zone, or is changing the
+                membership.
+        """
         pod = self.observed.pod(leader)
         if pod is None or pod.address is None or self.credentials is None:
             raise FactsChanged(f"the leader {leader} cannot be called")
@@ -421,6 +467,11 @@ class Executor:
 
     @_do.register
     async def _hand_over(self, step: HandOver) -> None:
+        """Ask the leader to transfer leadership, and with ``step.despite`` to pin the new leader.
+
+        If the zone reports a failure, write it to the status of the step's task, if any, and raise
+        ``FactsChanged``.
+        """
         address, session, _ = await self._confirm_leader(step.leader)
         try:
             if step.despite:
@@ -440,16 +491,19 @@ class Executor:
 
     @_do.register
     async def _release_leader(self, step: ReleaseLeader) -> None:
+        """Tell the zone to stop keeping a server as its leader despite that server's faults."""
         address, session, _ = await self._confirm_leader(step.leader)
         await self.zone_api.release_leader(address, session)
 
     @_do.register
     async def _send_backup_report(self, step: SendBackupReport) -> None:
+        """Tell the leader whether scheduled backups are failing, and when the next is overdue."""
         address, session, _ = await self._confirm_leader(step.leader)
         await self.zone_api.report_backup(address, session, report=step.report)
 
     @_do.register
     async def _hold_level(self, step: HoldLevel) -> None:
+        """Tell the leader to hold or release the zone level, the version of its stored formats."""
         address, session, _ = await self._confirm_leader(step.leader)
         await self.zone_api.hold_level(address, session, held=step.is_held)
 
@@ -460,6 +514,11 @@ class Executor:
 
     @_do.register
     async def _join_federation(self, step: JoinFederation) -> None:
+        """Ask the leader to join a federation, with the token in the step's Secret.
+
+        Raises:
+            Invalid: the token is missing, or is not printable ASCII.
+        """
         token = await read_token(self.kube, self.zone, step.secret)
         if not token:
             raise Invalid(f"there is no Secret {step.secret} with the key {naming.TOKEN_KEY}")
@@ -492,12 +551,20 @@ class Executor:
 
     @_do.register
     async def _reset_route(self, step: ResetRoute) -> None:
+        """Point the leader Service at the leader, although it was written in a later term.
+
+        The servers are asked again first, and a quorum must confirm that leader.
+        """
         await confirm_quorum(self.zone_api, self.zone, self.observed, step.repair)
         seen = self.observed.objects["EndpointSlice", naming.leader_slice_name(self.zone.name)]
         await self._repair_route(step.repair, seen["metadata"]["resourceVersion"])
 
     @_do.register
     async def _repair_route(self, step: RepairRoute, obsolete_version: str = "") -> None:
+        """Point the leader Service's EndpointSlice at the leader, unless it has a later term.
+
+        A slice whose resourceVersion is ``obsolete_version`` is replaced whatever its term.
+        """
         await write_route(
             self.kube,
             self.zone,

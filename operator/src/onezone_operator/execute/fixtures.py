@@ -1,4 +1,10 @@
-"""Carries out the plans for one zone's fixtures, and reads what the planner asks for."""
+"""Reconciles one zone's fixtures: loads what the planner needs, and executes its plans.
+
+A *fixture* is a Kubernetes resource, such as a OneHost, that declares one object of a zone. A
+*pool* is the zone's list of all objects of one type, and a *noun*, such as "host", is that type's
+name in the API. A fixture's *memo* is an annotation that saves part of its status for restores from
+a backup.
+"""
 
 from __future__ import annotations
 
@@ -56,6 +62,7 @@ class Attempt:
     error: ZoneError | None
 
     def setback(self, now: datetime) -> Setback:
+        """Describe this attempt for the planner: its error, and whether a retry is due now."""
         return Setback(
             self.change,
             str(self.error or ""),
@@ -67,7 +74,7 @@ class Attempt:
 
 @dataclass(frozen=True, slots=True)
 class Connection:
-    """A zone whose objects may be changed."""
+    """An available zone: the client for its objects, and the cache of what has been read."""
 
     objects: ZoneObjects
     cloud: Cloud
@@ -75,12 +82,12 @@ class Connection:
 
 @dataclass
 class FixtureExecutor:
-    """Lives for one reconciliation.
+    """Plans and executes changes to fixtures. Each reconciliation creates a new one.
 
     Attributes:
-        attempts: by the fixture's uid. They outlive this object.
+        attempts: each fixture's last change, by its uid. They outlive this object.
         secrets: values that were read in earlier reconciliations, by name; likewise.
-        is_brief: the zone answered a moment ago.
+        is_brief: the zone answered a moment ago, so a failed read counts as a brief outage.
         failures: why a pool could not be read, by noun.
         searches: for the VMs of fixtures that have none yet. They outlive this object.
     """
@@ -98,7 +105,12 @@ class FixtureExecutor:
     _reading: asyncio.Lock = field(default_factory=asyncio.Lock)
 
     async def plan(self, fixture: AnyFixture, written: Mapping[str, str] | None = None) -> Plan:
-        """Plan the next step. Each pool is read at most once."""
+        """Return the fixture's next plan, loading the pools and Secrets that the planner needs.
+
+        Each pool is read at most once. If the zone or a pool is unavailable, the plan reports an
+        outage. Once the fixture is in sync, its entry in ``attempts`` is removed. ``written`` is
+        ``Change.forms`` of the change that was just made.
+        """
         zone = self.zone
         now = self.clock()
         if isinstance(zone, Outage):
@@ -115,7 +127,9 @@ class FixtureExecutor:
             except UnreadSecret as unread:
                 await self._load_secret(zone.cloud, fixture, unread.name, is_fresh=False)
             else:
-                is_ready = any(it.reason == Reason.IN_SYNC for it in planned.status.conditions)
+                is_ready = any(
+                    condition.reason == Reason.IN_SYNC for condition in planned.status.conditions
+                )
                 if attempt and is_ready and planned.change is None:
                     del self.attempts[fixture.metadata.uid]
                 return planned
@@ -128,6 +142,7 @@ class FixtureExecutor:
         return plan_memo(fixture, self.zone.cloud)
 
     async def _write_memo(self, fixture: AnyFixture) -> None:
+        """Update the fixture's memo if that is due. A refusal is reported instead of raised."""
         try:
             if annotations := self.plan_memo(fixture):
                 await write_memo(self.kube, fixture.kind, fixture.metadata, annotations)
@@ -173,19 +188,25 @@ class FixtureExecutor:
                     return
                 await self._read_again(fixture, oid)
             elif len(planned.change.calls) == 1 and isinstance(error, ZoneRefused | ZoneBusy):
-                # The call created and applied nothing, so what is there would be a stranger's.
+                # The call changed nothing, so undo what the status recorded in advance. Otherwise
+                # someone else's object could be mistaken for the call's result.
                 if (status := fixture.status.model_copy(update=planned.undo)) != fixture.status:
                     fixture = await write_fixture_status(self.kube, fixture, status)
 
     async def _execute(
         self, fixture: AnyFixture, change: Change, oid: int | None
     ) -> tuple[int | None, ZoneError | None]:
-        """Make all calls, even if one is refused. Return the object's ID and the first error."""
+        """Make a change's API calls, record the attempt, and return the object's ID and any error.
+
+        Calls continue after a refusal, and the first refusal is returned. Any other error stops
+        them, and is returned instead. If ``oid`` is None, the ID is the answer of the first
+        successful call.
+        """
         assert isinstance(self.zone, Connection)
         error: ZoneError | None = None
-        for each in change.calls:
+        for call in change.calls:
             try:
-                answer = await self.zone.objects.call(each)
+                answer = await self.zone.objects.call(call)
                 oid = int(answer) if oid is None else oid
             except ZoneRefused as refusal:
                 error = error or refusal
@@ -203,7 +224,7 @@ class FixtureExecutor:
         return oid, error
 
     async def _read_pool(self, zone: Connection, noun: str) -> str | None:
-        """Read a pool, or say why that failed."""
+        """Load a pool into ``zone.cloud`` once. Return the error message, or None on success."""
         async with self._reading:
             if noun not in zone.cloud.pools and noun not in self.failures:
                 try:
@@ -215,14 +236,14 @@ class FixtureExecutor:
         return self.failures.get(noun)
 
     async def _read_vms(self, zone: Connection) -> Pool:
-        """Read only the VMs that fixtures have, or could mean."""
+        """Read only the VMs that OneVM resources refer to, by ID or by name."""
         cloud = zone.cloud
         ids = set()
         names = set()
-        for each in (it for it in cloud.fixtures if isinstance(it, OneVM)):
-            ids |= {it for it in (each.status.id, each.status.lost_id) if it is not None}
-            if each.status.id is None or each.status.history != cloud.history:
-                names.add(each.object_name)
+        for vm in (fixture for fixture in cloud.fixtures if isinstance(fixture, OneVM)):
+            ids |= {vm_id for vm_id in (vm.status.id, vm.status.lost_id) if vm_id is not None}
+            if vm.status.id is None or vm.status.history != cloud.history:
+                names.add(vm.object_name)
         key = cloud.history, cloud.caller
         return await read_vms(
             zone.objects, ids, frozenset(names), searches=self.searches, key=key, now=self.clock()
@@ -231,20 +252,29 @@ class FixtureExecutor:
     async def _read_again(
         self, fixture: AnyFixture, oid: int | None, secrets: tuple[str, ...] = ()
     ) -> None:
+        """Refresh the cached copies of the zone's object ``oid``, if any, and of ``secrets``.
+
+        Each Secret is read at most once in a reconciliation.
+        """
         assert isinstance(self.zone, Connection)
         cloud = self.zone.cloud
         noun = NOUNS[type(fixture)]
         for name in secrets:
             await self._load_secret(cloud, fixture, name, is_fresh=True)
         if oid is not None:
-            if (found := await self.zone.objects.read(noun, oid)) is None:
+            if (current := await self.zone.objects.read(noun, oid)) is None:
                 cloud.pool(noun).discard(oid)
             else:
-                cloud.pool(noun).put(found)
+                cloud.pool(noun).put(current)
 
     async def _load_secret(
         self, cloud: Cloud, fixture: AnyFixture, name: str, *, is_fresh: bool
     ) -> None:
+        """Put a Secret's values into ``cloud.secrets``, from the cache or from Kubernetes.
+
+        A value cached by an earlier reconciliation is read again if ``is_fresh`` is set, or if the
+        fixture's spec has changed.
+        """
         is_new = fixture.status.observed_generation != fixture.metadata.generation
         if name not in self.secrets or ((is_fresh or is_new) and name not in self._fresh_secrets):
             data = await read_secret_data(self.kube, fixture.metadata.namespace, name)
@@ -254,7 +284,7 @@ class FixtureExecutor:
         cloud.secrets[name] = self.secrets[name]
 
     async def _record(self, fixture: AnyFixture, notice: Notice | None) -> None:
-        """Record an Event. A failure is only logged."""
+        """Create a Kubernetes Event on the fixture for ``notice``, if any. Only log a failure."""
         if notice is None:
             return
         try:

@@ -14,7 +14,9 @@ from onezone_operator.reconcile.tasks import KeepVolume, fail
 
 
 async def start_with_kept_volume(kube: KubeApi, zone: OneZone, step: KeepVolume) -> None:
-    """Keep the volume and start the task. If that is refused, fail it, so that it blocks no other.
+    """Make a server's volume outlive its PVC, and mark the ReplaceServer task as started.
+
+    If Kubernetes refuses to keep the volume, the task is marked as failed, so it blocks no other.
 
     Raises:
         FactsChanged: the task has not started.

@@ -1,4 +1,7 @@
-"""Takes the leader Service's route back from a term that the zone has lost."""
+"""Confirms the leader before the leader Service's EndpointSlice is reset to a lower Raft term.
+
+That is needed when the zone's volumes were rolled back, so that the slice's term is too high.
+"""
 
 from __future__ import annotations
 
@@ -16,10 +19,11 @@ from onezone_operator.zone.interface import ZoneApi
 async def confirm_quorum(
     zone_api: ZoneApi, zone: OneZone, observed: ObservedZone, route: RepairRoute
 ) -> None:
-    """Ask all servers again, and raise ``FactsChanged`` unless a quorum is in the route's term.
+    """Poll all servers, and raise ``FactsChanged`` unless a quorum confirms ``route``'s leader and
+    term.
 
-    The slice was read before this. A majority voted for its writer, and terms only grow, so a
-    majority that is in a lower term afterwards has gone back in time.
+    The caller must have read the EndpointSlice before. A majority voted for its writer, and terms
+    only grow, so a majority that is in a lower term afterwards has been rolled back.
     """
     addresses = {pod.name: pod.address for pod in observed.pods if pod.address}
     current = replace(observed, reports=await zone_api.read_reports(addresses))

@@ -93,11 +93,14 @@ class NodeAffinity(Model):
 
     @property
     def keys(self) -> list[str]:
-        """The node labels that it refers to."""
+        """The keys of the node labels in the required and preferred terms."""
         required = self.required_during_scheduling_ignored_during_execution
-        terms = [it.preference for it in self.preferred_during_scheduling_ignored_during_execution]
+        terms = [
+            weighted.preference
+            for weighted in self.preferred_during_scheduling_ignored_during_execution
+        ]
         terms += required.node_selector_terms if required else []
-        return [each.key for term in terms for each in term.match_expressions]
+        return [requirement.key for term in terms for requirement in term.match_expressions]
 
 
 class PodTerm(Model):
@@ -142,7 +145,7 @@ class PodAffinity(Model):
         """The required and the preferred terms."""
         preferred = self.preferred_during_scheduling_ignored_during_execution
         required = self.required_during_scheduling_ignored_during_execution
-        return [*required, *(each.pod_affinity_term for each in preferred)]
+        return [*required, *(weighted.pod_affinity_term for weighted in preferred)]
 
 
 class Affinity(Model):
@@ -161,7 +164,7 @@ class Affinity(Model):
     def pod_terms(self) -> list[PodTerm]:
         """The terms of affinity and anti-affinity."""
         both = (self.pod_affinity, self.pod_anti_affinity)
-        return [term for each in both if each is not None for term in each.terms]
+        return [term for affinity in both if affinity is not None for term in affinity.terms]
 
 
 class SpreadConstraint(Model):

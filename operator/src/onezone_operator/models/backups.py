@@ -92,7 +92,7 @@ class S3Storage(Model):
 
     @property
     def token_service(self) -> str | None:
-        """The URL that receives the token of webIdentity; None for Amazon's, or without one."""
+        """The URL of the token service (STS); None if it is Amazon's, or without webIdentity."""
         return (self.web_identity.sts_endpoint or self.endpoint) if self.web_identity else None
 
 

@@ -44,12 +44,15 @@ class SecretReference(Model):
 
 
 def rules(*given: tuple[str, str]) -> dict[str, Any]:
-    """Declare CEL validation rules, each with its error message."""
+    """Return the schema extension that declares these (CEL rule, error message) pairs."""
     return {"x-kubernetes-validations": [{"rule": rule, "message": text} for rule, text in given]}
 
 
 def unchanged(advice: str, *names: str, within: str = "") -> tuple[tuple[str, str], ...]:
-    """Return CEL rules that make these fields immutable."""
+    """Return (CEL rule, error message) pairs that make the fields ``names`` immutable.
+
+    ``advice`` ends each message. ``within`` is the path to the fields' parent, such as ".spec".
+    """
     new = f"self{within}"
     old = f"oldSelf{within}"
     return tuple(
@@ -65,7 +68,7 @@ def unchanged(advice: str, *names: str, within: str = "") -> tuple[tuple[str, st
 
 
 def map_list(key: str) -> dict[str, Any]:
-    """Declare a list whose items are identified by a key."""
+    """Return the schema extension for a list whose items are identified by the field ``key``."""
     return {"x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": [key]}
 
 

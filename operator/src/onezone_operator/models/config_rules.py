@@ -1,7 +1,8 @@
-"""What the operator knows about the attributes of oned.conf.
+"""Rules for validating the oned.conf attributes that a user sets in spec.config.
 
-``config_rules.json`` is generated from oned's declarations by ``make crds``. Which attributes the
-operator owns, and which need an administrator's permission, is decided here.
+``config_rules.json`` is generated from oned's declarations by ``make crds``. This module adds which
+attributes are *owned* (only the operator sets them), and which are *guarded* (the administrator
+must list them in the chart's ``allowed.config``). A *path* is ``NAME`` or ``VECTOR/ITEM``.
 """
 
 from __future__ import annotations
@@ -94,7 +95,7 @@ class Rule(Model):
             least, most = self.bounds
             ranges = [[text]]
             if self.is_ranges:
-                ranges = [each.strip().split(":", 1) for each in text.split(",")] if text else []
+                ranges = [part.strip().split(":", 1) for part in text.split(",")] if text else []
             return all(
                 all(re.fullmatch("-?[0-9]{1,20}", end) for end in ends)
                 and least <= int(ends[0]) <= int(ends[-1]) <= most
@@ -105,7 +106,7 @@ class Rule(Model):
 
 @functools.cache
 def load_rules() -> dict[str, Rule]:
-    """The rules, by attribute."""
+    """Load ``config_rules.json`` once, and return its rules by attribute name."""
     text = resources.files(__package__).joinpath("config_rules.json").read_bytes()
     return TypeAdapter(dict[str, Rule]).validate_json(text)
 
@@ -125,7 +126,7 @@ def find_owner(path: str) -> str | None:
 def find_guard(path: str) -> str | None:
     """The entry that ``allowed.config`` needs for this setting; None if it needs none."""
     for name in (path.partition("/")[0], path):
-        if any(fnmatchcase(name, each) for each in _GUARDED):
+        if any(fnmatchcase(name, pattern) for pattern in _GUARDED):
             return name
     rule = find_rule(path)
     return path if rule is not None and rule.is_path else None

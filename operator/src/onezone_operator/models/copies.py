@@ -1,4 +1,7 @@
-"""Copies of a zone: how one is marked, and what it must not share with its original."""
+"""Marks copies of a zone, and lists the fields that a copy must not share with its original.
+
+A *copy* is a OneZone that was created with another one's volumes or Secrets.
+"""
 
 from __future__ import annotations
 
@@ -58,9 +61,10 @@ def home_of(server: str) -> str | None:
 
 
 def spec_of_copy(spec: dict[str, Any]) -> dict[str, Any]:
-    """Return a spec that claims none of the original's addresses, and activates nothing.
+    """Return ``spec`` without ``ADDRESSES`` and standby.promote, and with backups suspended.
 
-    Its backups are suspended, because their retention would delete those of the original.
+    A copy must not claim the original's addresses or activate itself, and its backup retention
+    would delete the original's backups.
     """
     spec = without(spec, (*ADDRESSES, ("standby", "promote")))
     return {**spec, "backup": {**spec["backup"], "suspend": True}} if spec.get("backup") else spec

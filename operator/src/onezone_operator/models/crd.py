@@ -28,7 +28,10 @@ _Columns = tuple[tuple[str, str, str, int], ...]
 _HEADER = "# Generated from the models of onezone-operator: change those, then `make crds`.\n"
 
 _UNSEEN = {"observedGeneration": 0}
-"""The status until the operator writes one. kstatus takes a resource without any for current."""
+"""The default status, until the operator writes one.
+
+kstatus would consider a resource without a status to be up to date.
+"""
 
 _KEPT = frozenset(
     {
@@ -182,6 +185,7 @@ _OWN_COLUMNS: dict[str, _Columns] = {
 
 
 def _define_fixture(model: type[AnyFixture]) -> Definition:
+    """Return the CRD definition of a kind that declares one object of a zone, such as OneHost."""
     kind = model.__name__
     return Definition(
         kind=kind,
@@ -280,6 +284,7 @@ class _Dumper(yaml.SafeDumper):
 
 
 def _schema(model: type[BaseModel]) -> dict[str, Any]:
+    """Return a model's JSON schema in the structural form that Kubernetes requires."""
     raw = model.model_json_schema(by_alias=True, mode="validation")
     return _structural(raw, cast("dict[str, Any]", raw.get("$defs", {})))
 
@@ -307,17 +312,23 @@ def _structural(node: dict[str, Any], defs: dict[str, Any]) -> dict[str, Any]:
 
 
 def _property(node: dict[str, Any], defs: dict[str, Any]) -> dict[str, Any]:
+    """Return the structural schema of one field.
+
+    An object that is not optional and has no required fields gets a default made of its fields'
+    defaults.
+    """
     result = _structural(node, defs)
-    is_optional = any(each.get("type") == "null" for each in node.get("anyOf", ()))
+    is_optional = any(branch.get("type") == "null" for branch in node.get("anyOf", ()))
     if result.get("type") != "object" or is_optional or result.get("required"):
         return result
     return _with_default(result)
 
 
 def _with_default(schema: dict[str, Any]) -> dict[str, Any]:
-    """Give an object without required fields a default, so that its fields' defaults apply.
+    """Return an object's schema with a default made of its fields' defaults, if there are any.
 
-    CEL rules see a default exactly as it is written, so it must be complete.
+    Without it, the fields' defaults would not apply when the object is absent. CEL rules see a
+    default exactly as it is written, so it must be complete.
     """
     properties = schema.get("properties", {})
     default = {name: value["default"] for name, value in properties.items() if "default" in value}
@@ -325,10 +336,11 @@ def _with_default(schema: dict[str, Any]) -> dict[str, Any]:
 
 
 def _resolve(node: dict[str, Any], defs: dict[str, Any]) -> dict[str, Any]:
+    """Return a schema node with its ``$ref`` inlined, and "X or null" reduced to X."""
     if "$ref" in node:
         target = _resolve(defs[node["$ref"].rpartition("/")[2]], defs)
         return {**target, **{key: value for key, value in node.items() if key != "$ref"}}
-    branches = [each for each in node.get("anyOf", ()) if each.get("type") != "null"]
+    branches = [branch for branch in node.get("anyOf", ()) if branch.get("type") != "null"]
     if len(branches) == 1:
         rest = {key: value for key, value in node.items() if key != "anyOf"}
         return {**_resolve(branches[0], defs), **rest}
@@ -336,9 +348,9 @@ def _resolve(node: dict[str, Any], defs: dict[str, Any]) -> dict[str, Any]:
 
 
 def _without_defaults(node: Any) -> Any:
-    """Remove defaults.
+    """Return a copy of a schema without the ``default`` keywords in it and its nested maps.
 
-    The operator writes the whole status, and the API server must add nothing.
+    The operator writes the entire status, and the API server must add nothing.
     """
     if isinstance(node, dict):
         return {key: _without_defaults(value) for key, value in node.items() if key != "default"}

@@ -42,15 +42,19 @@ _Names = Annotated[list[str], Field(json_schema_extra=ATOMIC)]
 
 
 def immutable(*names: str, also: Iterable[tuple[str, str]] = ()) -> dict[str, Any]:
-    """Declare the fields of a spec that cannot change, in addition to its zone and name.
+    """Return the schema extension that makes zoneRef, name and the fields ``names`` immutable.
 
-    ``also`` has the spec's other CEL rules.
+    ``also`` has the spec's other CEL rules, each with its error message.
     """
     return rules(*unchanged(_ADVICE, "zoneRef", "name", *names), *also)
 
 
 def fixed_rules(names: tuple[str, ...]) -> tuple[tuple[str, str], ...]:
-    """CEL rules on a whole resource for its ``FIXED`` fields."""
+    """Return (CEL rule, message) pairs that freeze these spec fields once the object exists.
+
+    The fields may still change while its state is ERROR. The rules read the status, so they belong
+    on the resource's root.
+    """
     is_open = "!has(oldSelf.status) || !has(oldSelf.status.id)"
     has_failed = "has(oldSelf.status.state) && oldSelf.status.state == 'ERROR'"
     return tuple(
@@ -214,8 +218,10 @@ class FixtureStatus(Model):
     @property
     def stall(self) -> Condition | None:
         """The condition Stalled, if it is true."""
-        true = (each for each in self.conditions if each.status == "True")
-        return next((each for each in true if each.type == "Stalled"), None)
+        true_conditions = (condition for condition in self.conditions if condition.status == "True")
+        return next(
+            (condition for condition in true_conditions if condition.type == "Stalled"), None
+        )
 
 
 class FixtureMetadata(RequestMetadata):
@@ -239,13 +245,15 @@ class Fixture(Model, Generic[Spec_co]):
 
     @classmethod
     def takes_login(cls) -> bool:
-        """Whether resources of this kind can have a login."""
+        """Return True if this kind has spec.loginSecretRef, to act as a user other than
+        oneadmin.
+        """
         spec = cls.model_fields["spec"].annotation
         return isinstance(spec, type) and issubclass(spec, LoginSpec)
 
     @property
     def login_secret(self) -> str | None:
-        """The name of the Secret with its login. None: it acts as oneadmin."""
+        """The name in spec.loginSecretRef, or None if the fixture acts as oneadmin."""
         reference = self.spec.login_secret_ref if isinstance(self.spec, LoginSpec) else None
         return reference.name if reference else None
 
@@ -266,6 +274,7 @@ class Fixture(Model, Generic[Spec_co]):
 
     @property
     def object_name(self) -> str:
+        """The name of the declared object in the zone: spec.name, or else metadata.name."""
         return self.spec.name or self.metadata.name
 
     @property
@@ -277,12 +286,13 @@ class Fixture(Model, Generic[Spec_co]):
     def is_reconciled(self) -> bool:
         """Whether its status says that the present spec is in force."""
         return self.status.observed_generation == self.metadata.generation and any(
-            (each.type, each.status) == ("Reconciled", "True") for each in self.status.conditions
+            (condition.type, condition.status) == ("Reconciled", "True")
+            for condition in self.status.conditions
         )
 
     @property
     def seniority(self) -> tuple[str, str]:
-        """Of two fixtures that claim the same, the one with the lower value gets it."""
+        """The sort key (creation time, name). If two fixtures conflict, the lower key wins."""
         return self.metadata.creation_timestamp, self.name
 
     @property
@@ -294,5 +304,5 @@ AnyFixture = Fixture[FixtureSpec]
 
 
 def has_login(live: Mapping[str, Any]) -> bool:
-    """Whether the manifest of a fixture names a login."""
+    """Return True if a fixture's manifest has spec.loginSecretRef."""
     return "loginSecretRef" in live["spec"]

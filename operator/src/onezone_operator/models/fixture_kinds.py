@@ -304,8 +304,8 @@ class OneUser(Fixture[UserSpec]):
 
 
 FIXTURES: dict[str, type[AnyFixture]] = {
-    each.__name__: each
-    for each in (
+    model.__name__: model
+    for model in (
         OneGroup,
         OneUser,
         OneCluster,

@@ -21,14 +21,17 @@ class ReportedFinding(BaseModel, frozen=True):
 
     @property
     def subject(self) -> str:
-        """Such as ``VM 7 (web)``."""
+        """The object or setting that the finding is about, such as ``VM 7 (web)``."""
         if self.id is None:
             return f"{self.kind} {self.name}".strip()
         return f"{self.kind} {self.id} ({self.name})" if self.name else f"{self.kind} {self.id}"
 
 
 class ImportReport(BaseModel, frozen=True):
-    """``status`` is ready, refused, changed, imported or failed."""
+    """The result of an import or its dry run.
+
+    ``status`` is ready, refused, changed, imported or failed.
+    """
 
     status: str
     error: str = ""
@@ -40,7 +43,11 @@ class ImportReport(BaseModel, frozen=True):
 
 
 def parse_import_report(message: str, *, fallback: str) -> ImportReport:
-    """The report. A container that wrote none has failed, and its message is the end of its log."""
+    """Parse a termination message. If it is not a report, return one with the status "failed".
+
+    The message is then the end of the container's log, and its tail becomes the error. ``fallback``
+    is the error if the message is empty.
+    """
     try:
         return ImportReport.model_validate_json(message)
     except ValidationError:

@@ -25,9 +25,9 @@ class Memo(Model):
     """The content of the annotation."""
 
     name: str
-    """Of the resource. A manifest that is copied under another name is a new resource."""
+    """The resource's name. A manifest that is copied under another name is a new resource."""
     uid: str
-    """Of the resource when the memo was written."""
+    """The resource's UID when the memo was written."""
     origin: str = ""
     """The resource's first UID, if that is another one."""
     status: dict[str, Any] = Field(default_factory=dict)
@@ -35,6 +35,7 @@ class Memo(Model):
     """For a fixture: a digest of the status, with the zone's key."""
 
     def annotations(self) -> dict[str, str]:
+        """Return the annotation that stores this memo as JSON."""
         return {MEMO_ANNOTATION: self.model_dump_json(exclude_defaults=True)}
 
 
@@ -53,13 +54,13 @@ def read_memo(metadata: Metadata) -> Memo | None:
 
 
 def build_memo(metadata: Metadata, status: dict[str, Any], *, origin: str) -> Memo:
-    """Build the memo of the resource as it is now."""
+    """Build a memo of ``status`` for the resource's current UID. ``origin`` is its first UID."""
     origin = "" if origin == metadata.uid else origin
     return Memo(name=metadata.name, uid=metadata.uid, origin=origin, status=status)
 
 
 def has_returned(metadata: Metadata) -> bool:
-    """Whether the resource was created from a saved one, and has not got a new memo since."""
+    """Return True if the resource was restored from a backup, and has had no new memo since."""
     if MEMO_ANNOTATION not in metadata.annotations:
         return RESTORED_LABEL in metadata.labels
     memo = read_memo(metadata)

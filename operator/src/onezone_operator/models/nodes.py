@@ -46,7 +46,10 @@ class ObservedNode:
     is_cordoned: bool = False
 
     def is_eligible(self, scheduling: Scheduling) -> bool:
-        """Whether it is meant for the servers, even if it is cordoned or down at present."""
+        """Return True if the node fits the selector, affinity and tolerations of ``scheduling``.
+
+        Temporary states, such as being cordoned or down, are ignored.
+        """
         affinity = scheduling.affinity.node_affinity if scheduling.affinity else None
         terms = affinity.required_during_scheduling_ignored_during_execution if affinity else None
         if terms and not self.matches(terms.model_dump(by_alias=True)["nodeSelectorTerms"]):
@@ -76,6 +79,7 @@ class ObservedNode:
 
 
 def _meets(labels: Mapping[str, str], requirement: Mapping[str, Any]) -> bool:
+    """Return True if ``labels`` satisfy one requirement of a node selector."""
     value = labels.get(requirement["key"])
     values = requirement.get("values") or []
     operator = requirement["operator"]

@@ -90,9 +90,9 @@ class ReportedFederation:
     """A zone's role in its federation. Only a leader reports more than that.
 
     Attributes:
-        is_in_step: a slave hears its master, and has caught up.
+        is_in_step: a slave is in contact with its master, and has caught up.
         is_recovering: a restored master has yet to take the newer rows of its slaves.
-        waiting: why it cannot.
+        waiting: why that recovery cannot proceed.
         is_out: the other zones refuse this one.
     """
 
@@ -146,8 +146,10 @@ class Fitness:
 
     @property
     def impairing(self) -> list[str]:
-        """The names of the impairments that count against it, which notices do not."""
-        return sorted({each.name for each in self.impairments if each.severity != "notice"})
+        """The sorted names of the server's impairments (faults), without mere notices."""
+        return sorted(
+            {impairment.name for impairment in self.impairments if impairment.severity != "notice"}
+        )
 
 
 @dataclass(frozen=True, slots=True)
@@ -242,7 +244,7 @@ class ObservedPod:
     import_failure: str | None = None
     """The termination message of its import container, if that failed."""
     protocols: Protocols | None = None
-    """What its API port takes, by its spec."""
+    """The protocols that its API port accepts, according to the pod's spec."""
     seals: bool = False
     """Whether it mounts the sealing key."""
     template: str | None = None
@@ -309,7 +311,9 @@ class ObservedAuthority:
     @property
     def trusted(self) -> tuple[str, ...]:
         """Fingerprints of all trusted CAs."""
-        return tuple(each for each in (self.fingerprint, self.next, self.old) if each)
+        return tuple(
+            fingerprint for fingerprint in (self.fingerprint, self.next, self.old) if fingerprint
+        )
 
 
 @dataclass(frozen=True, slots=True)
@@ -413,7 +417,7 @@ class ObservedZone:
         asks_again: whether a refused expansion may be retried now.
         allowed: the administrator's allowlist.
         default_image: the image for zones that specify none; its repository is always allowed.
-        unwatched: which kinds the operator goes on without, and why; empty if none.
+        unwatched: which kinds the operator cannot watch, and why; empty if none.
         zone_endpoint: the zone's ENDPOINT; read only while the API takes both protocols.
         zone_endpoint_problem: why it could not be read.
         refused_steps: by ``reconcile.refusals.step_key``; they are not planned for a while.
@@ -466,15 +470,15 @@ class ObservedZone:
         return frozenset(pod.name for pod in self.pods if pod.ready and not pod.is_terminating)
 
     def pod(self, name: str) -> ObservedPod | None:
-        return next((each for each in self.pods if each.name == name), None)
+        return next((pod for pod in self.pods if pod.name == name), None)
 
     def backup(self, name: str) -> OneZoneBackup | None:
-        return next((each for each in self.backups if each.name == name), None)
+        return next((backup for backup in self.backups if backup.name == name), None)
 
     def job(self, name: str, backup: str) -> ObservedJob | None:
         """Find a Job by its name and the uid of its backup."""
-        found = (each for each in self.jobs if each.name == name and each.backup == backup)
-        return next(found, None)
+        matches = (job for job in self.jobs if job.name == name and job.backup == backup)
+        return next(matches, None)
 
     def volume(self, name: str) -> ObservedVolume | None:
-        return next((each for each in self.volumes if each.name == name), None)
+        return next((volume for volume in self.volumes if volume.name == name), None)

@@ -84,6 +84,7 @@ class Diagnosis:
 
     @property
     def healthy_voters(self) -> int:
+        """The number of voters that answer, follow the leader and are not far behind."""
         return sum(member.name in self.healthy for member in self.voters)
 
 
@@ -103,10 +104,10 @@ def diagnose(observed: ObservedZone, *, zone_uuid: str | None) -> Diagnosis:
     }
     if _is_split(observed.reports.values()):
         return Diagnosis(Health.SPLIT, None, _known_members(reports), frozenset(), False)
-    leaders = [each for each in reports.values() if _is_leading(each)]
+    leaders = [report for report in reports.values() if _is_leading(report)]
     if not leaders:
         return _without_leader(reports)
-    return _with_leader(max(leaders, key=lambda each: each.term), reports)
+    return _with_leader(max(leaders, key=lambda report: report.term), reports)
 
 
 def _is_split(reports: Iterable[ServerReport]) -> bool:
@@ -114,13 +115,18 @@ def _is_split(reports: Iterable[ServerReport]) -> bool:
 
     Two leaders of different terms are normal for a moment.
     """
-    leaders = [each for each in reports if each.initialised and _is_leading(each)]
-    terms = {each.term for each in leaders}
-    zones = {each.zone_uuid for each in leaders}
+    leaders = [report for report in reports if report.initialised and _is_leading(report)]
+    terms = {leader.term for leader in leaders}
+    zones = {leader.zone_uuid for leader in leaders}
     return len(terms) < len(leaders) or len(zones) > 1
 
 
 def _with_leader(leader: ServerReport, reports: Mapping[str, ServerReport]) -> Diagnosis:
+    """Diagnose a zone in which ``leader`` claims to lead: Healthy, Partial or Uncertain.
+
+    It is Uncertain unless a majority of voters follow that server, and it is in contact with a
+    majority.
+    """
     voters = [member for member in leader.members if member.voter]
     following = {member.name for member in leader.members if _is_following(member, leader, reports)}
     in_contact = {member.name for member in leader.members if _is_in_contact(member, leader)}
@@ -147,6 +153,10 @@ def _with_leader(leader: ServerReport, reports: Mapping[str, ServerReport]) -> D
 
 
 def _without_leader(reports: Mapping[str, ServerReport]) -> Diagnosis:
+    """Diagnose a zone in which no answering server leads.
+
+    The health is NoLeader, NoQuorum, Uncertain, or Unknown if no report lists the members.
+    """
     members = _known_members(reports)
     if not members:
         return Diagnosis(Health.UNKNOWN, None, (), frozenset(), False)
@@ -157,9 +167,11 @@ def _without_leader(reports: Mapping[str, ServerReport]) -> Diagnosis:
     else:
         # A voter forgets its leader before it campaigns. If one still has a leader that we cannot
         # reach, it may be the operator that is partitioned.
-        ids = {each.server_id for each in reports.values()}
-        led = any(each.leader_id not in {None, _NO_SERVER, *ids} for each in answering)
-        health = Health.UNCERTAIN if led else Health.NO_QUORUM
+        ids = {report.server_id for report in reports.values()}
+        has_unseen_leader = any(
+            report.leader_id not in {None, _NO_SERVER, *ids} for report in answering
+        )
+        health = Health.UNCERTAIN if has_unseen_leader else Health.NO_QUORUM
     return Diagnosis(health, None, members, frozenset(), False)
 
 
@@ -170,6 +182,7 @@ def _is_leading(report: ServerReport) -> bool:
 def _is_following(
     member: Member, leader: ServerReport, reports: Mapping[str, ServerReport]
 ) -> bool:
+    """Return True if the member itself reports that it is or follows ``leader``, in its term."""
     report = reports.get(member.name)
     if report is None or report.term != leader.term:
         return False
@@ -177,6 +190,7 @@ def _is_following(
 
 
 def _is_in_contact(member: Member, leader: ServerReport) -> bool:
+    """Return True if the member is the leader, or answered it within ``CONTACT_SECONDS``."""
     if member.id == leader.server_id:
         return True
     seconds = member.last_contact_seconds
@@ -185,7 +199,7 @@ def _is_in_contact(member: Member, leader: ServerReport) -> bool:
 
 def _known_members(reports: Mapping[str, ServerReport]) -> tuple[Member, ...]:
     """Return the members as reported by the server with the highest term and commit index."""
-    told = [each for each in reports.values() if each.members]
-    if not told:
+    with_members = [report for report in reports.values() if report.members]
+    if not with_members:
         return ()
-    return max(told, key=lambda each: (each.term, each.commit, each.name)).members
+    return max(with_members, key=lambda report: (report.term, report.commit, report.name)).members

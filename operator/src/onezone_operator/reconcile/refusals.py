@@ -1,7 +1,9 @@
-"""Keeps a refusal local: decides which steps wait for it, and how it is reported.
+"""Decides which steps must wait because of a refusal, and how refusals are reported.
 
-A refused step becomes a wait, which blocks the steps after it. Where those do not need it, the plan
-drops it with ``unless_refused``. ``handlers.refusals`` remembers and retries refused steps.
+A *refusal* is the rejection of a step, for example by a quota or an admission policy, or a
+controller's failure to create a pod or assign an address. A refused step becomes a ``Wait``, which
+blocks the steps after it. Where those do not need it, the plan drops it with ``unless_refused``.
+``handlers.refusals`` stores and retries refused steps.
 """
 
 from __future__ import annotations
@@ -50,7 +52,10 @@ def split_step(step: Step) -> tuple[Step, ...]:
 
 
 def step_key(part: Step) -> str:
-    """Identify a part of a step across reconciliations. A changed manifest gets a new key."""
+    """Return the key that identifies a result of ``split_step`` across reconciliations.
+
+    A changed manifest gets a new key.
+    """
     if not isinstance(part, ApplyObjects):
         return part.sentence
     annotations = part.manifests[0]["metadata"].get("annotations", {})
@@ -72,12 +77,12 @@ def find_refusal(zone: OneZone, observed: ObservedZone, step: Step | None) -> Wa
 
 
 def unless_refused(zone: OneZone, observed: ObservedZone, step: Step | None) -> Step | None:
-    """Return the step, or None if it has to wait for a refusal."""
+    """Return the step, or None if it was refused or depends on a refused step."""
     return None if find_refusal(zone, observed, step) else step
 
 
 def plan_refused_jobs(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Delete a Job whose pod is refused, once the zone's spec has changed.
+    """Plan to delete a Job whose pod is refused, if the zone's spec has changed since its creation.
 
     A Job's template cannot be corrected. Its planner creates it again if it is still needed.
     """
@@ -129,7 +134,7 @@ def needs_more_pods(zone: OneZone, observed: ObservedZone, step: RegisterMember)
 
 
 def explain_refusals(zone: OneZone, observed: ObservedZone, step: Step, now: datetime) -> Step:
-    """Return the planned step, or the refusal because of which the plan has got no further."""
+    """Return ``step``, or a ``Wait`` that names the refusal which is blocking progress."""
     if isinstance(step, Nothing):
         return next(iter(_list_refusals(observed, now)), step)
     if step.awaited in _AWAITS_PODS:
@@ -138,7 +143,10 @@ def explain_refusals(zone: OneZone, observed: ObservedZone, step: Step, now: dat
 
 
 def judge_admission(zone: OneZone, observed: ObservedZone, now: datetime) -> dict[str, Verdict]:
-    """Evaluate the condition Admitted. Only zones that have ever met a refusal have it."""
+    """Return the condition Admitted by its type, which is False while anything is refused.
+
+    The result is empty for a zone that has never had a refusal.
+    """
     if waits := _list_refusals(observed, now):
         messages = list(dict.fromkeys(wait.message for wait in waits))
         if len(messages) > _SHOWN_MAX:
@@ -150,12 +158,17 @@ def judge_admission(zone: OneZone, observed: ObservedZone, now: datetime) -> dic
 
 
 def _list_refusals(observed: ObservedZone, now: datetime) -> list[Wait]:
+    """Return a ``Wait`` for each refused step, and each controller's refusal past ``GRACE``."""
     steps = observed.refused_steps.values()
     waits = [Wait("StepFailed", refused.message, is_trouble=True) for refused in steps]
     return [*waits, *_controller_waits(observed, now).values()]
 
 
 def _controller_waits(observed: ObservedZone, now: datetime) -> dict[tuple[str, str], Wait]:
+    """Return a ``Wait`` for each object that is refused a pod or address, by kind and name.
+
+    Refusals younger than ``GRACE`` are left out.
+    """
     return {
         (refusal.kind, refusal.name): (
             Wait("AddressRefused", refusal.message, is_trouble=True, is_slow=True)
@@ -168,4 +181,5 @@ def _controller_waits(observed: ObservedZone, now: datetime) -> dict[tuple[str, 
 
 
 def _key(manifest: Manifest) -> tuple[str, str]:
+    """Return the manifest's kind and name."""
     return manifest["kind"], manifest["metadata"]["name"]

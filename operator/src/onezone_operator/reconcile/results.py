@@ -17,7 +17,7 @@ from onezone_operator.reconcile.verdict import Verdict, progress
 
 
 def plan_results(zone: OneZone, observed: ObservedZone, now: datetime) -> Step | None:
-    """Rewrite the next such status, with the same result."""
+    """Plan to refresh the outdated conditions of one finished task or backup, or return None."""
     for task in observed.tasks:
         if fields := _restated(task, now):
             return ReportTask(task, task.status.model_copy(update=fields))
@@ -28,6 +28,10 @@ def plan_results(zone: OneZone, observed: ObservedZone, now: datetime) -> Step |
 
 
 def _restated(request: Request, now: datetime) -> dict[str, Any] | None:
+    """Return status fields that repeat a finished request's result with current conditions.
+
+    Return None if the task or backup is unfinished, or its status is up to date.
+    """
     outcome = request.status.outcome
     if outcome is None or not request.is_finished:
         return None

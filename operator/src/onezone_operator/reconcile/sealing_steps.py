@@ -1,5 +1,9 @@
 """The steps that write and read the bundle of a sealed backup. ``execute.bundles`` executes them.
 
+A *sealed* backup is encrypted. Its *bundle* holds the zone's spec and Secrets, and the *deposit* is
+the encrypted bundle that the servers add to their backups. Each step's ``sentence`` describes it to
+users.
+
 Their effect depends on the content of Secrets, which a plan never sees, so they end a forecast.
 """
 
@@ -48,6 +52,7 @@ class RestoreSettings(BundleStep):
 
     @property
     def notice(self) -> Notice:
+        """The Event for this step, which points to the list of settings that were left out."""
         hint = f"The annotation {naming.UNSEALED_ANNOTATION} lists what was left out"
         return Notice("Normal", self.event, f"{self.sentence}. {hint}")
 

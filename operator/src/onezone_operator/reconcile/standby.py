@@ -1,4 +1,7 @@
-"""Plans spec.standby.promote, and reports how far a standby has followed its primary."""
+"""Plans spec.standby.promote, and reports how far a standby has followed its primary.
+
+A *standby* is a read-only zone that replays the log archive of another zone, its *primary*.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +12,11 @@ from onezone_operator.reconcile.steps import PromoteStandby, Wait, rounded_lag
 
 
 def plan_promotion(zone: OneZone, diagnosis: Diagnosis) -> PromoteStandby | None:
-    """Promote a standby if the spec says so. The zone itself checks that this is safe."""
+    """Return the step that promotes the standby if the spec asks for it, or else None.
+
+    A planned promotion waits for the primary's handover. The zone itself checks that promotion is
+    safe.
+    """
     spec = zone.spec.standby
     leader = diagnosis.leader
     if spec is None or spec.promote is None or leader is None or leader.standby is None:
@@ -21,12 +28,15 @@ def plan_promotion(zone: OneZone, diagnosis: Diagnosis) -> PromoteStandby | None
 
 
 def explain_standby(zone: OneZone, diagnosis: Diagnosis) -> Wait | None:
-    """Say what a standby waits for. This blocks nothing, so it comes last."""
+    """Return a ``Wait`` if the standby cannot follow or awaits its primary's handover, or None.
+
+    This must block no other step, so the plan checks it last.
+    """
     leader = diagnosis.leader
-    if leader is None or (found := leader.standby) is None:
+    if leader is None or (standby := leader.standby) is None:
         return None
-    if found.error:
-        text = f"The standby cannot follow its primary: {found.error}"
+    if standby.error:
+        text = f"The standby cannot follow its primary: {standby.error}"
         return Wait("StandbyFailing", text, is_trouble=True)
     if zone.spec.standby is not None and zone.spec.standby.promote is not None:
         text = f"Waiting for 'onezone handover {leader.zone_id}' on the primary"
@@ -35,12 +45,13 @@ def explain_standby(zone: OneZone, diagnosis: Diagnosis) -> Wait | None:
 
 
 def build_standby_status(diagnosis: Diagnosis) -> StandbyStatus | None:
-    found = diagnosis.leader.standby if diagnosis.leader else None
-    if found is None:
+    """Build ``status.standby``, or return None if there is no leader or the zone is no standby."""
+    standby = diagnosis.leader.standby if diagnosis.leader else None
+    if standby is None:
         return None
     return StandbyStatus(
-        history=found.history,
-        lag_seconds=rounded_lag(found.lag_seconds),
-        handed_over=found.is_handed_over,
-        error=found.error or None,
+        history=standby.history,
+        lag_seconds=rounded_lag(standby.lag_seconds),
+        handed_over=standby.is_handed_over,
+        error=standby.error or None,
     )

@@ -17,7 +17,7 @@ from onezone_operator.reconcile.steps import (
 
 
 def plan_steady(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Step:
-    """Return what the zone still waits for, or that it is as desired."""
+    """Return a ``Wait`` for whatever is still pending, or ``Nothing`` if the zone is as desired."""
     fenced = fenced_servers(observed)
     for member in diagnosis.members:
         if member.name in fenced:

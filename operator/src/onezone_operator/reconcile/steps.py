@@ -1,4 +1,7 @@
-"""The steps. A reconciliation takes exactly one of them.
+"""The steps: the actions that the planner can choose. A reconciliation takes exactly one.
+
+A step is only data. Its ``sentence`` describes it to users, its ``notice`` is the Kubernetes Event
+to record after it, and ``awaited`` is the one-word reason of a step that waits.
 
 A new step needs a class here, a method in ``execute.executor`` that executes it, and a function in
 ``forecast`` that simulates it.
@@ -50,7 +53,7 @@ class Step(ABC):
     @property
     @abstractmethod
     def sentence(self) -> str:
-        """What the step is about to do."""
+        """A description of the step for users, as shown in the status."""
 
     @property
     def notice(self) -> Notice | None:
@@ -406,7 +409,9 @@ class ReleaseLeader(Step):
 
 @dataclass(frozen=True, slots=True)
 class SendBackupReport(Step):
-    """Tell the zone how its scheduled backups stand, for its list of standing problems."""
+    """Tell the zone the state of its scheduled backups, so that it can list failures as
+    problems.
+    """
 
     leader: str
     report: BackupReport

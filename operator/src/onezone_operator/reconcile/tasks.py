@@ -1,7 +1,8 @@
-"""Plans OneZoneTasks, one at a time and oldest first.
+"""Plans OneZoneTasks (one-time operations on a zone), one at a time and oldest first.
 
-A task's status records the parameters that it started with, so its progress can always be observed.
-An unconfirmed task does not block others.
+The functions only return steps, and change nothing themselves. A task's status records the
+parameters that it started with, so its progress can always be observed. An unconfirmed task does
+not block others.
 """
 
 from __future__ import annotations
@@ -65,15 +66,15 @@ def active_task(observed: ObservedZone) -> OneZoneTask | None:
 
 
 def plan_finished_tasks(observed: ObservedZone, now: datetime) -> Step | None:
-    """Delete the next finished task whose TTL has expired."""
+    """Plan to delete the next finished task whose TTL has expired, or return None."""
     for task in observed.tasks:
         seconds = task.spec.ttl_seconds_after_finished
         ended = task.status.completed_at
         if not task.is_finished or seconds is None or ended is None:
             continue
         if now >= datetime.fromisoformat(ended) + timedelta(seconds=seconds):
-            why = "which finished long ago"
-            return DeleteObject(naming.TASK_KIND, task.name, task.uid, why)
+            reason = "which finished long ago"
+            return DeleteObject(naming.TASK_KIND, task.name, task.uid, reason)
     return None
 
 
@@ -99,6 +100,10 @@ def plan_task(
 def _plan_hand_over(
     task: OneZoneTask, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> Step | None:
+    """Return the next step of a HandOver task: start, transfer leadership, wait or finish.
+
+    The task fails if the target cannot lead, or after ``HAND_OVER_WITHIN``.
+    """
     assert diagnosis.leader is not None
     leader = diagnosis.leader.name
     term = diagnosis.leader.term
@@ -133,6 +138,7 @@ def _plan_hand_over(
 
 
 def _who_leads(task: OneZoneTask, leader: str, fitness: Fitness) -> str:
+    """Return the success message of a HandOver task, with any caveat on the leader's fitness."""
     text = f"{leader} leads" if task.is_started else f"{leader} leads already"
     return text + qualify(leader, fitness, is_asked_to_stay=bool(task.spec.despite))
 
@@ -140,9 +146,13 @@ def _who_leads(task: OneZoneTask, leader: str, fitness: Fitness) -> str:
 def _plan_release(
     task: OneZoneTask, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> Step:
+    """Return the next step of a ReleaseLeader task, which unpins a leader kept despite faults.
+
+    The task succeeds once no server is pinned, and fails after ``HAND_OVER_WITHIN``.
+    """
     assert diagnosis.leader is not None
     fitness = read_fitness(observed, diagnosis)
-    kept = next((name for name, each in fitness.items() if each.despite), None)
+    kept = next((name for name, server_fitness in fitness.items() if server_fitness.despite), None)
     if kept is None:
         return succeed(task, RELEASED, now)
     step = ReleaseLeader(diagnosis.leader.name, kept)
@@ -154,6 +164,7 @@ def _plan_release(
 
 
 def _hand_over_fault(wanted: str | None, diagnosis: Diagnosis) -> str:
+    """Return why leadership cannot move to ``wanted`` (None: any other voter), or "" if it can."""
     voters = {member.name for member in diagnosis.voters}
     if len(voters) < 2:  # noqa: PLR2004 - somebody else
         return "The zone has only one voter: no other server can lead"
@@ -167,7 +178,11 @@ def _hand_over_fault(wanted: str | None, diagnosis: Diagnosis) -> str:
 def _plan_replacement(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, task: OneZoneTask, now: datetime
 ) -> Step | None:
-    """Remove the member, delete its volume and pod, register it again under its name."""
+    """Return the next step of a ReplaceServer task, or None to let the rest of the plan run.
+
+    The task removes the member, deletes its volume and pod, and registers it again under its name.
+    It succeeds when the new server is a healthy voter.
+    """
     assert diagnosis.leader is not None
     server = str(task.spec.server)
     ordinal = naming.server_ordinal(zone.name, server)
@@ -205,14 +220,18 @@ def _plan_replacement(
 def _begin_replacement(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, task: OneZoneTask, now: datetime
 ) -> Step | None:
+    """Validate a new ReplaceServer task, and return the step that starts, fails or delays it.
+
+    Return None if the task must wait, and its status already says why.
+    """
     server = str(task.spec.server)
     ordinal = naming.server_ordinal(zone.name, server)
     member = None
     if ordinal is not None:
         member = own_members(zone, diagnosis.members).get(ordinal)
     if ordinal is None or member is None:
-        have = ", ".join(sorted(each.name for each in diagnosis.members))
-        return fail(task, f"{server} is no server of this zone, which has {have}", now)
+        names = ", ".join(sorted(other.name for other in diagnosis.members))
+        return fail(task, f"{server} is no server of this zone, which has {names}", now)
     if ordinal >= zone.spec.replicas:
         return fail(task, f"{server} is about to be removed: spec.replicas was reduced", now)
     if len(diagnosis.members) < 2:  # noqa: PLR2004 - it and another
@@ -236,7 +255,7 @@ def _begin_replacement(
 def _plan_volume_deletion(
     observed: ObservedZone, task: OneZoneTask, *, ordinal: int, zone: OneZone, leader: str
 ) -> Step | None:
-    """Delete the old PVC, and the pod that blocks its deletion. Return None once it is gone."""
+    """Plan to delete the old PVC and its pod, or to wait for that. Return None once it is gone."""
     server = str(task.spec.server)
     volume = observed.volume(naming.volume_name(zone.name, ordinal))
     if volume is None or not task.status.volume_uid or volume.uid != task.status.volume_uid:
@@ -252,35 +271,43 @@ def _plan_volume_deletion(
 
 
 def _replacement_veto(diagnosis: Diagnosis, server: str) -> str:
-    """Return why the server cannot be removed now: the other voters must keep a quorum."""
+    """Return a message if the other voters would have no quorum without ``server``, or else ""."""
     others = [member for member in diagnosis.voters if member.name != server]
     healthy = sum(member.name in diagnosis.healthy for member in others)
     needed = majority(len(others))
     if others and healthy >= needed:
         return ""
-    away = sorted(each.name for each in others if each.name not in diagnosis.healthy)
+    unhealthy = sorted(member.name for member in others if member.name not in diagnosis.healthy)
     return (
         f"Without {server} the quorum would be lost: {needed} other healthy voters are needed,"
-        f" {healthy} are there; waiting for {', '.join(away) or 'more servers'}"
+        f" {healthy} are there; waiting for {', '.join(unhealthy) or 'more servers'}"
     )
 
 
 def _unfinished(diagnosis: Diagnosis, server: str) -> str:
-    learners = [each.name for each in diagnosis.members if not each.voter and each.name != server]
+    """Return a message naming the other members that are still catching up, or "" if none is."""
+    learners = [
+        member.name for member in diagnosis.members if not member.voter and member.name != server
+    ]
     return f"Waiting until {', '.join(learners)} has caught up" if learners else ""
 
 
 def start(task: OneZoneTask, message: str, now: datetime, **record: Any) -> ReportTask:
-    """Record the task's parameters, before the zone is changed."""
+    """Return the step that marks the task as running, and stores ``record`` in its status.
+
+    This records the task's parameters before the zone is changed.
+    """
     running = Verdict("Unknown", "Running", message)
     return _status_step(task, running, now, started_at=timestamp(now), **record)
 
 
 def succeed(task: OneZoneTask, message: str, now: datetime) -> ReportTask:
+    """Return the step that marks the task as succeeded."""
     return _status_step(task, Verdict("True", "Done", message), now)
 
 
 def fail(task: OneZoneTask, message: str, now: datetime) -> ReportTask:
+    """Return the step that marks the task as failed."""
     return _status_step(task, Verdict("False", "Failed", message), now)
 
 
@@ -292,7 +319,10 @@ def report(
     preview: Sequence[str] | None = None,
     is_refused: bool = False,
 ) -> ReportTask | None:
-    """Report what the task waits for, or its preview, unless its status already says so."""
+    """Return the step that writes a waiting message or a preview to the task's status.
+
+    Return None if the status would not change. ``is_refused`` sets the condition Stalled.
+    """
     record: dict[str, Any] = {} if preview is None else {"preview": list(preview)}
     reason = "Waiting" if preview is None else "Preview"
     step = _status_step(
@@ -304,7 +334,8 @@ def report(
 def _status_step(
     task: OneZoneTask, verdict: Verdict, now: datetime, *, is_refused: bool = False, **record: Any
 ) -> ReportTask:
+    """Return the step that writes ``verdict`` and the fields in ``record`` to the task's status."""
     if "preview" in record:
-        record["preview"] = [each[:TEXT_MAX] for each in record["preview"]]
+        record["preview"] = [line[:TEXT_MAX] for line in record["preview"]]
     fields = task.status.model_dump() | record | progress(task, verdict, now, is_refused=is_refused)
     return ReportTask(task, OneZoneTaskStatus.model_validate(fields))

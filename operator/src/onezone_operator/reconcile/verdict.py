@@ -28,6 +28,7 @@ class Verdict:
 
     @property
     def holds(self) -> bool:
+        """Whether the condition's status is "True"."""
         return self.status == "True"
 
     def as_condition(
@@ -58,33 +59,38 @@ class Standing:
 
     @classmethod
     def reconciled(cls, reason: str, message: str) -> Standing:
-        """The spec is in force."""
+        """Return the state Reconciled: the spec has been applied."""
         return cls("Reconciled", reason, message)
 
     @classmethod
     def reconciling(cls, reason: str, message: str) -> Standing:
-        """The spec will come into force without anything being corrected."""
+        """Return the state Reconciling: the spec will be applied without a user's help."""
         return cls("Reconciling", reason, message)
 
     @classmethod
     def stalled(cls, reason: str, message: str) -> Standing:
-        """The spec is refused, or cannot come into force until something is corrected."""
+        """Return the state Stalled: the spec is refused, or something must be corrected first."""
         return cls("Stalled", reason, message)
 
     @property
     def verdicts(self) -> dict[str, Verdict]:
         """The conditions by type. All have the reason; only the true one has the message."""
         true = Verdict("True", self.reason, self.message)
-        return {it: true if it == self.kind else Verdict("False", self.reason) for it in STANDINGS}
+        return {
+            kind: true if kind == self.kind else Verdict("False", self.reason) for kind in STANDINGS
+        }
 
 
 def as_conditions(
     verdicts: Mapping[str, Verdict], before: Iterable[Condition], generation: int, now: datetime
 ) -> list[Condition]:
-    """Build the conditions that replace ``before``."""
-    known = {each.type: each for each in before}
+    """Build a condition for each verdict, with ``before``'s transition time if its status is the
+    same.
+    """
+    known = {condition.type: condition for condition in before}
     return [
-        it.as_condition(kind, known.get(kind), generation, now) for kind, it in verdicts.items()
+        verdict.as_condition(kind, known.get(kind), generation, now)
+        for kind, verdict in verdicts.items()
     ]
 
 

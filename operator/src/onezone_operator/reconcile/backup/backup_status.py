@@ -1,4 +1,7 @@
-"""Builds ``status.backup``, the condition BackupReady, and the zone's own copy of that verdict."""
+"""Builds ``status.backup``, the condition BackupReady, and the backup report for the zone.
+
+The report lets the zone's servers warn of failed or overdue backups themselves.
+"""
 
 from __future__ import annotations
 
@@ -25,30 +28,37 @@ def build_backup_status(
     zone: OneZone, observed: ObservedZone, now: datetime
 ) -> BackupStatus | None:
     """Build the backup status, or None if no backups exist and none are configured."""
-    own = redated(zone_backups(zone, observed), now)
+    backups = redated(zone_backups(zone, observed), now)
     before = zone.status.backup
-    if zone.spec.backup is None and not own:
+    if zone.spec.backup is None and not backups:
         return None
-    good = _newest_first([each for each in own if each.has_succeeded])
-    verified = [each for each in good if each.status.verified]
-    scheduled = [str(each.scheduled_for) for each in own if each.scheduled_for is not None]
+    successful = _newest_first([backup for backup in backups if backup.has_succeeded])
+    verified = [backup for backup in successful if backup.status.verified]
+    scheduled = [
+        str(backup.scheduled_for) for backup in backups if backup.scheduled_for is not None
+    ]
     if before is not None and before.last_scheduled_time is not None:
         scheduled.append(before.last_scheduled_time)
     following = None
     if zone.spec.backup is not None and not zone.spec.backup.suspend:
         following = read_calendar(zone.spec.backup, now).following
     return BackupStatus(
-        last_successful=good[0].name if good else None,
-        last_successful_time=good[0].status.started_at if good else None,
+        last_successful=successful[0].name if successful else None,
+        last_successful_time=successful[0].status.started_at if successful else None,
         last_verified_time=verified[0].status.started_at if verified else None,
-        last_scheduled_time=max((it for it in scheduled if not is_future(it, now)), default=None),
+        last_scheduled_time=max(
+            (moment for moment in scheduled if not is_future(moment, now)), default=None
+        ),
         next_time=None if following is None else timestamp(following),
-        failures=len(_failures(own, good[0].status.started_at if good else None)),
+        failures=len(_failures(backups, successful[0].status.started_at if successful else None)),
     )
 
 
 def judge_backups(zone: OneZone, observed: ObservedZone, now: datetime) -> Verdict:
-    """Whether the zone has a backup as fresh as its schedule says."""
+    """Evaluate the condition BackupReady: whether scheduled backups succeed, and are recent.
+
+    It is Unknown if there is no schedule, or if it is suspended.
+    """
     schedule = zone.spec.backup
     if schedule is None or schedule.schedule is None:
         return Verdict("Unknown", "NotConfigured", "There is no spec.backup.schedule")
@@ -57,11 +67,11 @@ def judge_backups(zone: OneZone, observed: ObservedZone, now: datetime) -> Verdi
     calendar = read_calendar(schedule, now)
     if calendar.trouble:
         return Verdict("False", "BadSchedule", calendar.trouble)
-    own = redated(zone_backups(zone, observed), now)
-    good = _newest_first([each for each in own if each.has_succeeded])
-    newest = good[0] if good else None
+    backups = redated(zone_backups(zone, observed), now)
+    successful = _newest_first([backup for backup in backups if backup.has_succeeded])
+    newest = successful[0] if successful else None
     began = newest.status.started_at if newest is not None else None
-    failures = _failures(own, began)
+    failures = _failures(backups, began)
     if failures:
         last = failures[-1]
         count = f"Scheduled backups that failed since the last success: {len(failures)}"
@@ -79,10 +89,11 @@ def judge_backups(zone: OneZone, observed: ObservedZone, now: datetime) -> Verdi
 
 
 def build_backup_report(zone: OneZone, observed: ObservedZone, now: datetime) -> BackupReport:
-    """Return what the zone needs to judge its backups, also while the operator is down.
+    """Return whether scheduled backups are failing, or else when the next one is overdue.
 
-    The deadline is the second scheduled time after the newest good backup began. Until one has
-    succeeded, it counts from the oldest scheduled one.
+    With the deadline, the zone can detect missed backups even while the operator is down. It is the
+    second scheduled time after the newest successful backup began. Until one has succeeded, it
+    counts from the oldest scheduled one. Without an active schedule, the report is empty.
     """
     verdict = judge_backups(zone, observed, now)
     schedule = zone.spec.backup
@@ -90,10 +101,10 @@ def build_backup_report(zone: OneZone, observed: ObservedZone, now: datetime) ->
         return BackupReport()
     if verdict.reason in {"BadSchedule", "Failing"}:
         return BackupReport(has_failed=True)
-    own = redated(zone_backups(zone, observed), now)
-    good = _newest_first([backup for backup in own if backup.has_succeeded])
-    scheduled = [backup.scheduled_for for backup in own if backup.scheduled_for]
-    since = good[0].status.started_at if good else min(scheduled, default=None)
+    backups = redated(zone_backups(zone, observed), now)
+    successful = _newest_first([backup for backup in backups if backup.has_succeeded])
+    scheduled = [backup.scheduled_for for backup in backups if backup.scheduled_for]
+    since = successful[0].status.started_at if successful else min(scheduled, default=None)
     due = read_calendar(schedule, datetime.fromisoformat(since)).following if since else None
     return BackupReport(read_calendar(schedule, due).following if due else None)
 
@@ -101,7 +112,11 @@ def build_backup_report(zone: OneZone, observed: ObservedZone, now: datetime) ->
 def plan_backup_report(
     zone: OneZone, observed: ObservedZone, now: datetime
 ) -> SendBackupReport | None:
-    """Send the report if the zone can store it, and has another one."""
+    """Plan to send the backup report if the leader's copy differs.
+
+    Return None if it is the same, or if the zone is hibernated, has no quorum or cannot store a
+    report.
+    """
     diagnosis = diagnose(observed, zone_uuid=zone_uuid(zone, observed))
     leader = diagnosis.leader
     if zone.spec.hibernated or not diagnosis.is_quorate or leader is None:
@@ -113,18 +128,20 @@ def plan_backup_report(
 
 
 def _newest_first(backups: list[OneZoneBackup]) -> list[OneZoneBackup]:
-    return sorted(backups, key=lambda each: (str(each.status.started_at), each.name), reverse=True)
+    return sorted(
+        backups, key=lambda backup: (str(backup.status.started_at), backup.name), reverse=True
+    )
 
 
-def _failures(own: tuple[OneZoneBackup, ...], good_since: str | None) -> list[OneZoneBackup]:
+def _failures(backups: tuple[OneZoneBackup, ...], good_since: str | None) -> list[OneZoneBackup]:
     """Return the scheduled backups that failed since the last successful one, oldest first."""
     failed = [
-        each
-        for each in own
-        if each.is_finished and not each.has_succeeded and each.scheduled_for is not None
+        backup
+        for backup in backups
+        if backup.is_finished and not backup.has_succeeded and backup.scheduled_for is not None
     ]
     return [
-        each
-        for each in failed
-        if good_since is None or str(each.status.started_at or each.scheduled_for) > good_since
+        backup
+        for backup in failed
+        if good_since is None or str(backup.status.started_at or backup.scheduled_for) > good_since
     ]
