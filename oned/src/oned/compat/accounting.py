@@ -1,4 +1,4 @@
-"""The repair of accounting in release 0.5. Times are now limited when they are read."""
+"""Stubs for release 0.5's repair of accounting records, whose times are now clamped when read."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Released functions of the floating IP's hook, from when it read and ran ``ip`` commands."""
+"""Functions that earlier releases exported for moving the floating IP with ``ip`` commands."""
 
 from __future__ import annotations
 
@@ -18,6 +18,10 @@ _ETHERNET_BYTES = 6
 
 
 def frames(mac: str, address: IPv4Address | IPv6Address) -> list[bytes]:
+    """Return the Ethernet frames that announce ``address`` at ``mac`` to the neighbours.
+
+    Raise ``ValueError`` if ``mac`` is not an Ethernet address.
+    """
     hardware = bytes.fromhex(mac.replace(":", ""))
     if len(hardware) != _ETHERNET_BYTES:
         raise ValueError(f"{mac!r} is no Ethernet address")
@@ -25,7 +29,11 @@ def frames(mac: str, address: IPv4Address | IPv6Address) -> list[bytes]:
 
 
 def hardware_address(interface: str, links: Links | None = None) -> str | bytes | None:
-    """Return text from ``links``, or else the bytes that the kernel has."""
+    """Return an interface's Ethernet address, or None if it has none.
+
+    With ``links``, the output of ``ip -j address show``, it is text from there. Otherwise it is
+    bytes from the kernel.
+    """
     if links is None:
         return netlink.hardware_address(interface)
     link = _link(interface, links) or {}
@@ -33,15 +41,19 @@ def hardware_address(interface: str, links: Links | None = None) -> str | bytes 
 
 
 def plan_addresses(request: Request, links: Links) -> list[tuple[str, ...]]:
+    """Return the ``ip`` commands that add missing floating IPs or, on a follower, remove them.
+
+    Raise ``HookError`` if an address is to be added to an interface that is not in ``links``.
+    """
     commands: list[tuple[str, ...]] = []
     for floating in request.addresses:
         link = _link(floating.interface, links)
         device = ("dev", floating.interface)
-        found = [it for it in (link or {}).get("addr_info", ()) if "local" in it]
-        present = [ip_interface(f"{it['local']}/{it['prefixlen']}") for it in found]
+        infos = [info for info in (link or {}).get("addr_info", ()) if "local" in info]
+        present = [ip_interface(f"{info['local']}/{info['prefixlen']}") for info in infos]
         if request.side is Side.FOLLOWER:
-            own = (it for it in present if it.ip == floating.address.ip)
-            commands += [("address", "del", str(it), *device) for it in own]
+            assigned = (address for address in present if address.ip == floating.address.ip)
+            commands += [("address", "del", str(address), *device) for address in assigned]
         elif link is None:
             raise HookError(f"interface {floating.interface} does not exist")
         elif floating.address not in present:
@@ -51,4 +63,5 @@ def plan_addresses(request: Request, links: Links) -> list[tuple[str, ...]]:
 
 
 def _link(interface: str, links: Links) -> Mapping[str, Any] | None:
+    """Return an interface's entry in the output of ``ip -j address show``, or None."""
     return next((it for it in links if it.get("ifname") == interface), None)

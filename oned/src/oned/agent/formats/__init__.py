@@ -1,1 +1,14 @@
-"""Readers and writers of file and wire formats. They know nothing of orders."""
+"""Parses and writes file and wire formats. Nothing here executes an order or changes the host.
+
+The modules are mostly independent. For firewalls, begin with ``nftables``.
+
+contents       recognizes files that are not bootable disks
+image_headers  detects the format of a disk image
+iso            writes and lists CD images
+mount_table    parses the mount table, and finds unsafe NFS options
+nftables       renders security groups for Linux bridges
+openflow       renders security groups for Open vSwitch
+nft_listing    checks whether the host's own firewall drops a packet
+s3             parses the responses of S3
+snapshot_xml   writes and adapts libvirt's descriptions of system snapshots
+"""

@@ -1,4 +1,6 @@
-"""Renders the rule set of one Open vSwitch bridge as flows, with the meaning of ``nftables``.
+"""Renders security groups and anti-spoofing filters as flows for one Open vSwitch bridge.
+
+The flows allow the same traffic as the rules that ``nftables`` renders for Linux bridges.
 
 The switch's NORMAL action outputs without consulting any table, so it must never see a filtered
 tap. A pair of patch ports takes the tap's place, and the flows connect the tap to that pair:
@@ -71,21 +73,28 @@ def render(ruleset: Ruleset, numbers: Mapping[str, int], host_macs: Iterable[str
 
 
 def _to(table: int) -> str:
+    """Return the action that continues in ``table``."""
     return f"resubmit(,{table})"
 
 
 def _set(register: str, value: int) -> str:
+    """Return the action that sets a register to ``value``."""
     return f"set_field:{value:d}->{register}"
 
 
 def _icmp6(*types: int, also: str = "") -> list[str]:
+    """Return a match for each ICMPv6 type, with the conditions in ``also`` appended."""
     return [f"icmp6,icmpv6_type={it}{also}" for it in types]
 
 
 def _pipeline() -> Iterator[_Flow]:
-    """Tracking comes first, so that all checks see the packet that its fragments make up."""
+    """Yield the flows for all ports that track connections, and deliver allowed packets and
+    replies.
+
+    Tracking comes first, so that all checks see the reassembled packet and not its fragments.
+    """
     yield 0, 65534, f"dl_vlan={CLOSED_VLAN}", "drop"
-    yield from ((_TRACK, 1, it, f"ct({_ZONE},table={_MACS})") for it in _FAMILIES)
+    yield from ((_TRACK, 1, family, f"ct({_ZONE},table={_MACS})") for family in _FAMILIES)
     yield _TRACK, 0, "", _to(_MACS)
     yield _MACS, 2, f"{_WAY}={_IN}", _to(_STATE)
     yield _STATE, 3, "ct_state=+trk+rel-inv", _to(_DELIVER)
@@ -94,13 +103,13 @@ def _pipeline() -> Iterator[_Flow]:
         yield _STATE, 3, f"{_WAY}={way},{reply}", _to(_DELIVER)
         first = f"{_ALLOWED}=1,{_WAY}={way},ct_state=+trk-rpl-inv,ct_mark=0/{way}"
         commit = f"ct(commit,{_ZONE},exec(set_field:{way}/{way}->ct_mark)),{_to(_DELIVER)}"
-        yield from ((_VERDICT, 1, f"{it},{first}", commit) for it in _FAMILIES)
+        yield from ((_VERDICT, 1, f"{family},{first}", commit) for family in _FAMILIES)
     yield _VERDICT, 0, f"{_ALLOWED}=1", _to(_DELIVER)
     yield _DELIVER, 0, "", f"output:{_EXIT}[0..15]"
 
 
 def _sources() -> Iterator[_Flow]:
-    """The part of the spoofing filters that is the same for all ports."""
+    """Yield the anti-spoofing flows that are the same for all ports."""
     yield _ARP_MACS, 1, "arp", "drop"
     yield _ARP_MACS, 0, "", _to(_CLAIMS)
     yield from ((_CLAIMS, 1, it, "drop") for it in _icmp6(_ROUTER_ADVERT, _ADVERT, _REDIRECT))
@@ -112,6 +121,7 @@ def _sources() -> Iterator[_Flow]:
 
 
 def _always() -> Iterator[_Flow]:
+    """Yield the flows that allow ARP, DHCP, neighbour discovery and MLD in every security group."""
     inbound = [
         *("arp", "udp,udp_src=67,udp_dst=68", "udp6,ipv6_dst=fe80::/64,udp_src=547,udp_dst=546"),
         *_icmp6(_SOLICIT, _ADVERT, _ROUTER_ADVERT, _REDIRECT, _QUERY),
@@ -127,82 +137,100 @@ def _always() -> Iterator[_Flow]:
 
 
 def _services() -> Iterator[_Flow]:
-    """The userspace datapath tracks fragments together, but then passes each on by itself.
+    """Yield the flows that put a packet's protocol and port or ICMP type in the service register.
 
-    The first one decides, and only its connection has the port.
+    The userspace datapath tracks fragments together, but then passes each on separately. So the
+    first fragment is matched by the port of its tracked connection, and later ones are allowed.
     """
     for family in _FAMILIES:
         yield _SERVICES, 0, f"{family},ip_frag=later,ct_state=+trk-inv", _set(_ALLOWED, 1)
-    for families, number, own, tracked in _PROTOCOLS.values():
-        whole = f"ip_frag=no,nw_proto={number}"
+    for families, number, packet_field, tracked in _PROTOCOLS.values():
+        unfragmented = f"ip_frag=no,nw_proto={number}"
         fragment = f"ip_frag=first,ct_state=+trk-inv,ct_nw_proto={number}"
-        bits = "0..7" if "icmp" in own else "0..15"
-        for match, field in ((whole, own), (fragment, tracked)):
+        bits = "0..7" if "icmp" in packet_field else "0..15"
+        for match, field in ((unfragmented, packet_field), (fragment, tracked)):
             actions = _set(_SERVICE, number << 16)
-            if own:
+            if packet_field:
                 actions += f",move:{field}->{_SERVICE}[{bits}]"
             yield from ((_SERVICES, 0, f"{it},{match}", actions) for it in families)
 
 
 def _tunnels(host_macs: list[str]) -> Iterator[_Flow]:
-    """Leave no way into other tenants' VXLANs. A host also takes frames for a group address."""
+    """Yield the flows that drop VXLAN packets from guests to the host.
+
+    Otherwise a guest could reach other tenants' VXLANs. Multicast and broadcast destinations are
+    covered too, because the host accepts those frames.
+    """
     for mac in (*map(_mac, host_macs), _GROUP_MACS) if host_macs else ():
         for match in (f"{udp},udp_dst={it}" for udp in ("udp", "udp6") for it in _VXLAN_PORTS):
             yield _STATE, 4, f"{_WAY}={_OUT},dl_dst={mac},{match}", "drop"
 
 
 def _port(number: int, port: Port) -> Iterator[_Flow]:
+    """Yield one tap's flows: its entry points, security groups and allowed source addresses."""
     for way, entry, leaves_by in ((_OUT, number, number + 1), (_IN, number + 1, number)):
         registers = f"{_set(_NUMBER, number)},{_set(_WAY, way)},{_set(_EXIT, leaves_by)}"
         yield 0, 65535, f"in_port={entry}", f"{registers},{_to(_TRACK)}"
-    own = f"{_NUMBER}={number}"
+    port_match = f"{_NUMBER}={number}"
     groups = (f"{_set(_GROUP, int(oid))},{_to(_RULES)}" for oid in port["groups"])
-    yield _STATE, 1, own, ",".join((_to(_SERVICES), *groups, _to(_VERDICT)))
+    yield _STATE, 1, port_match, ",".join((_to(_SERVICES), *groups, _to(_VERDICT)))
 
     for mac in map(_mac, port["macs"]):
-        yield _MACS, 1, f"{own},dl_src={mac}", _to(_ARP_MACS)
-        yield _ARP_MACS, 2, f"{own},arp,arp_sha={mac}", _to(_CLAIMS)
+        yield _MACS, 1, f"{port_match},dl_src={mac}", _to(_ARP_MACS)
+        yield _ARP_MACS, 2, f"{port_match},arp,arp_sha={mac}", _to(_CLAIMS)
     if not port["macs"]:
-        yield _MACS, 1, own, _to(_CLAIMS)
+        yield _MACS, 1, port_match, _to(_CLAIMS)
 
     if not port["ips"]:
-        yield _CLAIMS, 3, own, _to(_STATE)
+        yield _CLAIMS, 3, port_match, _to(_STATE)
     elif not port.get("has_vlans"):
-        yield _CLAIMS, 3, f"{own},vlan_tci=0x1000/0x1000", "drop"
+        yield _CLAIMS, 3, f"{port_match},vlan_tci=0x1000/0x1000", "drop"
     for ip in map(ip_address, port["ips"]):
         if isinstance(ip, IPv4Address):
-            yield _SOURCES, 1, f"{own},ip,nw_src={ip}", _to(_STATE)
-            yield _SOURCES, 1, f"{own},arp,arp_spa={ip}", _to(_STATE)
+            yield _SOURCES, 1, f"{port_match},ip,nw_src={ip}", _to(_STATE)
+            yield _SOURCES, 1, f"{port_match},arp,arp_spa={ip}", _to(_STATE)
         else:
-            yield _SOURCES, 1, f"{own},ipv6,ipv6_src={ip}", _to(_STATE)
-            yield _CLAIMS, 2, f"{own},icmp6,icmpv6_type={_ADVERT},nd_target={ip}", _to(_SOURCES)
+            yield _SOURCES, 1, f"{port_match},ipv6,ipv6_src={ip}", _to(_STATE)
+            yield (
+                _CLAIMS,
+                2,
+                f"{port_match},icmp6,icmpv6_type={_ADVERT},nd_target={ip}",
+                _to(_SOURCES),
+            )
 
 
 def _group(ruleset: Ruleset, oid: str, conjunctions: Iterator[int]) -> Iterator[_Flow]:
-    """A conjunction needs a flow for each service and each prefix, not for each pair."""
+    """Yield the flows for the rules of security group ``oid``.
+
+    Conjunction IDs are taken from ``conjunctions``. A conjunction needs a flow for each service and
+    each prefix, not for each pair.
+    """
     by_remote: dict[tuple[bool, str, tuple[str, ...]], list[Rule]] = {}
     for rule in ruleset["groups"][oid]:
         key = rule["is_inbound"], rule["network"], tuple(rule["addresses"])
         by_remote.setdefault(key, []).append(rule)
     allow = _set(_ALLOWED, 1)
     for (is_inbound, network, bounds), rules in by_remote.items():
-        own = f"{_GROUP}={int(oid)},{_WAY}={_IN if is_inbound else _OUT}"
+        group_match = f"{_GROUP}={int(oid)},{_WAY}={_IN if is_inbound else _OUT}"
         services = [match for rule in rules for match in _service_matches(rule)]
-        given = [list(bounds)] if bounds else []
-        ranges = ruleset["networks"][network] if network else given
-        remotes = [it for each in ranges for it in _remotes(each, "src" if is_inbound else "dst")]
+        explicit = [list(bounds)] if bounds else []
+        ranges = ruleset["networks"][network] if network else explicit
+        remotes = [
+            remote for span in ranges for remote in _remotes(span, "src" if is_inbound else "dst")
+        ]
         if not network and not bounds:
-            yield from ((_RULES, 1, f"{own},{it}", allow) for it in services)
+            yield from ((_RULES, 1, f"{group_match},{service}", allow) for service in services)
         elif "" in services:
-            yield from ((_RULES, 1, f"{own},{it}", allow) for it in remotes)
+            yield from ((_RULES, 1, f"{group_match},{remote}", allow) for remote in remotes)
         else:
             yield _RULES, 0, f"conj_id={(number := next(conjunctions))}", allow
             for clause, matches in enumerate((services, remotes), 1):
                 for match in matches:
-                    yield _RULES, 0, f"{own},{match}", f"conjunction({number},{clause}/2)"
+                    yield _RULES, 0, f"{group_match},{match}", f"conjunction({number},{clause}/2)"
 
 
 def _service_matches(rule: Rule) -> Iterator[str]:
+    """Yield the matches for a rule's protocol and ports or ICMP types; "" if it allows all."""
     if rule["protocol"] == "ALL":
         yield ""
         return
@@ -213,6 +241,7 @@ def _service_matches(rule: Rule) -> Iterator[str]:
 
 
 def _remotes(bounds: list[str], side: str) -> Iterator[str]:
+    """Yield CIDR matches that cover the addresses in ``[first, last]``. ``side`` is src or dst."""
     first, last = map(ip_address, bounds)
     for start, free in _blocks(int(first), int(last)):
         if isinstance(first, IPv4Address):
@@ -231,6 +260,7 @@ def _blocks(first: int, last: int) -> Iterator[tuple[int, int]]:
 
 
 def _mac(text: str) -> str:
+    """Return a MAC address in lower case, or raise ``Failed`` if it is not valid."""
     if not re.fullmatch(r"[0-9a-f]{2}(:[0-9a-f]{2}){5}", text.lower()):
         raise Failed(f"{text!r} is not a MAC address")
     return text.lower()

@@ -1,4 +1,4 @@
-"""Reads the answers of S3. Hosts have no library for that."""
+"""Parses the XML responses of S3, since hosts have no S3 library."""
 
 from __future__ import annotations
 
@@ -10,11 +10,14 @@ TRANSIENT = (408, 429, 500, 502, 503, 504)
 
 
 def values(answer: bytes, element: str) -> list[str]:
-    """The texts of all elements with this name."""
-    found = re.findall(f"<{element}>([^<]*)</{element}>", answer.decode(errors="replace"))
-    return [html.unescape(text) for text in found]
+    """Return the text of each XML element with this name."""
+    texts = re.findall(f"<{element}>([^<]*)</{element}>", answer.decode(errors="replace"))
+    return [html.unescape(text) for text in texts]
 
 
 def error_code(answer: bytes) -> str:
-    """Such as ``NoSuchBucket``. The rest of an error may quote the access key."""
+    """Return the code of an error response, such as ``NoSuchBucket``, or "" if it has none.
+
+    Only the code is safe to show: the rest of the response may quote the access key.
+    """
     return next((it for it in values(answer, "Code") if re.fullmatch(r"\w{1,64}", it)), "")

@@ -1,4 +1,8 @@
-"""libvirt's description of a system snapshot, which is kept in ``<name>.xml`` beside the disks."""
+"""Writes and adapts libvirt's XML description of a system snapshot (a guest's memory and disks).
+
+The description is kept in ``<name>.xml`` beside the disks. In this module, ``saved`` is the domain
+in the snapshot, and ``present`` is the domain as it is defined now.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +24,11 @@ _SPICE = "devices/graphics[@type='spice']"
 
 
 def describe(name: str, time: int, domain_xml: str, memory: str) -> str:
-    """``memory`` is the VM's MEMORY: the size of the balloon in the XML depends on the guest."""
+    """Return the ``domainsnapshot`` XML for a running domain, without its graphics passwords.
+
+    ``memory`` is the VM's MEMORY. It is stored too, because the size of the balloon in the XML
+    depends on the guest.
+    """
     snapshot = ET.Element("domainsnapshot")
     for tag, text in (("name", name), ("state", "running"), ("creationTime", str(time))):
         ET.SubElement(snapshot, tag).text = text
@@ -33,7 +41,7 @@ def describe(name: str, time: int, domain_xml: str, memory: str) -> str:
 
 
 def domain_of(snapshot_xml: str) -> str:
-    """Return the domain in a description that libvirt wrote; an empty one if that is lost."""
+    """Return the domain's XML from a snapshot, or ``<domain/>`` if it is missing or damaged."""
     with suppress(Failed):
         for domain in _parse(snapshot_xml).iterfind("domain"):
             return ET.tostring(domain, encoding="unicode")
@@ -45,7 +53,10 @@ def creation_time(snapshot_xml: str) -> int:
 
 
 def qcow2_files(domain_xml: str) -> dict[str, str]:
-    """The paths of the disks that can have a snapshot, by target."""
+    """Return the path of each writable qcow2 file, by target.
+
+    Only these disks can have snapshots.
+    """
     return {
         name: _value(disk, "source", "file")
         for name, disk in _writable(_parse(domain_xml)).items()
@@ -59,10 +70,13 @@ def check_loadable(domain_xml: str, memory_disk: str) -> None:
 
 
 def for_revert(snapshot_xml: str, domain_xml: str, memory: str, memory_disk: str = "") -> str:
-    """Adapt a snapshot to the domain's present host.
+    """Return the snapshot's XML with the present domain's host-specific paths, ports and limits.
+
+    ``memory`` is the VM's present MEMORY, and ``memory_disk`` is the disk with the saved memory.
 
     Raises:
-        Failed: the guest would get resources that the VM no longer has, or lose new ones.
+        Failed: the guest would get resources that the VM no longer has, or lose new ones, or QEMU
+            could not load the snapshot.
     """
     snapshot = _parse(snapshot_xml)
     present = _parse(domain_xml)
@@ -84,14 +98,17 @@ def for_revert(snapshot_xml: str, domain_xml: str, memory: str, memory_disk: str
     _put_first(present, memory_disk)
     for path, tags in _OF_THE_HOST.items():
         for old, new in zip(saved.iterfind(path), present.iterfind(path)):
-            old[:] = [it for it in old if it.tag not in tags] + [it for it in new if it.tag in tags]
+            old[:] = [child for child in old if child.tag not in tags] + [
+                child for child in new if child.tag in tags
+            ]
     return ET.tostring(snapshot, encoding="unicode")
 
 
 def with_closed_taps(domain_xml: str, taps: Collection[str]) -> str:
-    """Keep libvirt from putting these taps into their VLANs, should it have to recreate them.
+    """Return the domain's XML with the VLANs of ``taps`` replaced by the unused ``CLOSED_VLAN``.
 
-    A guest that was started before its network was filtered has those VLANs in its definition.
+    This keeps libvirt from putting the taps into their real VLANs if it recreates them. A guest
+    that was started before its network was filtered has those VLANs in its definition.
     """
     domain = _parse(domain_xml)
     for nic in domain.iterfind("devices/interface"):
@@ -102,7 +119,10 @@ def with_closed_taps(domain_xml: str, taps: Collection[str]) -> str:
 
 
 def _check_machine(saved: ET.Element, present: ET.Element) -> None:
-    """An older QEMU would fail to start, after libvirt has destroyed the guest."""
+    """Raise ``Failed`` if the snapshot's machine type is newer than the present domain's.
+
+    An older QEMU would fail to start, after libvirt has destroyed the guest.
+    """
     names = [_value(it, "os/type", "machine") for it in (saved, present)]
     then, now = (re.search(r"(\d+)\.(\d+)", it) for it in names)
     if then and now and [*map(int, then.groups())] > [*map(int, now.groups())]:
@@ -113,9 +133,11 @@ def _check_machine(saved: ET.Element, present: ET.Element) -> None:
 
 
 def _start_with_all_vcpus(saved: ET.Element) -> None:
-    """Libvirt would add removable vCPUs only after QEMU has loaded the snapshot, which needs them.
+    """Edit ``saved`` so that QEMU starts with all its vCPUs, if some were hotplugged.
 
-    By default, storage gets one queue for each vCPU that QEMU starts with. That number must stay.
+    libvirt would add removable vCPUs only after QEMU has loaded the snapshot, which needs them. By
+    default, storage gets one queue for each vCPU that QEMU starts with, so the former number of
+    queues is set explicitly.
     """
     if saved.find("vcpus/vcpu[@enabled='yes'][@hotpluggable='yes']") is None:
         return
@@ -127,14 +149,15 @@ def _start_with_all_vcpus(saved: ET.Element) -> None:
 
 
 def _put_first(domain: ET.Element, memory_disk: str) -> None:
-    """QEMU saves memory to the writable disk that it opened first, and loads it from there too.
+    """Reorder the devices of ``domain`` so that ``memory_disk``, if given, is opened first.
 
-    After a hotplug, a new QEMU may begin with another disk. libvirt keeps the order of buses, but
-    sorts the disks of each bus by name.
+    QEMU saves memory to the writable disk that it opened first, and loads it from there too. After
+    a hotplug, a new QEMU may begin with another disk. libvirt keeps the order of buses, but sorts
+    the disks of each bus by name, so raise ``Failed`` if another one comes first on the same bus.
     """
     if not memory_disk:
         return
-    buses = {name: _value(it, "target", "bus") for name, it in _writable(domain).items()}
+    buses = {name: _value(disk, "target", "bus") for name, disk in _writable(domain).items()}
     first = next(name for name, bus in buses.items() if bus == buses[memory_disk])
     if first != memory_disk:
         raise Failed(
@@ -142,26 +165,30 @@ def _put_first(domain: ET.Element, memory_disk: str) -> None:
             " attached later. Suspend and resume the VM, then take a new snapshot"
         )
     (devices,) = domain.iterfind("devices")
-    devices[:] = sorted(devices, key=lambda it: _value(it, "target", "bus") != buses[first])
+    devices[:] = sorted(devices, key=lambda device: _value(device, "target", "bus") != buses[first])
 
 
 def _keep_io_threads(saved: ET.Element, present: ET.Element) -> None:
-    """Both the saved controllers and the present disks name threads."""
+    """Raise the number of I/O threads in ``saved`` to that of ``present``, if that is higher.
+
+    Both the saved controllers and the present disks refer to threads.
+    """
     if int(present.findtext("iothreads", "0")) > int(saved.findtext("iothreads", "0")):
         saved[:] = [it for it in saved if it.tag != "iothreads"] + present.findall("iothreads")
 
 
 def _keep_hardware(saved: ET.Element, present: ET.Element) -> None:
-    """Make the present devices fit the saved ones, which OpenNebula may have defined.
+    """Copy the boot ROM and number of queues of each saved disk and NIC into ``present``.
 
-    QEMU cannot load a guest's memory into devices with another boot ROM or number of queues.
+    QEMU cannot load a guest's memory into devices that differ in these, and OpenNebula may have
+    defined the saved ones. If the present devices have a boot order, remove that of ``saved``.
     """
     for kind, tag, key in (("interface", "mac", "address"), ("disk", "target", "dev")):
-        former = {_value(it, tag, key): it for it in saved.iterfind(f"devices/{kind}")}
+        former = {_value(device, tag, key): device for device in saved.iterfind(f"devices/{kind}")}
         for new in present.iterfind(f"devices/{kind}"):
             if (old := former.get(_value(new, tag, key))) is None:
                 continue
-            new[:] = [it for it in new if it.tag != "rom"] + old.findall("rom")
+            new[:] = [child for child in new if child.tag != "rom"] + old.findall("rom")
             if (queues := _value(old, "driver", "queues")) != _value(new, "driver", "queues"):
                 driver = _driver(new)
                 driver.set("queues", queues)
@@ -169,31 +196,37 @@ def _keep_hardware(saved: ET.Element, present: ET.Element) -> None:
                     del driver.attrib["queues"]
     if present.find("devices/*/boot") is not None:  # libvirt refuses both ways to order them.
         for system in saved.iterfind("os"):
-            system[:] = [it for it in system if it.tag != "boot"]
+            system[:] = [child for child in system if child.tag != "boot"]
 
 
 def _driver(device: ET.Element) -> ET.Element:
+    """Return a device's ``driver`` element, and add one if it is missing."""
     (driver,) = device.findall("driver") or [ET.SubElement(device, "driver")]
     return driver
 
 
 def _writable(domain: ET.Element) -> dict[str, ET.Element]:
-    found = (it for it in domain.iterfind("devices/disk") if it.find("readonly") is None)
-    return {_value(it, "target", "dev"): it for it in found}
+    """Return the disks that are not read-only, by target, such as ``vda``."""
+    disks = (disk for disk in domain.iterfind("devices/disk") if disk.find("readonly") is None)
+    return {_value(disk, "target", "dev"): disk for disk in disks}
 
 
 def _value(device: ET.Element, tag: str, key: str) -> str:
+    """Return the attribute ``key`` of the child element ``tag``, or "" if either is missing."""
     return "".join(it.get(key, "") for it in device.iterfind(tag))
 
 
 def _resources(domain: ET.Element) -> dict[str, str]:
+    """Describe the hardware that must not change before a revert, as texts by label."""
+
     def devices(kind: str, tag: str, key: str) -> str:
-        found = (
+        """List the attribute ``key`` of ``tag``, and the PCI address, for each device of a kind."""
+        descriptions = (
             f"{name.get(key)}{_address(device)}"
             for device in domain.iterfind(f"devices/{kind}")
             for name in device.iterfind(tag)
         )
-        return ", ".join(sorted(found))
+        return ", ".join(sorted(descriptions))
 
     return {
         "hypervisor": domain.get("type", ""),
@@ -208,11 +241,13 @@ def _resources(domain: ET.Element) -> dict[str, str]:
 
 
 def _address(device: ET.Element) -> str:
-    found = device.find("address[@type='pci']")
-    return "" if found is None else f" at {found.get('bus')}:{found.get('slot')}"
+    """Return " at BUS:SLOT" for a device with a PCI address, otherwise ""."""
+    address = device.find("address[@type='pci']")
+    return "" if address is None else f" at {address.get('bus')}:{address.get('slot')}"
 
 
 def _parse(xml: str) -> ET.Element:
+    """Parse XML, or raise ``Failed`` if it is malformed."""
     try:
         return ET.fromstring(xml)  # noqa: S314 (written by libvirt)
     except ET.ParseError as error:

@@ -1,4 +1,12 @@
-"""What a leader and a host say to each other: the only part of the agent that decisions import.
+"""Defines the messages between a zone's leader and the agent on a host.
+
+An *order* asks a host to do some *work*, such as a boot, exactly once; the host records it in a
+*journal*. Its *subject* is the VM or image that it concerns. A *query* is safe to repeat, and is
+not recorded. Both return a ``Result``. A *report* describes the host and its domains. The *leader
+token* lets a host reject a former leader.
+
+Begin with ``Order`` and ``Result`` below. ``wire`` has the transport, and the other modules add the
+types of one feature each. This is the only part of the agent that ``oned.resources`` imports.
 
 All of it is JSON, and is stored in the zone's tables and in the hosts' journals. During an upgrade,
 two versions read it: add optional keys, and never change what a key means.
@@ -49,7 +57,7 @@ STAT_SECONDS = 50
 
 
 SUCCEEDED = "The zone was restored, and the host obeys the restored zone"
-"""The beginning of a host's refusal of a zone whose place another one has taken."""
+"""How a host's error begins when it rejects a zone that a restored copy has replaced."""
 
 
 class _Leader(TypedDict, total=False):
@@ -402,7 +410,7 @@ class _Outcome(TypedDict):
 
 
 class Result(_Outcome, total=False):
-    """What became of an order or a query. Nothing of it is at work any more.
+    """The final result of an order or a query. None of its work is still running.
 
     Attributes:
         outcome: ``unknown`` when neither journal nor inspection tell whether it was done;
@@ -438,7 +446,7 @@ class _ReportOptions(TypedDict, total=False):
 
 
 class Report(_ReportOptions):
-    """What a host is, and what it runs.
+    """A host's monitoring report: its capacity, domains and problems.
 
     Attributes:
         total_cpu: in hundredths of a core, as ``used_cpu``.

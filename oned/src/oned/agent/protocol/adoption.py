@@ -1,4 +1,4 @@
-"""The work that takes over a VM or an image of OpenNebula."""
+"""The orders that *adopt* a VM or an image: they take over what OpenNebula created on a host."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ class _FindingsOptions(TypedDict, total=False):
 
 
 class Findings(_FindingsOptions):
-    """What the database of OpenNebula does not tell.
+    """Facts about a VM that its host reports, because OpenNebula's database lacks them.
 
     Attributes:
         definition: the domain's XML as the guest last saw it, without passwords; may be empty.

@@ -22,6 +22,7 @@ DUMMY_SOURCE = "dummy-backup-id"
 
 
 def file_name(disk: str, increment: int) -> str:
+    """Return the name of a disk's file in an increment, such as ``disk.0.2`` for ``disk.0``."""
     return f"{disk}.{increment}"
 
 
@@ -38,7 +39,7 @@ class Link(TypedDict):
 
 
 class SourceDisk(TypedDict):
-    """``device`` is its name in the domain."""
+    """A disk to back up. ``device`` is its name in the domain."""
 
     disk: Disk
     device: str

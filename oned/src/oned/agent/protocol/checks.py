@@ -55,7 +55,7 @@ class Visit(TypedDict):
 
 
 class FenceDevice(TypedDict):
-    """``options`` may have a password."""
+    """A fence agent and its options, which may include a password."""
 
     agent: str
     options: dict[str, str]

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 NAME_BYTES_MAX = 100
-"""Of a file's name in UTF-8. A directory record has at most 255 bytes, and Joliet uses UTF-16."""
+"""The longest file name, in UTF-8. A directory record has at most 255 bytes; Joliet uses UTF-16."""
 
 DEPTH_MAX = 7
-"""Of the names in a path."""
+"""The most components that a path may have."""
 
 
 def fits(path: str) -> bool:
-    """Whether an image can have a file with this relative path."""
+    """Return True if a relative path is normalized, and within the limits of a context CD."""
     names = path.split("/")
     return len(names) <= DEPTH_MAX and all(
-        it not in ("", ".", "..") and len(it.encode()) <= NAME_BYTES_MAX for it in names
+        name not in ("", ".", "..") and len(name.encode()) <= NAME_BYTES_MAX for name in names
     )

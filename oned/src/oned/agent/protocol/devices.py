@@ -1,4 +1,4 @@
-"""The work on the devices of a running guest, and where its TPM is."""
+"""The orders that change the devices of a running guest, and the paths of its TPM emulator."""
 
 from __future__ import annotations
 
@@ -16,7 +16,10 @@ TPM_STATE = "tpm2-00.permall"
 
 
 def tpm_socket(machine: Machine) -> str:
-    """The same on every host and datastore, since a migrating domain keeps it."""
+    """Return the path of the socket of a VM's TPM emulator.
+
+    It is the same on every host and datastore, since a migrating domain keeps it.
+    """
     return f"{tpm_setup.SOCKETS}/{machine['uuid']}"
 
 
@@ -60,7 +63,7 @@ class LimitNic(TypedDict):
 
 
 class Relink(TypedDict):
-    """``former`` has the uplink that each tap had before."""
+    """Apply changed network settings to NICs. ``former`` has each tap's previous uplink."""
 
     action: Literal["relink"]
     machine: Machine

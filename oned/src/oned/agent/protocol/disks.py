@@ -1,4 +1,4 @@
-"""The work on one disk or image, and the unit of their sizes."""
+"""The orders that change one disk or image, and the unit of their sizes."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ MB = 1 << 20
 
 
 def megabytes(size: int) -> int:
+    """Convert bytes to MB (2**20 bytes), rounding up."""
     return -(-size // MB)
 
 

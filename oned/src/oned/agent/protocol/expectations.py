@@ -1,7 +1,7 @@
-"""What an order that deletes expects to find. The host keeps everything else.
+"""Describes the data that an order may delete. The host keeps everything else.
 
-The database may be older than the host, as after a restore. So such a work has the key
-``expected``, with an ``Expected``. An order without that key expects whatever it finds.
+The database may be older than the host's files, as after a restore. So the work of such an order
+has the key ``expected``, with an ``Expected``. An order without that key is not restricted.
 """
 
 from __future__ import annotations

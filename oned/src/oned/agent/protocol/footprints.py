@@ -1,4 +1,7 @@
-"""The addresses and console ports of running domains, for a zone that does not know them."""
+"""The query for the *footprint* of running domains: their NICs and console ports.
+
+A zone needs it for domains that are missing from its database.
+"""
 
 from __future__ import annotations
 
@@ -24,8 +27,9 @@ class Footprint(TypedDict):
 
 
 def parse(domain_xml: str) -> Footprint:
+    """Return the bridge and MAC address of each NIC in a domain's XML, and its console ports."""
     domain = ET.fromstring(domain_xml)  # noqa: S314 - libvirt wrote it
-    ports = (each.get("port", "") for each in domain.iterfind("devices/graphics"))
+    ports = (graphics.get("port", "") for graphics in domain.iterfind("devices/graphics"))
     return Footprint(
         nics=[
             Interface(bridge=source.get("bridge", ""), mac=mac.get("address", ""))

@@ -1,6 +1,7 @@
-"""How an order asks for the lock of a volume group, and how the leader grants it.
+"""Defines how an order requests the lock of an LVM volume group, and how the leader grants it.
 
-The request is the order's line of progress, so it reaches every leader that sends the order.
+The request is the order's progress message, so it reaches every leader that sends the order. A
+*ticket* identifies one request.
 """
 
 from __future__ import annotations
@@ -14,17 +15,19 @@ _LINE = re.compile(rf"{WAITING}([\w.+-]{{1,127}})(?: with ticket ([\w.-]{{1,127}
 
 
 class Request(NamedTuple):
-    """Without a ``ticket``, the order still waits behind another one on its own host."""
+    """A request for a lock. Without a ``ticket``, it still waits behind another on its own host."""
 
     group: str
     ticket: str = ""
 
     @classmethod
     def parse(cls, line: str) -> Request | None:
-        found = _LINE.fullmatch(line)
-        return cls(*found.groups("")) if found else None
+        """Return the request in an order's progress message, or None if it is another message."""
+        match = _LINE.fullmatch(line)
+        return cls(*match.groups("")) if match else None
 
     def __str__(self) -> str:
+        """Return the progress message that carries this request."""
         return WAITING + self.group + (f" with ticket {self.ticket}" if self.ticket else "")
 
 

@@ -1,4 +1,4 @@
-"""The work on a running guest: commands in it, its capacity, and its checkpoint."""
+"""The orders that run commands in a guest, resize it, and save or restore its memory."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from oned.agent.protocol import CommandStatus, Machine
 CheckpointVerb = Literal["save", "restore", "inspect"]
 
 OUTPUT_BYTES = 32 * 1024
-"""Of standard output, and of standard error: both are stored in the VM."""
+"""The limit for each of a command's stdout and stderr, which are stored in the VM."""
 
 
 class StartCommand(TypedDict):
@@ -53,9 +53,10 @@ class Resize(TypedDict):
 
 
 class Checkpoint(TypedDict):
-    """``inspect`` only completes an interrupted save or restore.
+    """Save a guest's memory to a checkpoint, or restore the guest from it.
 
-    In the result's details, ``saved`` says whether the VM has a checkpoint.
+    ``inspect`` only completes an interrupted save or restore. In the result's details, ``saved``
+    says whether the VM has a checkpoint.
     """
 
     action: Literal["checkpoint"]

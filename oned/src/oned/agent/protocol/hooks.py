@@ -29,4 +29,5 @@ class Outcome(NamedTuple):
 
 
 def not_run(command: str, reason: str) -> Outcome:
+    """Return the outcome of a command that was not run: exit code 255, and ``reason`` as stderr."""
     return Outcome(command, "", b64encode(reason.encode()).decode(), NOT_RUN)

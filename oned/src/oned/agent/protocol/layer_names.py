@@ -13,13 +13,16 @@ _LAYER = re.compile(r"(.*?/([^/]+))\.snap/(?:\2\.snap/)*[^/]+")
 
 
 def disk_of(path: str) -> str:
-    """Return the disk that a layer belongs to; any other path as it is."""
-    found = _LAYER.fullmatch(path)
-    return found[1] if found else path
+    """Return the path of a layer's disk: ``disk.0`` for ``disk.0.snap/3``. Other paths stay."""
+    match = _LAYER.fullmatch(path)
+    return match[1] if match else path
 
 
 def replace_layers(domain: ET.Element) -> bool:
-    """Name the disks instead of their layers. Return whether that changed anything."""
+    """Replace the paths of layers in ``domain`` by those of their disks; return True if it changed.
+
+    A disk's own lower layers are also removed from its backing chain.
+    """
     changed = False
     for disk in domain.iterfind("devices/disk"):
         source = disk.find("source[@file]")

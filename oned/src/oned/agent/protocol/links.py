@@ -46,10 +46,10 @@ class Tags(TypedDict):
 
 
 def switch_port(tap: str) -> str:
-    """Name the patch port that has the VLANs of a filtered tap on Open vSwitch."""
+    """Return the name of the Open vSwitch patch port that carries a filtered tap's VLANs."""
     return f"{tap}+net"
 
 
 def filter_port(tap: str) -> str:
-    """Name the other end of ``switch_port``."""
+    """Return the name of the guest-side Open vSwitch patch port, the peer of ``switch_port``."""
     return f"{tap}+vm"

@@ -1,4 +1,7 @@
-"""Which paths of a storage host may be read. The leader checks them as written, a host resolved."""
+"""Decides which paths of a storage host may be read.
+
+The leader checks a path as it is written, and the host checks it after resolving links.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +13,7 @@ PRIVATE_DIRECTORIES = ("/etc/one", "/var/lib/one", "/proc", "/sys")
 
 
 def refusal(path: str, source: ContextPath, private: Iterable[str] = PRIVATE_DIRECTORIES) -> str:
-    """Why a normalized path may not be read, by the rules for images; empty if it may."""
+    """Return why a normalized path may not be read, by the rules for images, or "" if it may."""
     if is_within(path, private):
         return "it is in a directory of OpenNebula or of the system"
     if is_within(path, source["restricted_dirs"]) and not is_within(path, source["safe_dirs"]):
@@ -19,4 +22,5 @@ def refusal(path: str, source: ContextPath, private: Iterable[str] = PRIVATE_DIR
 
 
 def is_within(path: str, directories: Iterable[str]) -> bool:
+    """Return True if ``path`` is one of ``directories`` or below one. Links are not resolved."""
     return any(f"{path}/".startswith(f"{it.rstrip('/')}/") for it in directories)

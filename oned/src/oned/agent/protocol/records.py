@@ -1,4 +1,8 @@
-"""The records of VMs, which hosts keep but cannot read, and the survey that returns them."""
+"""Defines the messages that write VM records to hosts, and the *survey* that reads them back.
+
+A *VM record* is a *sealed* (encrypted) copy of a VM's definition, kept beside its disks. Hosts can
+read only its header.
+"""
 
 from __future__ import annotations
 
@@ -6,14 +10,14 @@ import re
 from typing import Literal, NamedTuple, TypedDict, Union, final
 
 FILE = ".record"
-"""In a VM's directory. The names of unfinished writes begin with it too."""
+"""The record's name in a VM's directory. The names of unfinished writes begin with it too."""
 
 DETACHED = "records"
-"""In a system datastore: has a directory for each stored VM that has no files, named by subject."""
+"""A system datastore's directory for the records of stored VMs without files, by subject."""
 
 VERSION = 1
 LENGTH_MAX = 640 * 1024
-"""Characters of a sealed record, which has to fit into one reply of a host."""
+"""The most characters of a sealed record, which has to fit into one reply of a host."""
 
 DAMAGED = "damaged"
 """A survey returns this in place of a file that is unreadable or not shaped like a record."""
@@ -46,6 +50,7 @@ class Header(NamedTuple):
     stamp: Stamp
 
     def render(self) -> str:
+        """Return the header as the colon-separated prefix of a sealed record."""
         return ":".join(map(str, (_MAGIC, self.version, self.subject, *self.stamp, "")))
 
 

@@ -20,4 +20,5 @@ class SystemSnapshot(TypedDict):
 
 
 def description_file(name: str) -> str:
+    """Return the name of the file with libvirt's description of the snapshot ``name``."""
     return f"{name}.xml"

@@ -1,12 +1,15 @@
-"""What a host needs for TPMs. Its agent and the survey before an activation say the same."""
+"""The libvirt version and AppArmor rules that a host needs to emulate TPMs.
+
+The agent and the survey of hosts before a zone's activation share these, to give the same advice.
+"""
 
 from __future__ import annotations
 
 LIBVIRT_MIN = (9, 0)
-"""The first that connects a guest to an swtpm that it did not start."""
+"""The first version that connects a guest to an swtpm that libvirt did not start."""
 
 SOCKETS = "/var/lib/one/.tpm"
-"""Has a link to each emulator's socket, and its lock."""
+"""The directory with a link to each emulator's socket, and its lock."""
 
 PROFILE = "/etc/apparmor.d/usr.bin.swtpm"
 LOCAL_RULES = "/etc/apparmor.d/local/usr.bin.swtpm"
@@ -17,7 +20,10 @@ RULES = (
     f"owner {SOCKETS}/* rwk,",
     "owner /**/{.lock,tpm2-00.*,TMP2-00.*} rwk,",
 )
-"""The state is granted by its names: a datastore may be a link to anywhere, and has disks too."""
+"""The AppArmor rules for swtpm.
+
+State files are allowed by name, because a datastore may be a link to anywhere, and holds disks too.
+"""
 
 _QUOTED = " ".join(f"'{it}'" for it in RULES)
 ALLOW = (
@@ -27,7 +33,7 @@ ALLOW = (
 
 
 def too_old(libvirt: tuple[int, ...]) -> str:
-    """Return the fault of a version; empty if it is new enough, or unknown."""
+    """Return an error message if libvirt is too old for TPMs; "" if it is not, or is unknown."""
     if not libvirt or libvirt >= LIBVIRT_MIN:
         return ""
     has, needs = (".".join(map(str, it)) for it in (libvirt, LIBVIRT_MIN))

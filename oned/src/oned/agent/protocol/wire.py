@@ -24,7 +24,7 @@ from typing import TypedDict
 from oned.agent.protocol import Report, Result
 
 GREETING = b"oned agent\n"
-"""The agent says this first. What comes before it is from the login scripts of its shell."""
+"""The agent's first output. Anything before it comes from the login scripts of its shell."""
 REPLY_BYTES_MAX = 1024 * 1024
 REQUEST_BYTES_MAX = 32 * 1024 * 1024
 TEXT_MAX = 2048
@@ -32,12 +32,12 @@ TEXT_MAX = 2048
 
 
 def pieces(text: str) -> list[str]:
-    """Split base64 into texts that a leader keeps whole."""
+    """Split a text into chunks of ``TEXT_MAX`` characters, which the leader does not truncate."""
     return [text[at : at + TEXT_MAX] for at in range(0, len(text), TEXT_MAX)]
 
 
 class Patience(TypedDict):
-    """The factors for the agent's limits on libvirt's answers, and on mounts."""
+    """The factors by which the agent scales its timeouts for libvirt and for mounts."""
 
     libvirt: float
     mounts: float
@@ -55,4 +55,5 @@ class Reply(TypedDict, total=False):
 
 
 def encode(message: Mapping[str, object]) -> bytes:
+    """Encode a message as one line of JSON."""
     return json.dumps(message, separators=(",", ":")).encode() + b"\n"

@@ -16,13 +16,17 @@ from oned.agent.protocol.hooks import Invocation
 
 
 class Request(TypedDict):
-    """``script`` is the content of a relative program, in base64."""
+    """A hook to run. ``script`` is the program's content in base64, if its path is relative."""
 
     invocation: list[Any]
     script: str
 
 
 def serve(request: Request, ready: Callable[[], None]) -> None:
+    """Call ``ready``, run the hook's command, and print its outcome as JSON.
+
+    A program with a relative path is first written from the request to a temporary directory.
+    """
     invocation = Invocation(*request["invocation"])
     with tempfile.TemporaryDirectory(prefix="one-hook-") as directory:
         if not os.path.isabs(invocation.program):
@@ -37,4 +41,5 @@ def serve(request: Request, ready: Callable[[], None]) -> None:
 
 
 def _has_hung_up() -> bool:
+    """Return True if stdin is readable, which means that the server has closed it."""
     return bool(select.select([sys.stdin], [], [], 0)[0])

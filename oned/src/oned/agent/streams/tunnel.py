@@ -21,6 +21,7 @@ _BLOCK_BYTES = 64 * 1024
 
 
 def serve(request: Mapping[str, Any], ready: Callable[[], None]) -> None:
+    """Connect to the requested service, call ``ready``, and relay data until one side ends."""
     domain = Domain(request["uuid"])
     if request["service"] == "serial":
         stream = domain.open_console()
@@ -42,6 +43,7 @@ def _relay(
     ended: SimpleQueue[OSError | None] = SimpleQueue()
 
     def to_guest() -> None:
+        """Copy stdin to the guest, and then signal the end of input. I/O errors are ignored."""
         # A guest that has stopped reading may still have output, which must arrive.
         with suppress(OSError):
             while block := os.read(sys.stdin.fileno(), _BLOCK_BYTES):
@@ -49,6 +51,7 @@ def _relay(
             send_eof()
 
     def from_guest() -> None:
+        """Copy the guest's output to stdout, and then put any error, and None, on ``ended``."""
         try:
             while block := receive(_BLOCK_BYTES):
                 while block:
@@ -58,6 +61,7 @@ def _relay(
         ended.put(None)
 
     def watch_server() -> None:
+        """Wait until the server closes our stdout, and then end the relay."""
         output = select.poll()
         output.register(sys.stdout, select.POLLERR | select.POLLHUP)
         output.poll()

@@ -30,6 +30,11 @@ class Part(TypedDict):
 
 
 def serve(request: Part, ready: Callable[[], None]) -> None:
+    """Call ``ready``, copy stdin to the staging file at the offset, and print the file's length.
+
+    Raises:
+        Failed: the file is missing, the offset is beyond its end, or the datastore is full.
+    """
     try:
         with open(request["staged"], "r+b") as file:
             if request["offset"] > file.seek(0, os.SEEK_END):
@@ -49,6 +54,11 @@ def serve(request: Part, ready: Callable[[], None]) -> None:
 
 
 def _receive(file: BinaryIO, remaining: int) -> None:
+    """Copy up to ``remaining`` bytes from stdin to ``file``.
+
+    Raise ``Failed`` if the file is deleted meanwhile. SIGALRM kills the process if the input
+    stalls.
+    """
     while remaining:
         signal.alarm(_SILENCE_SECONDS)  # sshd may take hours to notice a server that was cut off.
         if not (block := os.read(sys.stdin.fileno(), min(remaining, _BLOCK))):

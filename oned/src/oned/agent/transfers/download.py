@@ -1,4 +1,8 @@
-"""Reads a user's file or URL, in a process of its own that is limited and can be killed."""
+"""Examines or copies a disk image from a user's file or URL.
+
+It runs in a process of its own, which has a memory limit and can be killed. A *verbatim* source,
+such as a kernel, is not a disk, so it is neither unpacked nor validated as one.
+"""
 
 from __future__ import annotations
 
@@ -37,7 +41,11 @@ _DAMAGED = "The archive is cut off or damaged. Download or copy it again"
 
 
 def main() -> None:
-    """Read a request as JSON, and print an ``ImageInfo``. Only one with a ``target`` copies."""
+    """Read a JSON request from stdin, and print the image's ``ImageInfo`` as JSON.
+
+    If the request has a ``target``, also copy the image there. On failure, exit with a message for
+    the user.
+    """
     resource.setrlimit(resource.RLIMIT_DATA, (_MEMORY, conversion.MEMORY))
     request = json.load(sys.stdin)
     source = _Source(request.pop("source"), request.pop("safe_addresses"), request.pop("reading"))
@@ -58,7 +66,7 @@ def main() -> None:
 
 
 class _Source:
-    """A real path or a URL."""
+    """The source of an image: a URL, or a path without symbolic links."""
 
     def __init__(self, source: str, safe_addresses: list[str], reading: Reading) -> None:
         self.is_file = source.startswith("/")
@@ -69,6 +77,7 @@ class _Source:
         self._next_report = 0.0
 
     def say(self, line: str) -> None:
+        """Write ``line`` to the progress file, if there is one and it was not just written."""
         if "progress" in self._reading and time.monotonic() >= self._next_report:
             self._next_report = time.monotonic() + progress.SECONDS / 2
             with open(self._reading["progress"], "w", encoding="utf-8") as file:
@@ -76,7 +85,10 @@ class _Source:
 
     @contextmanager
     def open(self, *, is_read_whole: bool) -> Iterator[Entry]:
-        """Yield the unpacked disk. If it is read whole, then check the rest of the file too."""
+        """Open the source, and yield the unpacked disk.
+
+        With ``is_read_whole``, the rest of the archive or download is read and verified on exit.
+        """
         read = self._read_file if self.is_file else self._read_url
         with closing(read()) as disks:
             yield next(disks)
@@ -84,9 +96,13 @@ class _Source:
                 next(disks, None)
 
     def _read_file(self) -> Generator[Entry, None, None]:
+        """Verify the local file's checksums, and yield its disk as a stream that reports
+        progress.
+        """
         opened, size = _open_file(self._source)
 
         def report(verb: str, _count: int) -> None:
+            """Report the position in the file as progress, labelled with ``verb``."""
             self.say(progress.line(verb, opened.tell(), size))
 
         with io.BufferedReader(opened) as file:
@@ -99,6 +115,7 @@ class _Source:
                     yield disk._replace(stream=Lookahead(meter))
 
     def _read_url(self) -> Generator[Entry, None, None]:
+        """Start the download and yield its disk. When resumed, verify its length and checksums."""
         response = urls.open_url(self._source, self._safe_addresses)
         size = response.length
         with io.BufferedReader(response) as stream:
@@ -112,6 +129,10 @@ class _Source:
             meter.verify(size)
 
     def _unpack(self, entry: Entry, file: BinaryIO | None) -> Generator[Entry, None, None]:
+        """Yield the one disk inside ``entry``, or ``entry`` itself if the source is verbatim.
+
+        ``file`` is the same content as a seekable file, which a zip archive needs.
+        """
         if self.is_verbatim:
             yield entry
         else:
@@ -119,6 +140,7 @@ class _Source:
 
 
 def _examine(source: _Source) -> ImageInfo:
+    """Return the format and size that the image would have after an import, without copying it."""
     with source.open(is_read_whole=False) as disk:
         start = disk.stream.peek()
         if info := _identify(source, disk):
@@ -127,6 +149,11 @@ def _examine(source: _Source) -> ImageInfo:
 
 
 def _fetch(source: _Source, target: str, limit_mb: int) -> ImageInfo:
+    """Copy the disk to the new sparse file ``target``, and return its format and size.
+
+    The formats of other hypervisors are converted to qcow2. Raise ``Failed`` if the image is
+    invalid or truncated, or exceeds ``limit_mb`` plus an allowance for its format's metadata.
+    """
     limit = limit_mb * MB
     size = 0
     with source.open(is_read_whole=True) as disk, open(target, "xb") as file:
@@ -155,7 +182,10 @@ def _fetch(source: _Source, target: str, limit_mb: int) -> ImageInfo:
 
 
 def _identify(source: _Source, disk: Entry) -> ImageInfo | None:
-    """Return None for a raw file."""
+    """Return the format and size in a disk's header, or None if it is raw or verbatim.
+
+    Raise ``Failed`` if it is evidently not a disk, or is not safe to convert.
+    """
     if source.is_verbatim:
         return None
     if not (info := image_headers.identify(start := disk.stream.peek())):
@@ -166,6 +196,7 @@ def _identify(source: _Source, disk: Entry) -> ImageInfo | None:
 
 
 def _too_large(start: bytes, info: ImageInfo | None, limit_mb: int) -> str:
+    """Return the error message for an image over the limit. ``start`` has its first bytes."""
     if not info or info.format != "qcow2" or info.size_mb > limit_mb:
         return f"The image is larger than the {limit_mb} MB that are allowed"
     # Quotas count the size of the disk, so a file must not be much larger than that.
@@ -177,6 +208,10 @@ def _too_large(start: bytes, info: ImageInfo | None, limit_mb: int) -> str:
 
 
 def _raw(source: _Source, start: bytes, size: int) -> ImageInfo:
+    """Return the ``ImageInfo`` of a raw file of ``size`` bytes that begins with ``start``.
+
+    Raise ``Failed`` if it is empty or truncated, unless the source is verbatim.
+    """
     if source.is_verbatim:
         return ImageInfo("raw", max(megabytes(size), 1))
     if not size:
@@ -186,6 +221,10 @@ def _raw(source: _Source, start: bytes, size: int) -> ImageInfo:
 
 
 def _open_file(path: str) -> tuple[Any, int | None]:
+    """Open a file for reading, and return it with its size in bytes.
+
+    Raise ``Failed`` if it is missing, unreadable, not a regular file, or reached through a link.
+    """
     if not os.path.exists(path) and os.access(os.path.dirname(path), os.X_OK):
         raise Failed(
             f"No such file on {socket.gethostname()}: {path}. Copy it there, or to the same path"

@@ -33,6 +33,8 @@ _SILENCE_SECONDS = 120
 
 
 class _Refused(Failed):
+    """S3 answered with an error."""
+
     def __init__(self, status: int, code: str) -> None:
         super().__init__(f"S3 answered {status} {code}".rstrip())
         self.status = status
@@ -40,11 +42,15 @@ class _Refused(Failed):
 
 class _NoRedirects(urllib.HTTPRedirectHandler):
     def redirect_request(self, *_arguments: Any, **_options: Any) -> None:
-        return None
+        """Follow no redirect, so that urllib raises ``HTTPError`` for it."""
+        return
 
 
 def main() -> None:
-    """Read a request as JSON. With a ``path``, upload that file; without, delete the object."""
+    """Read a JSON request from stdin, and upload its ``path``, or delete the object if that is "".
+
+    The object's unfinished uploads are aborted first. On failure, exit with a message.
+    """
     request = json.load(sys.stdin)
     target = _Object(request["bucket"], request["key"])
     try:
@@ -65,7 +71,11 @@ class _Object:
         self._key = key
 
     def abort_uploads(self) -> None:
-        """Keys that may not list uploads leave the parts to the bucket's lifecycle rules."""
+        """Abort the object's unfinished multipart uploads.
+
+        If they cannot be listed, as when the access key lacks that right, their parts are left to
+        the bucket's lifecycle rules.
+        """
         try:
             _, answer = self._request("GET", {"uploads": "", "prefix": self._key}, key="")
         except _Refused as error:
@@ -77,9 +87,11 @@ class _Object:
                 self._delete({"uploadId": upload})
 
     def delete(self) -> None:
+        """Delete the object, if it exists."""
         self._delete({})
 
     def upload(self, path: str) -> None:
+        """Upload the file at ``path`` in parts. On failure, try to abort the upload, and raise."""
         _, answer = self._request("POST", {"uploads": ""}, b"")
         if not (ids := s3.values(answer, "UploadId")):
             raise Failed("The marketplace's ENDPOINT does not answer like S3")
@@ -94,6 +106,9 @@ class _Object:
             raise
 
     def _send_parts(self, path: str, upload: Mapping[str, str]) -> list[str]:
+        """Upload the file's parts, and return a ``<Part>`` element for each, to complete the
+        upload.
+        """
         size = os.path.getsize(path)
         parts = []
         length = max(self._bucket["part_mb"] * MB, -(-size // _PARTS_MAX))
@@ -106,6 +121,7 @@ class _Object:
         return parts
 
     def _complete(self, upload: Mapping[str, str], body: bytes) -> None:
+        """Complete a multipart upload. An unknown upload counts as done if the object exists."""
         try:
             self._request("POST", upload, body)
         except _Refused as error:
@@ -114,6 +130,7 @@ class _Object:
             self._request("HEAD", {})  # An earlier attempt succeeded, and its answer was lost.
 
     def _delete(self, query: Mapping[str, str]) -> None:
+        """Send a DELETE request for the object, or the upload in ``query``, and ignore a 404."""
         try:
             self._request("DELETE", query)
         except _Refused as error:
@@ -127,7 +144,12 @@ class _Object:
         body: bytes | None = None,
         key: str | None = None,
     ) -> tuple[str, bytes]:
-        """Return the answer's ETag and body."""
+        """Send a signed request for the object, or for ``key``; return the response's ETag and
+        body.
+
+        Transient errors are retried. Raise ``Failed`` if they persist, and ``_Refused`` on other
+        error responses.
+        """
         headers = {"Content-Type": "application/octet-stream"}
         if method == "PUT":
             digest = hashlib.md5(body or b"", usedforsecurity=False).digest()
@@ -150,6 +172,7 @@ class _Object:
 
 
 def _send(request: urllib.Request) -> tuple[str, bytes]:
+    """Send a request once, and return the ETag and body. Raise ``_Refused`` on an S3 error."""
     opener = urllib.build_opener(_NoRedirects, urllib.HTTPSHandler(context=system_context()))
     try:
         with opener.open(request, timeout=_SILENCE_SECONDS) as response:

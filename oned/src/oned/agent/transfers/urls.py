@@ -44,7 +44,11 @@ def check_address(text: str, safe_addresses: Sequence[str]) -> None:
 
 
 def open_url(url: str, safe_addresses: Sequence[str]) -> Any:
-    """The HTTP response. Call this once in a process: it restricts all its sockets for good."""
+    """Send a GET request, and return the open HTTP response.
+
+    Raise ``Failed`` if it leads to a restricted address outside ``safe_addresses``. Call this only
+    once in a process: the restriction stays in force for all its sockets.
+    """
     parts = urlsplit(url)
     credentials, _, address = parts.netloc.rpartition("@")
     request = urllib.Request(parts._replace(netloc=address).geturl())  # noqa: S310
@@ -58,6 +62,7 @@ def open_url(url: str, safe_addresses: Sequence[str]) -> Any:
 
 
 def _is_within(address: IPv4Address | IPv6Address, networks: Sequence[str]) -> bool:
+    """Return True if the address is in one of ``networks``. Invalid networks are skipped."""
     for network in networks:
         with suppress(ValueError):  # Stored before the attribute was validated: it allows nothing.
             if address in ip_network(network, strict=False):
@@ -67,6 +72,10 @@ def _is_within(address: IPv4Address | IPv6Address, networks: Sequence[str]) -> b
 
 class _Redirects(urllib.HTTPRedirectHandler):
     def redirect_request(self, *arguments: Any, **options: Any) -> urllib.Request | None:
+        """Return the request that follows a redirect.
+
+        Raise ``Failed`` unless it is HTTP or HTTPS.
+        """
         request = super().redirect_request(*arguments, **options)
         if request and request.type not in ("http", "https"):
             raise Failed(f"A redirect to {request.type}:// is not allowed, only to HTTP or HTTPS")
@@ -83,11 +92,19 @@ class _Guard(urllib.BaseHandler):
         self._is_proxied = False
 
     def audit(self, event: str, arguments: tuple[Any, ...]) -> None:
+        """Raise ``Failed`` if a socket connects to a restricted address, unless a proxy is in use.
+
+        This is a hook for ``sys.addaudithook``.
+        """
         if event == "socket.connect" and not self._is_proxied:
             check_address(arguments[1][0], self._safe)
 
     def http_open(self, request: urllib.Request) -> None:
-        """The host's proxy may be on loopback. Check what it is asked to fetch instead."""
+        """Record whether a request uses a proxy and, if so, refuse a restricted destination.
+
+        The host's proxy may be on loopback, so its own address is not checked. urllib's next
+        handler opens the connection.
+        """
         wanted = urllib.Request(request.full_url).host  # noqa: S310
         self._is_proxied = request.type in urllib.getproxies() and request.host != wanted
         if self._is_proxied:

@@ -1,7 +1,8 @@
-"""The kinds of volumes: what the server, the host and fsck all know of a storage backend.
+"""Declares the disk types: the facts about a storage backend that server, agent and fsck share.
 
-Files are declared here. Any other backend has a module in this folder with its ``DISK_TYPE``, and
-with the types of whatever else it adds to orders.
+Begin with ``DiskType`` below. The type for plain files is declared here. Each other backend
+(``ceph``, ``lvm``) has a module with its ``DISK_TYPE``, and the types that it adds to orders. In
+orders, a ``Location`` identifies a file or volume, and a ``Measure`` a datastore's storage.
 """
 
 from __future__ import annotations
@@ -37,6 +38,7 @@ class DiskType(NamedTuple):
     copying_drivers: tuple[str, ...] = ()
 
     def with_driver(self, tm_mad: str) -> DiskType:
+        """Return this type, with ``clones_beside_image`` off if ``tm_mad`` is a copying driver."""
         is_copied = tm_mad in self.copying_drivers
         return self._replace(clones_beside_image=False) if is_copied else self
 
@@ -46,26 +48,30 @@ FILE = DiskType("FILE", 0, "files", is_in_directory=True)
 
 @cache
 def declared() -> tuple[DiskType, ...]:
-    """All disk types, by number."""
-    modules = (import_module(it.name) for it in iter_modules(__path__, f"{__name__}."))
-    found = sorted([FILE, *(it.DISK_TYPE for it in modules)], key=lambda it: it.number)
-    assert len({it.name for it in found}) == len({it.number for it in found}) == len(found)
-    return tuple(found)
+    """Import the modules of this package, and return all disk types, sorted by number."""
+    modules = (import_module(module.name) for module in iter_modules(__path__, f"{__name__}."))
+    kinds = sorted([FILE, *(module.DISK_TYPE for module in modules)], key=lambda kind: kind.number)
+    assert len({kind.name for kind in kinds}) == len({kind.number for kind in kinds}) == len(kinds)
+    return tuple(kinds)
 
 
 @cache
 def named(name: str) -> DiskType:
-    """Look up the DISK_TYPE of a DISK. An imported one may have none, or an unsupported one."""
+    """Return the disk type with this name, or ``FILE`` if there is none.
+
+    An imported DISK may have no DISK_TYPE, or an unsupported one.
+    """
     return next((it for it in declared() if it.name == name), FILE)
 
 
 def backend_of(place: Mapping[str, object] | None) -> str:
-    """Name the backend of a ``Location`` or a ``Measure``. None stands for a file."""
+    """Return the name of the backend of a ``Location`` or ``Measure``; "files" for None."""
     if place is None:
         return FILE.backend
-    keyed = (it.backend for it in declared() if it.order_key in place)
+    keyed = (kind.backend for kind in declared() if kind.order_key in place)
     return str(place.get("backend") or next(keyed, FILE.backend))
 
 
 def is_file(location: Mapping[str, object] | None) -> bool:
+    """Return True if ``location`` is a plain file or None, and not a Ceph or LVM volume."""
     return backend_of(location) == FILE.backend

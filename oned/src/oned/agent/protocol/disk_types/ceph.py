@@ -43,11 +43,11 @@ class Blocklist(TypedDict):
 
 
 def cluster_of(place: Mapping[str, object]) -> Ceph:
-    """Return the connection in a ``Location`` or a ``Measure``."""
+    """Return the Ceph connection settings in a ``Location`` or a ``Measure``."""
     return cast("Ceph", place[DISK_TYPE.order_key])
 
 
 def vm_of_volume(name: str) -> str:
     """The VM's ID in the name of an RBD disk, such as ``one-3-7-0``; empty for other names."""
-    found = re.fullmatch(r"one-(?:sys|[0-9]+)-([0-9]+)-[0-9]+(\.part-.*)?", name)
-    return found[1] if found else ""
+    match = re.fullmatch(r"one-(?:sys|[0-9]+)-([0-9]+)-[0-9]+(\.part-.*)?", name)
+    return match[1] if match else ""

@@ -24,16 +24,17 @@ ALLOW_SUDO = (
 
 
 def pool_of(location: Mapping[str, object]) -> str:
+    """Return the name of a location's thin pool, or "" if it has none."""
     return str(location.get("pool", ""))
 
 
 def snapshot_prefix(name: str) -> str:
-    """Followed by its ID, this names a snapshot of a volume."""
+    """Return how the names of a volume's snapshots begin. The snapshot's ID follows."""
     return f"{name}_s" if name.startswith(COPY_PREFIX) else f"{name}_one_s"
 
 
 def old_snapshot_names(name: str, number: int) -> tuple[str, str]:
-    """The name of a snapshot, and the one that the driver lvm of OpenNebula 7.0 gave it."""
+    """Return a snapshot's current name, and its name under OpenNebula 7.0's ``lvm`` driver."""
     return f"{snapshot_prefix(name)}{number}", f"{name}_s{number}"
 
 
@@ -44,5 +45,5 @@ def mapped_name(path: str) -> str:
 
 def vm_of_volume(name: str) -> str:
     """The VM's ID in the name of its disk, snapshot or pool; empty for other names."""
-    found = re.match(rf"(?:{COPY_PREFIX}|{CLONE_PREFIX})([0-9]+)-", name)
-    return found[1] if found else ""
+    match = re.match(rf"(?:{COPY_PREFIX}|{CLONE_PREFIX})([0-9]+)-", name)
+    return match[1] if match else ""

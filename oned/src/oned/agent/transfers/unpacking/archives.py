@@ -40,22 +40,27 @@ class Entry(NamedTuple):
 def find_disk(entry: Entry, member: str, file: BinaryIO | None) -> Generator[Entry, None, None]:
     """Yield the only disk, or the named member, and then check the rest of the archive.
 
-    A zip archive needs ``file``, with the entry's content, since its directory is at its end.
+    Raise ``Failed`` if there is none, or more than one. A zip archive needs ``file``, a seekable
+    file with the entry's content, since its directory is at its end.
     """
     walk = _Walk()
-    found = []
+    disks = []
     is_zip = entry.stream.peek().startswith(_ZIP)
     with closing(walk.zip(file) if file and is_zip else walk.files(entry, 0)) as files:
-        for each in files:
-            if normpath(member) in (each.name, basename(each.name)) if member else _is_disk(each):
-                found.append(each.name)
-                if len(found) == 1:
-                    yield each
-    if len(found) > 1:
-        raise NoSingleDisk(f"The archive has {len(found)} disks: {_listed(found)}. {_CHOOSE}")
-    if not found and member and not walk.names:
+        for inner in files:
+            if (
+                normpath(member) in (inner.name, basename(inner.name))
+                if member
+                else _is_disk(inner)
+            ):
+                disks.append(inner.name)
+                if len(disks) == 1:
+                    yield inner
+    if len(disks) > 1:
+        raise NoSingleDisk(f"The archive has {len(disks)} disks: {_listed(disks)}. {_CHOOSE}")
+    if not disks and member and not walk.names:
         raise Failed("ARCHIVE_MEMBER is set, but the file is not an archive")
-    if not found:
+    if not disks:
         missing = f"no file {member!r}" if member else "no recognizable disk"
         raise NoSingleDisk(f"The archive has {missing}, only: {_listed(walk.names)}. {_CHOOSE}")
 
@@ -67,6 +72,10 @@ class _Walk:
         self.names: list[str] = []
 
     def files(self, entry: Entry, depth: int) -> Generator[Entry, None, None]:
+        """Yield the files inside nested tar archives and compression, or else ``entry`` itself.
+
+        Raise ``Failed`` if ``depth``, the number of layers opened so far, exceeds ``LAYERS_MAX``.
+        """
         if depth > LAYERS_MAX:
             raise Failed(f"The image has more than {LAYERS_MAX} layers of archives and compression")
         start = entry.stream.peek()
@@ -79,6 +88,7 @@ class _Walk:
             yield entry
 
     def zip(self, file: BinaryIO) -> Generator[Entry, None, None]:
+        """Yield the unpacked files of a zip archive. Raise ``Failed`` if one cannot be opened."""
         with zipfile.ZipFile(file) as archive:
             for info in archive.infolist():
                 name = self._count(info.filename)
@@ -92,6 +102,9 @@ class _Walk:
                 yield from self.files(Entry(Lookahead(stream), info.file_size, name), 1)
 
     def _tar(self, stream: Lookahead, depth: int) -> Iterator[Entry]:
+        """Yield the unpacked regular files of a tar archive, and then read the stream to its
+        end.
+        """
         with tarfile.open(fileobj=cast("Any", stream), mode="r|", bufsize=BLOCK) as archive:
             for info in archive:
                 name = self._count(info.name)
@@ -100,6 +113,7 @@ class _Walk:
         drain(stream)  # The checksum of a compressed archive follows its padding.
 
     def _count(self, name: str) -> str:
+        """Record and return a member's normalized name. Raise ``Failed`` if there are too many."""
         self.names.append(normpath(name))
         if len(self.names) > MEMBERS_MAX:
             raise Failed(
@@ -110,6 +124,7 @@ class _Walk:
 
 
 def _is_disk(entry: Entry) -> bool:
+    """Return True if an entry's name or first bytes suggest a disk, or if it is in no archive."""
     if not entry.name:
         return True
     start = entry.stream.peek()
@@ -122,4 +137,5 @@ def _is_disk(entry: Entry) -> bool:
 
 
 def _listed(names: list[str]) -> str:
+    """Quote and join the first eight names, for an error message."""
     return ", ".join(repr(name[:80]) for name in names[:8]) + (", ..." if names[8:] else "")

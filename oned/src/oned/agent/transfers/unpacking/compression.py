@@ -18,9 +18,10 @@ from oned.agent.transfers.unpacking.readers import Readable, blocks
 
 
 class _Zstd:
-    """Runs the program, because Python has zstd only from version 3.14."""
+    """Decompresses a stream with the ``zstd`` program, since Python has zstd only from 3.14."""
 
     def __init__(self, stream: Readable) -> None:
+        """Start ``zstd``, and a thread that writes ``stream`` to its input."""
         command = [programs.find("zstd"), "-dcq", "--memory=256MB"]
         pipe = subprocess.PIPE
         self._process: Any = subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=pipe)  # noqa: S603
@@ -28,10 +29,15 @@ class _Zstd:
         self._feeding = self._thread.submit(self._feed, stream)
 
     def _feed(self, stream: Readable) -> None:
+        """Copy the compressed stream to the stdin of ``zstd``, and then close that pipe."""
         with suppress(BrokenPipeError), self._process.stdin as pipe:
             pipe.writelines(blocks(stream))
 
     def read(self, size: int, /) -> bytes:
+        """Return up to ``size`` decompressed bytes.
+
+        At the end, raise ``Failed`` if ``zstd`` failed.
+        """
         data: bytes = self._process.stdout.read(size)
         if len(data) < size:
             self._feeding.result()
@@ -41,6 +47,7 @@ class _Zstd:
         return data
 
     def close(self) -> None:
+        """Kill ``zstd``, and wait for it and for the feeding thread."""
         with self._process:
             self._process.kill()
             self._thread.shutdown()
@@ -55,5 +62,7 @@ _DECOMPRESSORS: dict[bytes, Callable[[Any], Any]] = {
 
 
 def decompressor(start: bytes) -> Callable[[Readable], Any] | None:
-    """Return a function that opens such data, or None if it is not compressed."""
-    return next((it for magic, it in _DECOMPRESSORS.items() if re.match(magic, start)), None)
+    """Return a function that decompresses a stream with these first bytes; None if none applies."""
+    return next(
+        (opener for magic, opener in _DECOMPRESSORS.items() if re.match(magic, start)), None
+    )

@@ -35,6 +35,7 @@ _VHDX_HAS_PARENT = 2
 
 
 def _vmdk_size(stream: Lookahead) -> int:
+    """Return a VMDK's virtual size in bytes, or 0 if it depends on other files."""
     (sectors,) = struct.unpack_from("<12xQ", start := stream.peek())
     # Without a capacity, qemu-img would open the extents that the descriptor lists.
     is_whole = re.search(rb'createType\s*=\s*"(monolithicSparse|streamOptimized)"', start)
@@ -43,17 +44,22 @@ def _vmdk_size(stream: Lookahead) -> int:
 
 
 def _vhd_size(stream: Lookahead) -> int:
+    """Return a VHD's virtual size in bytes, or 0 unless it is a dynamic disk."""
     size, kind = struct.unpack_from(">48xQ4xI", stream.peek())
     return int(size) if kind == _VHD_DYNAMIC else 0
 
 
 def _vdi_size(stream: Lookahead) -> int:
+    """Return a VDI's virtual size in bytes, or 0 if it has a parent."""
     size, parent = struct.unpack_from("<368xQ48x16s", stream.peek())
     return 0 if any(parent) else int(size)
 
 
 def _vhdx_size(stream: Lookahead) -> int:
+    """Return a VHDX's virtual size in bytes, or 0 if it has a parent."""
+
     def read(size: int, offset: int) -> bytes:
+        """Peek at ``size`` bytes at ``offset``. Return no bytes beyond the limit for headers."""
         return stream.peek(size, offset) if offset < _HEADERS_MAX else b""
 
     regions = dict(struct.iter_unpack("<16sQ8x", read(BLOCK, _VHDX_REGIONS)[16:-16]))
@@ -87,7 +93,10 @@ FORMATS = {
 
 
 def size_mb(name: str, stream: Lookahead) -> int:
-    """Read a disk's size from its header. Raises ``Failed`` unless it is safe to convert."""
+    """Return the virtual size in the header of a disk whose format is ``name``.
+
+    Raise ``Failed`` if the header is damaged, or the disk depends on other files.
+    """
     try:
         size = FORMATS[name].size(stream)
     except (struct.error, KeyError):
@@ -101,11 +110,19 @@ def size_mb(name: str, stream: Lookahead) -> int:
 
 
 def convert(name: str, path: str, target: str, limit: int, say: Callable[[str], None]) -> None:
-    """Write a qcow2 file of at most ``limit`` bytes."""
+    """Convert ``path`` from the format ``name`` to a qcow2 ``target`` of at most ``limit`` bytes.
+
+    ``say`` receives progress messages. The source is checked first, which may repair a VHDX in
+    place. Raise ``Failed`` if the check or the conversion fails.
+    """
     spec = FORMATS[name]
     source = f"json:{json.dumps({**spec.options, 'file': {'driver': 'file', 'filename': path}})}"
 
     def run(file_limit: int, *arguments: str) -> None:
+        """Run qemu-img with limits on memory and file size, and report its progress.
+
+        Raise ``Failed`` if it fails.
+        """
         command = [
             *(programs.find("setpriv"), "--pdeathsig", "KILL", programs.find("prlimit")),
             *(f"--data={MEMORY}", f"--fsize={file_limit}", "--core=0"),
@@ -133,13 +150,17 @@ def convert(name: str, path: str, target: str, limit: int, say: Callable[[str], 
 
 
 def _vdi_length(path: str) -> int:
-    """The length that the file must have. qemu-img reads missing blocks as zeros."""
+    """Return the length in bytes that a VDI file must have, according to its header.
+
+    qemu-img would read the missing blocks of a truncated file as zeros.
+    """
     with open(path, "rb") as file:
         offset, block_size, allocated = struct.unpack_from("<344xI28xI8xI", file.read(_SECTOR))
     return int(offset + block_size * allocated)
 
 
 def _damaged(name: str) -> Failed:
+    """Return the error for a truncated or damaged image in the format ``name``."""
     return Failed(
         f"The {name} image is cut off or damaged. Download or copy it again, or see what is wrong"
         " with: qemu-img convert -O qcow2 FILE NEW_FILE"

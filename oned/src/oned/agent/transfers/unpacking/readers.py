@@ -14,10 +14,11 @@ BLOCK = 64 * 1024
 
 class Readable(Protocol):
     def read(self, size: int, /) -> bytes:
-        """Return fewer bytes only at the end."""
+        """Read and return ``size`` bytes; fewer only at the end of the stream."""
 
 
 def blocks(stream: Readable) -> Iterator[bytes]:
+    """Iterate over the rest of a stream in blocks of ``BLOCK`` bytes."""
     return iter(lambda: stream.read(BLOCK), b"")
 
 
@@ -34,11 +35,13 @@ class Lookahead:
         self._ahead = bytearray()
 
     def peek(self, size: int = BLOCK, offset: int = 0) -> bytes:
+        """Return up to ``size`` bytes from ``offset`` bytes ahead, without consuming any."""
         if (missing := offset + size - len(self._ahead)) > 0:
             self._ahead += self._stream.read(missing)
         return bytes(self._ahead[offset : offset + size])
 
     def read(self, size: int, /) -> bytes:
+        """Consume and return up to ``size`` bytes, beginning with those that were peeked at."""
         if not self._ahead:
             return self._stream.read(size)
         data = self.peek(size)
@@ -65,6 +68,9 @@ class Meter:
         self._count = 0
 
     def read(self, size: int, /) -> bytes:
+        """Read up to ``size`` bytes, hash them, report the total, and sleep to keep the rate
+        limit.
+        """
         data = self._stream.read(size)
         self._count += len(data)
         for digest in self._digests.values():
@@ -80,8 +86,8 @@ class Meter:
         if size not in (None, self._count):
             raise Failed(f"The image has {size} bytes, but {self._count} arrived. Try again")
         for name, expected in self._checksums.items():
-            if (found := self._digests[name].hexdigest()) != expected:
+            if (actual := self._digests[name].hexdigest()) != expected:
                 raise Failed(
-                    f"The file's {name.upper()} checksum is {found}, not {expected}. The checksum"
+                    f"The file's {name.upper()} checksum is {actual}, not {expected}. The checksum"
                     " must be that of the whole file, before it is unpacked"
                 )
