@@ -51,7 +51,7 @@ BACKUP_SECONDS = 1800.0
 
 _REACH_TIMEOUT_SECONDS = 2.0
 _REACH_PAUSE_SECONDS = 0.5
-"""The polling interval while the network learns of a new pod."""
+"""The pause between the connection attempts of ``wait_until_reachable``."""
 
 _BLOCK = 2**20
 _JSON_SECONDS = 2.0
@@ -156,11 +156,13 @@ class Client:
         return Client(endpoint, self.session, timeout_seconds, self.context, origin)
 
     def call(self, method: str, *parameters: str | int | bool) -> Any:
-        """Call ``method`` with the session before ``parameters``; returns the success value.
+        """Call ``method`` with the session string and ``parameters``, and return its result.
+
+        The server's warnings are printed on standard error.
 
         Raises:
             ApiError: the front-end refused.
-            ClientError: the answer was late or invalid.
+            ClientError: the call could not be sent, or the answer was late or invalid.
         """
         body, headers = self._post(_request(method, self.session, *parameters))
         try:
@@ -186,11 +188,10 @@ class Client:
         raise ApiError(failure.text, code, kind=failure.kind, attribute=failure.attribute)
 
     def wait_until_reachable(self, seconds: float) -> None:
-        """Wait up to ``seconds`` for the port to accept a connection.
+        """Wait up to ``seconds`` for the endpoint's port to accept a connection.
 
-        The next call reports a failure.
-
-        A network that enforces policies takes a moment to admit a new pod.
+        A timeout is not an error here, since the next API call reports it. The wait is for new
+        pods, which a network that enforces policies takes a moment to admit.
 
         Raises:
             ClientError: the endpoint is not a URL.
@@ -207,10 +208,11 @@ class Client:
                 return
 
     def fetch_backup(self, path: Path, form: str = "plain", deposit: str = "") -> FetchedBackup:
-        """Download a new backup from the server to ``path``.
+        """Download a new backup from the server to ``path``, and verify its size and checksum.
 
-        ``form`` is the header X-One-Backup. Unless it is "plain", a server with a key seals it.
-        The server waits for the ``deposit``, if one is named.
+        ``form`` is sent as the header X-One-Backup. Unless it is "plain", a server that has a
+        sealing key encrypts and signs the backup. ``deposit``, if not empty, names an encrypted
+        file that the backup must include: the server waits for that file to arrive.
 
         Raises:
             ClientError: the server refused, or the download is incomplete.
@@ -218,14 +220,18 @@ class Client:
         token = base64.b64encode(self.session.encode()).decode()
         digest = hashlib.sha256()
         size = 0
-        patient = self.at(self.endpoint, timeout_seconds=max(BACKUP_SECONDS, self.timeout_seconds))
-        asked = {"Authorization": f"Basic {token}", "X-One-Backup": form, "X-One-Deposit": deposit}
-        with patient.answer("GET", "/backup", None, asked) as response:
+        client = self.at(self.endpoint, timeout_seconds=max(BACKUP_SECONDS, self.timeout_seconds))
+        request_headers = {
+            "Authorization": f"Basic {token}",
+            "X-One-Backup": form,
+            "X-One-Deposit": deposit,
+        }
+        with client.answer("GET", "/backup", None, request_headers) as response:
             if response.status != http.client.OK:
-                said = response.read(_ERROR_BYTES).decode(errors="replace").strip()
+                error_text = response.read(_ERROR_BYTES).decode(errors="replace").strip()
                 raise ClientError(
-                    f"{self.endpoint} gives no backup: {said or response.reason}",
-                    kind=kind_of_status(response, said),
+                    f"{self.endpoint} gives no backup: {error_text or response.reason}",
+                    kind=kind_of_status(response, error_text),
                 )
             with path.open("wb") as file:
                 while block := response.read(_BLOCK):
@@ -249,6 +255,11 @@ class Client:
         return FetchedBackup(index, digest.hexdigest(), size, is_current, sealed)
 
     def _post(self, request: bytes) -> tuple[bytes, http.client.HTTPMessage]:
+        """POST an XML-RPC request, print any warnings, and return the response's body and headers.
+
+        Raises:
+            ClientError: there is no response, its status is not 200, or it is too large.
+        """
         with self.answer("POST", None, request, {"Content-Type": "text/xml"}) as response:
             status = response.status
             reason = response.reason
@@ -308,7 +319,11 @@ class Client:
                 ) from error
 
     def _open(self, place: tuple[str, int], *options: Any) -> socket.socket:
-        """Connect like ``socket.create_connection``, but honour ``address`` and ``origin``."""
+        """Open a TCP connection to ``place``, like ``socket.create_connection``.
+
+        ``self.address``, if set, replaces the host. Otherwise, if DNS fails or is slow, the server
+        of ``self.origin`` is asked for the host's address.
+        """
         host, port = place
         if self.address or self.origin is None:
             return socket.create_connection((self.address or host, port), *options)
@@ -326,6 +341,11 @@ class Client:
         return socket.create_connection((last, port), *options)
 
     def _connection(self) -> tuple[http.client.HTTPConnection, str]:
+        """Return an unopened connection to the endpoint, and the endpoint's URL path.
+
+        Raises:
+            ClientError: the endpoint is not an HTTP or HTTPS URL.
+        """
         try:
             url = urlsplit(self.endpoint.strip())
             host = (url.hostname or "").encode("idna").decode()
@@ -352,17 +372,20 @@ def _get_json(client: Client, path: str) -> Any:
 
     token = base64.b64encode(client.session.encode()).decode()
     headers = {"Authorization": f"Basic {token}"} if token else {}
-    hasty = replace(client, timeout_seconds=_JSON_SECONDS)
+    quick_client = replace(client, timeout_seconds=_JSON_SECONDS)
     with (
         contextlib.suppress(ClientError, ValueError, RecursionError),
-        hasty.answer("GET", path, None, headers) as response,
+        quick_client.answer("GET", path, None, headers) as response,
     ):
         return json.loads(response.read(_JSON_BYTES))
     return None
 
 
 def kind_of_status(response: http.client.HTTPResponse, text: str = "") -> FailureKind:
-    """Return the kind of an HTTP error with this body, whether a server or a proxy sent it."""
+    """Classify an HTTP error from a server or a proxy, to decide whether a retry is safe.
+
+    ``text`` is the response's body.
+    """
     from oned.model.calls import older_servers, replies  # noqa: PLC0415 (rarely needed)
 
     if stated := replies.read_kind(response.headers.get(replies.KIND_HEADER)):
@@ -375,6 +398,7 @@ def kind_of_status(response: http.client.HTTPResponse, text: str = "") -> Failur
 
 
 def _print_warnings(headers: list[str]) -> None:
+    """Print the values of HTTP ``Warning`` headers on standard error."""
     from oned.template import warnings  # noqa: PLC0415 (rarely needed)
 
     for line in warnings.from_headers(headers):
@@ -382,11 +406,14 @@ def _print_warnings(headers: list[str]) -> None:
 
 
 def _request(method: str, *parameters: str | int | bool) -> bytes:
-    """Encode a call. Errors quote no value, since it may be a password."""
+    """Encode a call as XML-RPC, or raise ``ClientError`` if a value cannot be encoded.
+
+    Errors quote no value, since it may be a password.
+    """
     try:
         text = xmlrpc.client.dumps(parameters, method)
-        if found := _NOT_IN_XML.search(text):
-            raise ClientError(f"The input has the control character U+{ord(found[0]):04X}.")
+        if control := _NOT_IN_XML.search(text):
+            raise ClientError(f"The input has the control character U+{ord(control[0]):04X}.")
         return text.encode()
     except OverflowError:
         raise ClientError(f"A number is above the limit of {xmlrpc.client.MAXINT}.") from None
@@ -415,6 +442,7 @@ def client_from_environment(environ: Mapping[str, str], endpoint: str, session: 
 
 
 def _is_on(environ: Mapping[str, str], name: str) -> bool:
+    """Parse a boolean environment variable: False if unset, ``ClientError`` if invalid."""
     if not environ.get(name):
         return False
     from oned.template.types import BOOLEAN, BadValue  # noqa: PLC0415 (rarely needed)
@@ -426,6 +454,9 @@ def _is_on(environ: Mapping[str, str], name: str) -> bool:
 
 
 def _tls(environ: Mapping[str, str]) -> ssl.SSLContext | None:
+    """Build the TLS context for ONE_CERT_DIR and ONE_DISABLE_SSL_VERIFY; None if neither is
+    used.
+    """
     directory = environ.get("ONE_CERT_DIR")
     unverified = _is_on(environ, "ONE_DISABLE_SSL_VERIFY")
     if not directory and not unverified:
@@ -471,9 +502,14 @@ def _read_files(directory: Path) -> list[bytes]:
 
 
 def _read_listed(directory: Path) -> list[bytes]:
-    files = sorted(each for each in directory.iterdir() if each.is_file())[:CERTIFICATES_MAX]
-    return [each.read_bytes() for each in files if each.stat().st_size <= CERTIFICATE_BYTES]
+    """List a directory once, and return the contents of up to ``CERTIFICATES_MAX`` files.
+
+    Files larger than ``CERTIFICATE_BYTES`` are skipped.
+    """
+    files = sorted(path for path in directory.iterdir() if path.is_file())[:CERTIFICATES_MAX]
+    return [path.read_bytes() for path in files if path.stat().st_size <= CERTIFICATE_BYTES]
 
 
 def _reason(error: OSError) -> str:
+    """Return a short description of ``error`` for a message."""
     return error.strerror or str(error) or type(error).__name__

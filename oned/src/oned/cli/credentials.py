@@ -24,7 +24,7 @@ class CredentialsError(OnedError):
 def find_session(
     environ: Mapping[str, str], *, user: str | None = None, password: str | None = None
 ) -> str:
-    """The ``user:password`` of a call.
+    """Return the ``user:password`` to log in with, from the arguments or a one_auth file.
 
     Args:
         environ: ``ONE_AUTH`` names a file; ``HOME`` has ``.one/one_auth``.
@@ -54,18 +54,21 @@ def find_session(
 
 
 def files_with(environ: Mapping[str, str], session: str) -> list[Path]:
-    """The files of credentials that hold this ``user:password``, and that the caller may read."""
+    """Return the readable one_auth files that hold the ``user:password`` in ``session``."""
     named = [Path(environ["ONE_AUTH"])] if environ.get("ONE_AUTH") else []
-    found = []
+    matching = []
     for path in dict.fromkeys([*named, *_places(environ, "one_auth")]):
         with suppress(OSError):
             if textfiles.first_line(textfiles.read_text(path)) == session:
-                found.append(path)
-    return found
+                matching.append(path)
+    return matching
 
 
 def find_endpoint(environ: Mapping[str, str], *, endpoint: str | None = None) -> str:
-    """The URL of the front-end: option, ``ONE_XMLRPC``, ``one_endpoint`` files, this host."""
+    """Return the front-end's URL.
+
+    The first of these wins: ``endpoint``, ``ONE_XMLRPC``, a ``one_endpoint`` file, this machine.
+    """
     if endpoint:
         return endpoint
     if environ.get("ONE_XMLRPC"):
@@ -83,7 +86,10 @@ def find_endpoint(environ: Mapping[str, str], *, endpoint: str | None = None) ->
 
 
 def pod_endpoint(environ: Mapping[str, str]) -> str | None:
-    """In the pod of a server with HTTPS, its URL. Its certificate does not name localhost."""
+    """Return the server's URL if this runs in the pod of a server with HTTPS, else None.
+
+    The default URL does not work there, because the certificate does not name localhost.
+    """
     own = environ.get("ONED_SERVER_ENDPOINT", "")
     return own if own.startswith("https://") and "KUBERNETES_SERVICE_HOST" in environ else None
 
@@ -95,7 +101,10 @@ def config_path(environ: Mapping[str, str]) -> Path:
 
 
 def has_local_tls(environ: Mapping[str, str]) -> bool:
-    """Whether this machine's oned.conf names API_TLS. Parsing it would slow every command."""
+    """Return True if this machine's oned.conf is readable and sets API_TLS.
+
+    The text is only searched, because parsing it would slow every command.
+    """
     try:
         return bool(re.search(r"(?im)^\s*API_TLS\b", textfiles.read_text(config_path(environ))))
     except OSError:
@@ -103,6 +112,7 @@ def has_local_tls(environ: Mapping[str, str]) -> bool:
 
 
 def _places(environ: Mapping[str, str], name: str) -> list[Path]:
+    """Return the paths at which to look for the file ``name``: in ``~/.one``, then system-wide."""
     home = environ.get("HOME")
     own = [Path(home) / ".one" / name] if home else []
     return [*own, SYSTEM_DIRECTORY / name]

@@ -23,12 +23,15 @@ def key_directory() -> Path:
 
 
 def server_variables(path: Path) -> dict[str, str]:
-    """Return this process's variables, completed by the oned.env beside the oned.conf ``path``."""
+    """Return this process's environment, with defaults from the oned.env beside ``path``."""
     return environment_file.merged(_read_variables(path)[0], os.environ)
 
 
 def adopt_server_variables(path: Path) -> None:
-    """Give this process ``server_variables``, and warn of what cannot be read."""
+    """Add the variables of the oned.env beside ``path`` to ``os.environ``, unless already set.
+
+    A warning is printed if the file or one of its lines is ignored.
+    """
     variables, warning = _read_variables(path)
     os.environ.update(environment_file.merged(variables, os.environ))
     if warning:
@@ -51,7 +54,7 @@ def _read_variables(path: Path) -> tuple[dict[str, str], str]:
 
 
 def settings(path: Path) -> tuple[Config, Environment]:
-    """Load oned.conf, and the server's environment with oned.env."""
+    """Load the oned.conf at ``path`` and the server's environment, including oned.env."""
     variables = server_variables(path)
     config = load_config(path.absolute(), variables)
     environment = load_environment(config, variables)

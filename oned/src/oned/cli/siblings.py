@@ -1,4 +1,8 @@
-"""Reaches another server of a zone without DNS, by asking the server that the user has named."""
+"""Finds the address of a zone's server when DNS fails, by asking another server of the zone.
+
+The server that is asked, the *origin*, is the one that the user has named. Servers of one zone are
+recognized by their *history*: an ID of the zone's data that they all report.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +24,7 @@ Get = Callable[[str], Any]
 def locate(host: str, seconds: float, origin: Get, anonymous_at: Callable[[str], Get]) -> list[str]:
     """Return the addresses of ``host``: from DNS, or else from the server ``origin``.
 
-    ``anonymous_at`` gives access to an address, and sends it no session.
+    ``anonymous_at(address)`` returns a function that queries that address without credentials.
 
     Raises:
         OSError: neither knows any within ``seconds``.
@@ -37,19 +41,21 @@ def locate(host: str, seconds: float, origin: Get, anonymous_at: Callable[[str],
 
 
 def _look_up(host: str, lookup: Future[list[str]]) -> None:
+    """Resolve ``host`` in DNS, and complete ``lookup`` with its addresses or the error."""
     try:
         answers = socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)
     except OSError as error:
         lookup.set_exception(error)
     else:
-        # Only the name leads to the interface of a link-local address.
+        # Keep the name for a link-local address, which is useless without its interface.
         lookup.set_result([host if any(place[3:]) else str(place[0]) for *_, place in answers])
 
 
 def _ask(host: str, origin: Get, anonymous_at: Callable[[str], Get]) -> list[str]:
-    """Return an address that ``origin`` knows, if a server of its zone answers there.
+    """Ask ``origin`` for the addresses of ``host``, and return the first verified one in a list.
 
-    From another network, as through a forwarded port, the same address is somebody else's.
+    An address is verified if a server of the same zone answers there. The list is empty if none is.
+    From another network, as through a forwarded port, the address may be another machine's.
     """
     addresses = origin(f"/addresses?host={quote(host)}")
     if isinstance(addresses, list) and addresses and (history := _history(origin)):
@@ -60,5 +66,6 @@ def _ask(host: str, origin: Get, anonymous_at: Callable[[str], Get]) -> list[str
 
 
 def _history(get: Get) -> object:
+    """Fetch the ID of a server's history, or return None if the server does not report one."""
     answer = get("/history")
     return answer.get("history") if isinstance(answer, dict) else None

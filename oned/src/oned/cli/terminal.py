@@ -24,7 +24,7 @@ def echo(text: str = "", *, err: bool = False, nl: bool = True) -> None:
 
 
 def prepare_streams() -> None:
-    """Tolerate closed streams, and characters that the locale's encoding lacks."""
+    """Replace closed standard streams with /dev/null, and make stdout escape unencodable text."""
     for name, mode in (("stdin", "r"), ("stdout", "w"), ("stderr", "w")):
         if getattr(sys, name) is None:
             setattr(sys, name, Path(os.devnull).open(mode, encoding="utf-8"))  # noqa: SIM115
@@ -33,7 +33,10 @@ def prepare_streams() -> None:
 
 
 def drop_unwritable_output() -> None:
-    """Keep Python from failing again at exit, when it flushes to a full disk or a closed pipe."""
+    """Flush standard output, and redirect it to /dev/null if that fails.
+
+    Otherwise Python fails again at exit, when it flushes to a full disk or a closed pipe.
+    """
     try:
         sys.stdout.flush()
     except OSError:
@@ -58,7 +61,7 @@ def read_stdin_line() -> str:
 
 
 def ask_password() -> str:
-    """Ask on the terminal. Without one, read a line of standard input and leave the rest."""
+    """Prompt for a password on the terminal, or without one read a line of standard input."""
     if has_terminal():
         return str(click.prompt("Password", hide_input=True, err=True))
     password = read_stdin_line()
@@ -68,7 +71,7 @@ def ask_password() -> str:
 
 
 def has_terminal() -> bool:
-    """Whether a person can be asked, even while standard input is redirected."""
+    """Return True if there is a terminal to prompt on, even if standard input is redirected."""
     try:
         os.close(os.open(os.ctermid(), os.O_RDWR | os.O_NOCTTY))
     except OSError:

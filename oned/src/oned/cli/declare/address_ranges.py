@@ -6,7 +6,10 @@ from oned.cli.declare.parameters import Flag, Given, Option, TemplateFile, attri
 
 
 def _size(word: str) -> str:
-    """Keep it as text: the size of an IPv6 range may exceed the integers of XML-RPC."""
+    """Return ``word`` if it is a whole number, or raise ``ValueError``.
+
+    It stays a string, because the size of an IPv6 range may exceed the integers of XML-RPC.
+    """
     if not (word.isascii() and word.isdigit()):
         raise ValueError("expected a whole number")
     return word
@@ -31,23 +34,29 @@ _SHARED = Flag("", "--shared", "Let several NICs have the same address", "YES")
 
 
 def compose(given: Given) -> str:
-    """Return the AR attribute for the options; nothing if none was typed."""
-    found = attributes(given, SHARED=_SHARED.name, **{key: it.name for key, it in _OPTIONS.items()})
-    if not found:
+    """Return the template text ``AR = [...]`` for the options, or "" if none was given.
+
+    Raises:
+        ValueError: a required size or IPv6 prefix length is missing.
+    """
+    items = attributes(
+        given, SHARED=_SHARED.name, **{key: option.name for key, option in _OPTIONS.items()}
+    )
+    if not items:
         return ""
-    with_ip6 = "IP4_6" if "IP" in found else "IP6"
-    if "IP6" in found:
+    with_ip6 = "IP4_6" if "IP" in items else "IP6"
+    if "IP6" in items:
         kind = f"{with_ip6}_STATIC"
-        found["IP6"], _, found["PREFIX_LENGTH"] = found["IP6"].partition("/")
-        if not found["PREFIX_LENGTH"]:
+        items["IP6"], _, items["PREFIX_LENGTH"] = items["IP6"].partition("/")
+        if not items["PREFIX_LENGTH"]:
             raise ValueError("--ip6 needs a prefix length, as in 2001:db8::10/64.")
-    elif found.keys() & {"GLOBAL_PREFIX", "ULA_PREFIX"}:
+    elif items.keys() & {"GLOBAL_PREFIX", "ULA_PREFIX"}:
         kind = with_ip6
     else:
-        kind = "IP4" if "IP" in found else "ETHER"
-    if "SIZE" not in found and kind != "IP6_STATIC":
+        kind = "IP4" if "IP" in items else "ETHER"
+    if "SIZE" not in items and kind != "IP6_STATIC":
         raise ValueError("An address range needs a --size.")
-    return template_text(("AR", {"TYPE": kind, **found}))
+    return template_text(("AR", {"TYPE": kind, **items}))
 
 
 RANGE = TemplateFile((*_OPTIONS.values(), _SHARED), compose)

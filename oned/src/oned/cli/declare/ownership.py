@@ -56,7 +56,7 @@ _LOCK_LEVELS = (
 
 
 def locks(called: str) -> tuple[Command, ...]:
-    """``lock`` and ``unlock``; ``-v`` refers to the object as ``called``."""
+    """Return the ``lock`` and ``unlock`` commands. ``called`` is the object's noun for ``-v``."""
     level = Choice(_LOCK_LEVELS, default=1)
     return (
         Command("lock", "Block actions on {plural}.", f"{called} locked", parameters=(level,)),
@@ -65,13 +65,14 @@ def locks(called: str) -> tuple[Command, ...]:
 
 
 def permissions(width: int = 15) -> Section:
-    """The section with three lines such as ``OWNER : um-``."""
+    """Return the PERMISSIONS section, which has three lines such as ``OWNER : um-``."""
     facts = tuple((who, _rights(who)) for who in ("OWNER", "GROUP", "OTHER"))
     return Section("PERMISSIONS", facts, width)
 
 
 def _rights(who: str) -> Value:
-    return lambda found: "".join(
-        right.lower() if found.findtext(f"PERMISSIONS/{who}_{right}") == "1" else "-"
+    """Return a function that formats the permissions of OWNER, GROUP or OTHER, as in ``um-``."""
+    return lambda element: "".join(
+        right.lower() if element.findtext(f"PERMISSIONS/{who}_{right}") == "1" else "-"
         for right in "UMA"
     )

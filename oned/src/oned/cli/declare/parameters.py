@@ -1,4 +1,4 @@
-"""The parameters of an API method, as they are typed: arguments, options and flags."""
+"""Declares how command-line arguments, options and flags map to an API method's parameters."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ class Argument(NamedTuple):
         default: what the method gets without it; None if it is required.
         convert: checks and converts what was typed.
         words: values of words with a special meaning.
-        zone: the argument that names the zone whose object it is, if not the one that is called.
+        zone: the name of another argument, which says in which zone to look up the object.
     """
 
     name: str
@@ -110,20 +110,23 @@ FILE = Option("-f", "--file", "file", "A file with the template")
 
 
 def integer(word: str) -> int:
-    """A number that XML-RPC can carry, and that is not negative."""
+    """Parse a non-negative integer of at most nine digits, which fits XML-RPC."""
     if not re.fullmatch(r"[0-9]{1,9}", word):
         raise ValueError("expected a whole number")
     return int(word)
 
 
 def megabytes(word: str) -> int:
-    """A size, in megabytes unless it has a unit."""
+    """Parse a size such as ``512`` (MB) or ``1.5G``, and return it in megabytes.
+
+    A fraction of a megabyte is rounded down with a warning. An invalid size raises ``ValueError``.
+    """
     from oned.template.types import BadValue, Size  # noqa: PLC0415 (--help needs no XML parser)
 
-    if found := re.fullmatch(r"([0-9]{1,6}\.[0-9]{1,20})([mgt])b?", word.strip().lower()):
-        size, rest = divmod(float(found[1]) * 1024 ** "mgt".index(found[2]), 1)
+    if decimal := re.fullmatch(r"([0-9]{1,6}\.[0-9]{1,20})([mgt])b?", word.strip().lower()):
+        size, rest = divmod(float(decimal[1]) * 1024 ** "mgt".index(decimal[2]), 1)
         if size and rest:
-            sys.stderr.write(f"Warning: {found[0]} is rounded down to {int(size)} MB.\n")
+            sys.stderr.write(f"Warning: {decimal[0]} is rounded down to {int(size)} MB.\n")
             return int(size)
     try:
         return Size().parse(word)
@@ -132,19 +135,22 @@ def megabytes(word: str) -> int:
 
 
 def permission_bits(word: str) -> tuple[int, ...]:
-    """The nine parameters of ``chmod``."""
+    """Convert three octal digits, such as 640, to the nine bits that ``chmod`` methods take."""
     if not re.fullmatch(r"[0-7]{3}", word):
         raise ValueError("expected three octal digits such as 640")
     return tuple(int(bit) for bit in f"{int(word, 8):09b}")
 
 
 def attributes(given: Given, **options: str) -> dict[str, str]:
-    """Template attributes for the options that were typed: ``attributes(given, CPU="--cpu")``."""
+    """Return the values of the options in ``given``, keyed by template attribute.
+
+    ``options`` maps attributes to option names, as in ``attributes(given, CPU="--cpu")``.
+    """
     return {name: str(given[option]) for name, option in options.items() if option in given}
 
 
 def template_text(*pairs: tuple[str, str | Mapping[str, str]]) -> str:
-    """A template of values and vectors. Empty vectors are left out."""
+    """Format (name, value) pairs as template text. A mapping becomes a vector, unless empty."""
     from oned.template import Template, Vector  # noqa: PLC0415 (--help needs no XML parser)
 
     template = Template()

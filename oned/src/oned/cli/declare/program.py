@@ -54,15 +54,17 @@ class Column(NamedTuple):
 
 
 def identity(size: int = 4) -> Column:
+    """Return the ID column, at least ``size`` characters wide."""
     return Column("ID", "Id", size, text("ID"), adjusts=True)
 
 
 def name(size: int = 15) -> Column:
+    """Return the NAME column, which grows beyond ``size`` to fill the terminal."""
     return Column("NAME", "Name", size, text("NAME"), left=True, expands=True)
 
 
 def amount(title: str, description: str, path: str, unit: str) -> Column:
-    """A column for an amount of memory or disk."""
+    """Return a column for the memory or disk size at ``path``, which the API gives in ``unit``."""
     return Column(title, description, 7, size(path, unit), unitless=text(path))
 
 
@@ -73,7 +75,7 @@ class Section(NamedTuple):
         title: ``{ID}`` in it stands for the text of that element.
         facts: names and values, one a line; those whose value is None are left out.
         width: of the facts' names.
-        rows: path of the elements that the table shows, or what finds them.
+        rows: path of the elements that the table shows, or a function that returns them.
         columns: of the table.
         template: path of the element that is shown as a template.
         beside: a resource whose list is put into the object, for facts or columns that need it.
@@ -111,7 +113,7 @@ class Section(NamedTuple):
 
 
 def id_list(title: str, path: str) -> Section:
-    """A section with one id on each line."""
+    """Return a section that lists the IDs at the XML path ``path``, one on each line."""
     return Section("", rows=path, columns=(Column(title, "", 15, text("."), left=True),))
 
 
@@ -139,8 +141,8 @@ class Command(NamedTuple):
     Attributes:
         name: of the command.
         description: for ``--help``; ``{one}`` becomes "a host", and ``{plural}`` "hosts".
-        done: what ``-v`` says of each object.
-        on: what comes first.
+        done: the message that ``-v`` prints for each object.
+        on: whether the first argument names one object, several, or is absent.
         method: after ``one.<noun>.``; the command's name unless given.
         parameters: of the method after the id: typed ones, and constants.
         prints: the label of the id that the method answers, if it is printed.
@@ -202,7 +204,7 @@ DISABLE = Command("disable", "Disable {plural}.", "disabled", method="enable", p
 
 
 def create(template: TemplateFile, *parameters: Parameter) -> Command:
-    """``create`` of a resource that is described by a template."""
+    """Return the ``create`` command of a resource that is described by a template."""
     sources = "a file, a pipe or the options" if template.parts else "a file or a pipe"
     description = f"Create {{one}} from {sources}."
     return CREATE._replace(description=description, parameters=(template, *parameters))
@@ -255,7 +257,7 @@ class Program(NamedTuple):
     later: tuple[str, ...] = ()
 
     def describe(self, description: str) -> str:
-        """A command's description, with this resource's words in it."""
+        """Fill ``{one}`` and ``{plural}`` in a help text, for example with "a host" and "hosts"."""
         article = "an" if self.plural[0] in "aeioAEIO" else "a"
         one = f"{article} {self.plural.removesuffix('s')}"
         return description.format(one=one, plural=self.plural)

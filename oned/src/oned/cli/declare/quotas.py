@@ -30,18 +30,22 @@ _AND_DEFAULT = f"{_HELP}, -1 the default limit. What ends in _USED is not change
 
 
 def _whole(amount: str) -> str:
+    """Format a number without decimals."""
     return f"{float(amount):.0f}"
 
 
 def _decimal(amount: str) -> str:
+    """Format a number with one decimal."""
     return f"{float(amount):.1f}"
 
 
 def _hundredths(amount: str) -> str:
+    """Format a number with two decimals."""
     return f"{float(amount):.2f}"
 
 
 def _megabytes(amount: str) -> str:
+    """Format a number of megabytes with a suitable unit, such as ``2G``."""
     return in_units(float(amount), "M")
 
 
@@ -58,18 +62,22 @@ def _limit(quota: _Element, name: str) -> str:
 def _defaults(root: _Element) -> dict[tuple[str, str | None], _Element]:
     """Index the default limits in an answer by kind and ID. Cached, since every cell needs them."""
     return {
-        (str(each.tag), each.findtext("ID")): each
+        (str(quota.tag), quota.findtext("ID")): quota
         for defaults in root
         if str(defaults.tag).startswith("DEFAULT_")
         for kind in defaults
-        for each in kind
+        for quota in kind
     }
 
 
 def _used_of(name: str, width: int, show: _Show) -> Value:
-    """``2 /   5``, with ``-`` for no limit."""
+    """Return a function that formats the usage and limit of ``name`` in a quota, as ``2 /   5``.
+
+    No limit is shown as ``-``. ``show`` formats each number, which is padded to ``width``.
+    """
 
     def value(quota: _Element) -> str:
+        """Format the quota as ``used / limit``."""
         limit = _limit(quota, name)
         used = show(quota.findtext(f"{name}_USED") or "0")
         return f"{used:>{width}} / {'-' if limit == _UNLIMITED else show(limit):>{width}}"
@@ -78,7 +86,11 @@ def _used_of(name: str, width: int, show: _Show) -> Value:
 
 
 def _vm_quotas(owner: _Element) -> Iterator[_Element]:
-    """Yield the VM quotas of a user or group, which may be in a list or alone."""
+    """Yield the VM quota elements of a user or group, from a list's XML or the object's own.
+
+    If VM_QUOTA is empty, an empty quota is first added to the XML, so that the default limits are
+    shown. That is not done for oneadmin.
+    """
     quotas = owner.find("VM_QUOTA")
     if quotas is None:
         # In a list, the quotas are the sibling after their owner.
@@ -92,9 +104,10 @@ def _vm_quotas(owner: _Element) -> Iterator[_Element]:
 
 
 def _in_list(value: Value) -> Value:
-    """Apply ``value`` to the quota for all clusters, or else to the first."""
+    """Return a function that formats one VM quota of a user or group with ``value``."""
 
     def shown(owner: _Element) -> str:
+        """Format the owner's VM quota for all clusters, or else its first; "-" if it has none."""
         quotas = list(_vm_quotas(owner))
         for quota in quotas:
             if not quota.findtext("CLUSTER_IDS"):
@@ -118,6 +131,7 @@ def columns(*, cpu: int) -> tuple[Column, ...]:
 
 
 def _columns(*columns: tuple[str, int, str, int, _Show]) -> tuple[Column, ...]:
+    """Build ``used / limit`` columns from (title, size, XML tag, number width, formatter)."""
     return tuple(
         Column(name, "", size, _used_of(tag, width, show))
         for name, size, tag, width, show in columns
@@ -179,7 +193,7 @@ SECTIONS = (
 
 
 def commands(noun: str) -> tuple[Edit, ...]:
-    """``quota``, ``batchquota`` and ``defaultquota``."""
+    """Return the commands ``quota``, ``batchquota`` and ``defaultquota`` for "user" or "group"."""
     kinds = tuple(f"{kind}_QUOTA" for kind in ("DATASTORE", "VM", "NETWORK", "IMAGE"))
     return (
         Edit("quota", "Set limits of {one}.", kinds, _AND_DEFAULT),

@@ -18,7 +18,7 @@ REPEATS = (
     Option("", "--yearly", "days", "Repeat on these days of the year, 0 to 365"),
     Option("", "--hourly", "hours", "Repeat at this interval, 1 to 168"),
 )
-"""In the order of their values of REPEAT."""
+"""The options that repeat an action. Each one's index is its value of the attribute REPEAT."""
 END_AFTER_COUNT = "1"
 END_AT_DATE = "2"
 
@@ -26,7 +26,10 @@ _COUNT = re.compile("[0-9]{1,7}")
 
 
 def _date(word: str) -> str:
-    """Convert a date or a time of today to seconds since 1970. It is local unless it has a zone."""
+    """Convert a date, or a time of today, to seconds since 1970, or raise ``ValueError``.
+
+    The time is local unless it names a time zone.
+    """
     text = word.strip().replace("/", "-")
     today = time.strftime("%Y-%m-%d")
     if re.fullmatch("[0-9]{9,10}", text):
@@ -42,6 +45,10 @@ def _date(word: str) -> str:
 
 
 def _start(word: str) -> str:
+    """Convert the value of ``--schedule`` to seconds since 1970, and warn if it is in the past.
+
+    A relative time, ``+seconds``, is returned unchanged.
+    """
     if word.lower() == "now":
         return str(int(time.time()))
     if re.fullmatch(r"\+[0-9]{1,10}", word):
@@ -52,6 +59,7 @@ def _start(word: str) -> str:
 
 
 def _end(word: str) -> tuple[str, str]:
+    """Convert the value of ``--end``, a number of runs or a date, to END_TYPE and END_VALUE."""
     return (END_AFTER_COUNT, word) if _COUNT.fullmatch(word) else (END_AT_DATE, _date(word))
 
 
@@ -69,17 +77,26 @@ OPTIONS = (
 
 
 def template(action: str, arguments: Sequence[Scalar]) -> Composed:
-    """Declare the parameter of ``schedadd`` for an action."""
+    """Return the parameter that builds the SCHED_ACTION template for ``schedadd`` from options."""
     return Composed(OPTIONS, partial(_compose, action, ",".join(map(str, arguments))))
 
 
 def _compose(action: str, arguments: str, given: Given) -> str:
+    """Return the SCHED_ACTION template text for an action and the scheduling options.
+
+    Raises:
+        ValueError: ``--schedule`` is missing, or the options do not fit together.
+    """
     if "--schedule" not in given:
         raise ValueError(f"{next(iter(given))} needs --schedule, the time of the first run.")
     items = {"ACTION": action, "ARGS": arguments, "TIME": given["--schedule"]}
-    repeats = [(str(at), given[it.name]) for at, it in enumerate(REPEATS) if it.name in given]
+    repeats = [
+        (str(index), given[option.name])
+        for index, option in enumerate(REPEATS)
+        if option.name in given
+    ]
     if len(repeats) > 1 or ("--end" in given and not repeats):
-        raise ValueError(f"Give one of {', '.join(each.name for each in REPEATS)}.")
+        raise ValueError(f"Give one of {', '.join(option.name for option in REPEATS)}.")
     if repeats:
         items["REPEAT"], items["DAYS"] = repeats[0]
         items["END_TYPE"], items["END_VALUE"] = given.get("--end", ("0", "-1"))

@@ -7,6 +7,7 @@ from oned.cli.declare.values import text
 
 
 def column(title: str, path: str = "") -> Column:
+    """Return a column, as wide as its content, for the element ``path`` (default: ``title``)."""
     return Column(title, "", len(title), text(path or title), left=True, adjusts=True)
 
 

@@ -10,6 +10,7 @@ ID = Argument("snapshot_id", convert=integer)
 
 
 def columns(*after_id: Column) -> tuple[Column, ...]:
+    """Return the columns of a table of disk snapshots, with ``after_id`` inserted after ID."""
     return (
         Column("AC", "", 2, lambda snapshot: "=>" if snapshot.findtext("ACTIVE") else ""),
         Column("ID", "", 3, text("ID")),

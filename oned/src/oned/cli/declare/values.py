@@ -1,4 +1,8 @@
-"""Functions that format values from an object's XML for table cells and facts."""
+"""Formats values from an object's XML, for table cells and for the lines of ``show``.
+
+Most functions here return a *formatter* (``Value``): a function from an XML element to text.
+Arguments such as ``path``, ``start`` and ``total`` are XML paths relative to that element.
+"""
 
 from __future__ import annotations
 
@@ -18,35 +22,39 @@ _WHOLE = re.compile(r"-?[0-9]{1,19}")
 
 
 def text(path: str, *, missing: str = "") -> Value:
-    """The text of an element."""
+    """Return a formatter for the text at ``path``, or ``missing`` if there is none."""
     return lambda element: element.findtext(path) or missing
 
 
 def if_set(path: str) -> Callable[[_Element], str | None]:
-    """The text of an element, for a fact that is left out when it is empty."""
+    """Return a formatter for the text at ``path``. Without text it gives None, to omit the line."""
     return lambda element: element.findtext(path) or None
 
 
 def joined(path: str, *, missing: str = "") -> Value:
-    """The texts of several elements, with commas between them."""
+    """Return a formatter that joins the texts at ``path`` with commas, or gives ``missing``."""
     return lambda element: ",".join(each.text or "" for each in element.iterfind(path)) or missing
 
 
 def numbered(path: str, words: str) -> Value:
-    """The word for a number, of ``words`` that are separated by blanks and count from 0."""
-    return word(path, {str(at): each for at, each in enumerate(words.split())})
+    """Return a formatter that uses the number at ``path`` as an index into ``words.split()``."""
+    return word(path, {str(index): label for index, label in enumerate(words.split())})
 
 
 def elapsed(element: _Element, start: str, end: str) -> int:
-    """Seconds between two times, or until now while there is no end."""
+    """Return the seconds between the timestamps at ``start`` and ``end``; 0 without a start.
+
+    Without an end, the current time is used.
+    """
     began = number(element, start)
     return max(0, (number(element, end) or int(time.time())) - began) if began else 0
 
 
 def duration(start: str, end: str) -> Value:
-    """``  0d 01h05m``."""
+    """Return a formatter for the time from ``start`` to ``end`` or now, such as ``0d 01h05m``."""
 
     def value(element: _Element) -> str:
+        """Format the elapsed time as days, hours and minutes."""
         hours, minutes = divmod(elapsed(element, start, end) // 60, 60)
         return f"{hours // 24:3}d {hours % 24:02}h{minutes:02}m"
 
@@ -54,34 +62,38 @@ def duration(start: str, end: str) -> Value:
 
 
 def count(path: str) -> Value:
-    """How many elements there are."""
+    """Return a formatter for the number of elements at ``path``."""
     return lambda element: str(len(element.findall(path)))
 
 
 def word(path: str, words: dict[str, str], *, other: str = "-") -> Value:
-    """The word for a number, such as a state."""
+    """Return a formatter that looks up the text at ``path`` in ``words``, or gives ``other``."""
     return lambda element: words.get(element.findtext(path) or "", other)
 
 
 def size(path: str, unit: str = "K") -> Value:
-    """An amount of memory or disk. One that is not a plain number, such as 2G, stays as it is."""
+    """Return a formatter for the memory or disk size at ``path``, which is stored in ``unit``."""
 
     def value(element: _Element) -> str:
-        found = element.findtext(path) or "0"
-        return in_units(int(found), unit) if _WHOLE.fullmatch(found) else found
+        """Format the size with a unit. Text that is no plain number, such as 2G, is unchanged."""
+        stored = element.findtext(path) or "0"
+        return in_units(int(stored), unit) if _WHOLE.fullmatch(stored) else stored
 
     return value
 
 
 def byte_size(path: str) -> Value:
-    """A number of bytes; ``-`` when there is none."""
-    return lambda it: in_units(number(it, path) / _UNIT_STEP) if it.findtext(path) else "-"
+    """Return a formatter for the bytes at ``path``, in K or a larger unit; ``-`` if absent."""
+    return lambda element: (
+        in_units(number(element, path) / _UNIT_STEP) if element.findtext(path) else "-"
+    )
 
 
 def local_time(path: str) -> Value:
-    """Month, day and time; ``-`` when there is none."""
+    """Return a formatter for the timestamp at ``path``, in local time."""
 
     def value(element: _Element) -> str:
+        """Format the timestamp as ``MM/DD hh:mm:ss``, or ``-`` if it is missing or 0."""
         seconds = number(element, path)
         return time.strftime("%m/%d %H:%M:%S", time.localtime(seconds)) if seconds else "-"
 
@@ -89,9 +101,10 @@ def local_time(path: str) -> Value:
 
 
 def share(used: str, total: str, show: Callable[[int], str] = str) -> Value:
-    """``100 / 800 (12%)``; ``-`` when nothing is known."""
+    """Return a formatter for usage, such as ``100 / 800 (12%)``. ``show`` formats each amount."""
 
     def value(element: _Element) -> str:
+        """Format ``used / total (percent)``; ``used / -`` without a total, ``-`` without both."""
         part = number(element, used)
         whole = number(element, total)
         if whole:
@@ -102,19 +115,19 @@ def share(used: str, total: str, show: Callable[[int], str] = str) -> Value:
 
 
 def free_share(element: _Element) -> str:
-    """FREE_MB in percent of TOTAL_MB; ``-`` when nothing is known."""
+    """Format FREE_MB as a percentage of TOTAL_MB, or return ``-`` if the total is unknown."""
     total = number(element, "TOTAL_MB")
     return f"{number(element, 'FREE_MB') / total:.0%}" if total else "-"
 
 
 def number(element: _Element, path: str) -> int:
-    """A whole number; 0 when there is none."""
-    found = element.findtext(path) or "0"
-    return int(found) if _WHOLE.fullmatch(found) else 0
+    """Return the integer at ``path``, or 0 if it is missing or not an integer."""
+    stored = element.findtext(path) or "0"
+    return int(stored) if _WHOLE.fullmatch(stored) else 0
 
 
 def in_units(amount: float, unit: str = "K") -> str:
-    """With one decimal, in a larger unit when it is above 1024."""
+    """Format an amount of ``unit`` (K, M, G or T), scaled up while above 1024, as in ``1.5G``."""
     at = _UNITS.index(unit)
     while amount > _UNIT_STEP and at < len(_UNITS) - 1:
         amount = amount / _UNIT_STEP

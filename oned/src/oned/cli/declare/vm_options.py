@@ -27,6 +27,7 @@ _EVERY_ADDRESS = "0.0.0.0"  # noqa: S104 (OpenNebula's default)
 
 
 def _console_options() -> Iterator[Option | Flag]:
+    """Yield ``--vnc`` and ``--spice``, each with its password, address and keymap options."""
     for kind in _CONSOLES:
         yield Flag("", f"--{kind}", f"Add a {kind.upper()} console")
         yield Option("", f"--{kind}-password", "password", "Its password")
@@ -35,6 +36,7 @@ def _console_options() -> Iterator[Option | Flag]:
 
 
 def _files(names: str) -> str:
+    """Convert comma-separated image names to the ``$FILE[...]`` references of FILES_DS."""
     return " ".join(f'$FILE[IMAGE="{name}"]' for name in names.split(","))
 
 
@@ -87,7 +89,10 @@ OPTIONS = (
 
 
 def compose(given: Given, context: Mapping[str, str] | None = None) -> str:
-    """The template that the options describe. Context options are added to ``context``."""
+    """Return the text of the VM template that the options in ``given`` describe.
+
+    If they set context variables, the template's CONTEXT also includes those of ``context``.
+    """
     values = attributes(given, NAME="--name", CPU="--cpu", VCPU="--vcpu", MEMORY="--memory")
     values |= attributes(given, AS_UID="--as_uid", AS_GID="--as_gid")
     values = _combined(*values.items(), *_assignments(given.get(USER_INPUTS.name, ""), ",").items())
@@ -110,40 +115,52 @@ TEMPLATE = TemplateFile((NAME, *OPTIONS), compose)
 
 
 def _assignments(text: str, separator: str) -> dict[str, str]:
-    """``a=1:b=2`` as attributes. A value may contain the separator, as a MAC address does."""
-    found = []
+    """Parse text such as ``a=1:b=2`` into a dict with upper-case keys, or raise ``ValueError``.
+
+    A value may contain the separator, as a MAC address does.
+    """
+    pairs = []
     for part in filter(None, re.split(rf"{separator}(?=\s*\w+\s*=)", text)):
         name, equals, value = part.partition("=")
         if not equals:
             raise ValueError(f'Expected key=value instead of "{part}".')
-        found.append((name.strip().upper(), value))
-    return _combined(*found)
+        pairs.append((name.strip().upper(), value))
+    return _combined(*pairs)
 
 
 def _combined(*pairs: tuple[str, str]) -> dict[str, str]:
-    found: dict[str, str] = {}
+    """Build a dict from pairs. If a name has different values, warn and keep the last."""
+    values: dict[str, str] = {}
     for name, value in pairs:
-        if found.get(name, value) != value:
+        if values.get(name, value) != value:
             echo(f"Warning: The options give two values for {name}. The last counts.", err=True)
-        found[name] = value
-    return found
+        values[name] = value
+    return values
 
 
 def _devices(text: str, source: str) -> Iterator[dict[str, str]]:
-    """Disks or interfaces; ``source`` is the attribute that names their image or network."""
+    """Parse the value of ``--disk`` or ``--nic``, and yield the attributes of each device.
+
+    ``source`` is "IMAGE" or "NETWORK": the attribute that names what the device uses.
+    """
     for device in filter(None, text.split(",")):
         name, _, rest = device.partition(":")
-        found = _assignments(rest, ":")
+        items = _assignments(rest, ":")
         if owned := re.fullmatch(r"([^\[]+)\[([^\]]+)\]", name):
-            found[f"{source}_UNAME"], name = owned.groups()
+            items[f"{source}_UNAME"], name = owned.groups()
         if source == "NETWORK" and name.lower() in {"auto", "dummy"}:
-            found["NETWORK_MODE"] = name
+            items["NETWORK_MODE"] = name
         else:
-            found[f"{source}_ID" if name.isdecimal() else source] = name
-        yield found
+            items[f"{source}_ID" if name.isdecimal() else source] = name
+        yield items
 
 
 def _console(given: Given, kind: str) -> dict[str, str]:
+    """Return the GRAPHICS attributes for ``kind`` ("vnc" or "spice"); empty if not requested.
+
+    Raises:
+        ValueError: a setting such as ``--vnc-password`` was given without its flag, ``--vnc``.
+    """
     flag = f"--{kind}"
     settings = attributes(
         given, PASSWD=f"{flag}-password", LISTEN=f"{flag}-listen", KEYMAP=f"{flag}-keymap"
@@ -156,6 +173,7 @@ def _console(given: Given, kind: str) -> dict[str, str]:
 
 
 def _context(given: Given) -> dict[str, str]:
+    """Return the CONTEXT variables from ``--context``, ``--ssh`` and the related options."""
     from oned.template import Template  # noqa: PLC0415 (--help needs no XML parser)
 
     typed = Template.parse(f"CONTEXT=[{given.get('--context', '')}]")

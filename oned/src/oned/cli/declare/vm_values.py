@@ -1,4 +1,4 @@
-"""Functions that format values from a VM's XML for table cells and facts."""
+"""Formats values from a VM's XML, for table cells and for the lines of ``show``."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ ACTION = numbered(
 
 
 def short_state(vm: _Element) -> str:
-    """Four letters, such as ``runn``."""
+    """Return the VM's state in four letters, such as ``runn``."""
     state = LCM_STATE(vm) if STATE(vm) == "ACTIVE" else STATE(vm)
     if state.endswith("FAILURE"):
         return "fail"
@@ -46,25 +46,30 @@ def short_state(vm: _Element) -> str:
 
 
 def host(vm: _Element) -> str | None:
-    """The name of its host, while it has one."""
+    """Return the name of the VM's host; None unless the VM is active, suspended or powered off."""
     is_placed = STATE(vm) in {"ACTIVE", "SUSPENDED", "POWEROFF"}
     return vm.findtext(f"{LAST_RECORD}/HOSTNAME") if is_placed else None
 
 
 def cluster_id(vm: _Element) -> str | None:
-    """The cluster of its host."""
+    """Return the cluster ID of the VM's host, or None if the VM is on no host."""
     return vm.findtext(f"{LAST_RECORD}/CID") if host(vm) else None
 
 
 def cluster(vm: _Element) -> str | None:
-    """The name of that cluster, if the user may see it."""
+    """Return the name of the VM's cluster, or None if it has none that the user may see.
+
+    The name comes from the CLUSTER_POOL that the command has added to the XML.
+    """
     return vm.getroottree().findtext(f"CLUSTER_POOL/CLUSTER[ID='{cluster_id(vm)}']/NAME")
 
 
 def metrics(vm: _Element) -> list[_Element]:
-    """The single values of its last monitoring report."""
-    found = vm.iterfind("MONITORING/*")
-    return [each for each in found if each.text and each.tag not in {"ID", "TIMESTAMP"}]
+    """Return the scalar elements of the VM's last monitoring report, except ID and TIMESTAMP."""
+    elements = vm.iterfind("MONITORING/*")
+    return [
+        element for element in elements if element.text and element.tag not in {"ID", "TIMESTAMP"}
+    ]
 
 
 def metric(found: _Element) -> str:
@@ -73,12 +78,12 @@ def metric(found: _Element) -> str:
 
 
 def disks(vm: _Element) -> list[_Element]:
-    """Its disks, with the context CD last."""
+    """Return the VM's DISK elements, followed by its context CD."""
     return [*vm.iterfind("TEMPLATE/DISK"), *vm.iterfind("TEMPLATE/CONTEXT[DISK_ID]")]
 
 
 def disk_image(disk: _Element) -> str:
-    """The image of a disk, or what a disk without one is."""
+    """Return the name of a disk's image, or else "CONTEXT", a swap size, or format and size."""
     if disk.tag == "CONTEXT":
         return "CONTEXT"
     if text("TYPE")(disk).lower() == "swap":
@@ -90,18 +95,18 @@ def disk_image(disk: _Element) -> str:
 
 
 def disk_size(disk: _Element) -> str:
-    """``used/size``."""
+    """Format a disk's usage as ``used/size``, with ``-`` for an unknown part."""
     measured = disk.getroottree().find(f"MONITORING/DISK_SIZE[ID='{number(disk, 'DISK_ID')}']/SIZE")
     total = disk.find("SIZE") if disk.tag == "DISK" else None
-    return "/".join("-" if each is None else size(".", "M")(each) for each in (measured, total))
+    return "/".join("-" if part is None else size(".", "M")(part) for part in (measured, total))
 
 
 def unless_negative(path: str) -> Value:
-    """Show an ID, or ``-`` for -1."""
+    """Return a function that formats the ID at ``path``, with ``-`` for a negative one."""
     return lambda record: "-" if number(record, path) < 0 else text(path)(record)
 
 
 def prolog_time(record: _Element) -> str:
-    """How long the disks took to prepare: ``0h01m05s``."""
+    """Format how long a history record's disks took to prepare, as in ``0h01m05s``."""
     minutes, seconds = divmod(elapsed(record, "PSTIME", "PETIME"), 60)
     return f"{minutes // 60}h{minutes % 60:02}m{seconds:02}s"

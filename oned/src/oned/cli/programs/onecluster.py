@@ -1,4 +1,7 @@
-"""``onecluster``."""
+"""Declares ``onecluster``, which manages clusters of hosts, datastores and networks.
+
+In the answer of ``one.cluster.ha``, the SUMMARY element is followed by one element for each host.
+"""
 
 from __future__ import annotations
 
@@ -40,18 +43,22 @@ _ACTION = (
 
 
 def _sum(show: Callable[[int, int], int], kind: str, unit: int) -> Callable[[_Element], str | None]:
-    """Show a figure from the total and used capacity of the cluster's hosts."""
+    """Return a function that formats ``show(total, used)``, summed over a cluster's hosts.
+
+    ``kind`` is "CPU" or "MEM". Each host's amounts are divided by ``unit``.
+    """
 
     def value(cluster: _Element) -> str | None:
-        inside = [
+        """Return the capacity figure of the cluster's hosts, or None if none is listed."""
+        shares = [
             host.find("HOST_SHARE")
             for host in cluster.iterfind("HOST_POOL/HOST")
             if host.findtext("CLUSTER_ID") == cluster.findtext("ID")
         ]
         amounts = [
-            (number(each, f"TOTAL_{kind}") // unit, number(each, f"{kind}_USAGE") // unit)
-            for each in inside
-            if each is not None
+            (number(share, f"TOTAL_{kind}") // unit, number(share, f"{kind}_USAGE") // unit)
+            for share in shares
+            if share is not None
         ]
         if not amounts:
             return None
@@ -61,21 +68,27 @@ def _sum(show: Callable[[int, int], int], kind: str, unit: int) -> Callable[[_El
 
 
 def _without_room(summary: _Element) -> str | None:
-    counts = ((it.findtext("NAME"), number(it, "WITHOUT_ROOM")) for it in summary.itersiblings())
+    """List how many VMs of each host would fit nowhere else, as "2 of host1"; None if all fit."""
+    counts = (
+        (host.findtext("NAME"), number(host, "WITHOUT_ROOM")) for host in summary.itersiblings()
+    )
     return ", ".join(f"{vms} of {host}" for host, vms in counts if vms) or None
 
 
 def _without_agent(summary: _Element) -> str | None:
-    hosts = (it for it in summary.itersiblings() if not it.findtext("FENCE_AGENT"))
-    return ", ".join(it.findtext("NAME", "") for it in hosts) or None
+    """Return the comma-separated names of the hosts without a fence agent, or None."""
+    hosts = (host for host in summary.itersiblings() if not host.findtext("FENCE_AGENT"))
+    return ", ".join(host.findtext("NAME", "") for host in hosts) or None
 
 
 def _with_unsafe_mounts(summary: _Element) -> str | None:
-    hosts = (it for it in summary.itersiblings() if it.findtext("UNSAFE_MOUNTS") == "YES")
-    return ", ".join(it.findtext("NAME", "") for it in hosts) or None
+    """Return the comma-separated names of the hosts with unsafe NFS mounts, or None."""
+    hosts = (host for host in summary.itersiblings() if host.findtext("UNSAFE_MOUNTS") == "YES")
+    return ", ".join(host.findtext("NAME", "") for host in hosts) or None
 
 
 def _membership(verb: str, noun: str, description: str) -> Command:
+    """Declare a command such as ``addhost``, which adds or removes a member of a cluster."""
     member = Argument(f"{noun}id", of=noun)
     return Command(f"{verb}{noun}", description, "updated", On.ONE, parameters=(member,))
 

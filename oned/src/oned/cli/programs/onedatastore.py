@@ -1,4 +1,4 @@
-"""``onedatastore``."""
+"""Declares ``onedatastore``, which manages the storage for images and VM disks."""
 
 from __future__ import annotations
 
@@ -34,9 +34,12 @@ _DISK_TYPES = {"1": "CD_ROM", "2": "BLOCK"} | {
 
 
 def _if_shared(value: Value) -> Value:
-    """Show ``-`` for a system datastore that is not shared, since its size differs by host."""
+    """Wrap a formatter to give ``-`` for an unshared system datastore, whose size varies by
+    host.
+    """
 
     def shown(datastore: _Element) -> str:
+        """Return ``-`` for an unshared system datastore, and otherwise the formatted value."""
         is_local = (datastore.findtext("TEMPLATE/SHARED") or "").upper() == "NO"
         return "-" if is_local and _TYPE(datastore) == "SYSTEM" else value(datastore)
 
@@ -44,10 +47,12 @@ def _if_shared(value: Value) -> Value:
 
 
 def _capacity(kind: str) -> Value:
+    """Return a formatter for a datastore's TOTAL, FREE or USED space."""
     return _if_shared(size(f"{kind}_MB", "M"))
 
 
 def _limit(datastore: _Element) -> str:
+    """Format the datastore's LIMIT_MB, or return ``-`` if it has none."""
     path = "TEMPLATE/LIMIT_MB"
     return size(path, "M")(datastore) if datastore.findtext(path) else "-"
 

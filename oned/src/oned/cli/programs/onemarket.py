@@ -1,4 +1,4 @@
-"""``onemarket``."""
+"""Declares ``onemarket``, which manages marketplaces: catalogues of images and VM templates."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""``onesecgroup``."""
+"""Declares ``onesecgroup``, which manages security groups: firewall rules for VMs."""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""``onevdc``."""
+"""Declares ``onevdc``, which manages virtual data centers (VDCs).
+
+A VDC gives groups access to its *members*: clusters, hosts, datastores and networks. ``tag`` is the
+XML name of a kind of member, such as HOST.
+"""
 
 from __future__ import annotations
 
@@ -35,16 +39,19 @@ _NAME = Composed((Argument("name"),), lambda given: template_text(("NAME", given
 
 
 def _id(tag: str, member: _Element) -> str:
-    found = member.findtext(f"{tag}_ID", "")
-    return "ALL" if found == str(_ALL) else found
+    """Return the member's ID, or "ALL" if it stands for all objects of its kind."""
+    oid = member.findtext(f"{tag}_ID", "")
+    return "ALL" if oid == str(_ALL) else oid
 
 
 def _count(tag: str, vdc: _Element) -> str:
-    found = [_id(tag, each) for each in vdc.iterfind(f"{tag}S/{tag}")]
-    return "ALL" if "ALL" in found else str(len(found))
+    """Return the number of the VDC's members of one kind, or "ALL" if it has that wildcard."""
+    ids = [_id(tag, member) for member in vdc.iterfind(f"{tag}S/{tag}")]
+    return "ALL" if "ALL" in ids else str(len(ids))
 
 
 def _commands(noun: str, called: str, *parameters: Argument) -> tuple[Command, Command]:
+    """Declare the commands ``add<noun>`` and ``del<noun>``. ``called`` is used in their help."""
     return (
         Command(f"add{noun}", f"Add {called} to VDCs.", f"{noun} added", parameters=parameters),
         Command(
@@ -54,6 +61,7 @@ def _commands(noun: str, called: str, *parameters: Argument) -> tuple[Command, C
 
 
 def _member_commands(tag: str) -> tuple[Command, Command]:
+    """Declare the commands that add and remove one kind of member."""
     noun = tag.lower()
     member = Argument(f"{noun}id", of=noun, words={"ALL": _ALL, "all": _ALL}, zone="zoneid")
     return _commands(noun, f"a {_MEMBERS[tag]}, or ALL,", Argument("zoneid", of="zone"), member)

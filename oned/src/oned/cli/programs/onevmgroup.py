@@ -1,4 +1,4 @@
-"""``onevmgroup``."""
+"""Declares ``onevmgroup``, which manages VM groups: rules that place VMs together or apart."""
 
 from __future__ import annotations
 
@@ -26,7 +26,10 @@ if TYPE_CHECKING:
 
 
 def _vms(group: _Element) -> str:
-    return str(sum(len(it.text.split(",")) for it in group.iterfind("ROLES/ROLE/VMS") if it.text))
+    """Return the number of VMs in all roles of the group."""
+    return str(
+        sum(len(ids.text.split(",")) for ids in group.iterfind("ROLES/ROLE/VMS") if ids.text)
+    )
 
 
 _ROLE_COLUMNS = [

@@ -34,8 +34,10 @@ def usual_client(endpoint: str | None, session: str) -> Client:
 
 def connected(function: Callable[..., Any]) -> Callable[..., Any]:
     """Give a command the connection options, and a ``Session`` as its first argument."""
-    # ``onehost create -v`` names a driver.
-    short = all("-v" not in each.opts for each in getattr(function, "__click_params__", ()))
+    # Leave ``-v`` to a command that uses it, as ``onehost create`` does for a driver.
+    short = all(
+        "-v" not in parameter.opts for parameter in getattr(function, "__click_params__", ())
+    )
 
     @click.option(*(["-v"] if short else []), "--verbose", is_flag=True, help="Verbose mode")
     @click.option(
@@ -56,10 +58,12 @@ def connected(function: Callable[..., Any]) -> Callable[..., Any]:
         in_zone: str | None,
         **kwargs: Any,
     ) -> Any:
+        """Call the command with a ``Session`` in place of the connection options."""
         # Imported late: it takes longer than printing the help.
         from oned.cli.toolkit.session import Session  # noqa: PLC0415
 
         def connect(name: str | None = caller, password: str | None = secret) -> Client:
+            """Return a client for the chosen server or zone, prompting for a password if needed."""
             if name is not None and password is None:
                 password = ask_password()
             client = usual_client(endpoint, find_session(os.environ, user=name, password=password))

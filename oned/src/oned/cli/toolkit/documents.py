@@ -1,4 +1,4 @@
-"""Objects as XML, JSON, YAML, and as templates that can be edited."""
+"""Formats the XML of API objects as indented XML, JSON, YAML, or editable template text."""
 
 from __future__ import annotations
 
@@ -31,23 +31,24 @@ def print_document(element: etree._Element, form: str, *, lists: Iterable[str] =
             import yaml  # noqa: PLC0415 (slow to load, and few want it)
 
             # PyYAML escapes bidirectional controls only together with all else beyond ASCII.
-            is_plain = not any(CONTROLS.search(each.text or "") for each in element.iter())
+            is_plain = not any(CONTROLS.search(node.text or "") for node in element.iter())
             text = yaml.safe_dump(content, sort_keys=False, allow_unicode=is_plain)
     # These formats are UTF-8 whatever the locale.
     click.echo(text.encode(), nl=form != "yaml")
 
 
 def _as_xml(element: etree._Element) -> str:
+    """Indent ``element`` in place, and return it as text with control characters escaped."""
     etree.indent(element)
-    for each in element.iter():
-        if (text := each.text) and CONTROLS.search(text):
-            each.text = text  # Replaces the CDATA section, which cannot hold character references.
+    for node in element.iter():
+        if (text := node.text) and CONTROLS.search(text):
+            node.text = text  # Replaces the CDATA section, which cannot hold character references.
     xml = etree.tostring(element, encoding="unicode")
-    return CONTROLS.sub(lambda found: f"&#x{ord(found[0]):X};", xml)
+    return CONTROLS.sub(lambda control: f"&#x{ord(control[0]):X};", xml)
 
 
 def as_data(element: etree._Element, *, lists: frozenset[str] = frozenset()) -> Any:
-    """XML as nested dictionaries; repeated elements become lists.
+    """Convert XML to nested dictionaries. Repeated elements, and those in ``lists``, become lists.
 
     As in OpenNebula, an empty CDATA section is ``""`` and an element without content is ``{}``.
     """
@@ -68,23 +69,27 @@ def as_data(element: etree._Element, *, lists: frozenset[str] = frozenset()) -> 
 
 
 def shown_as_template(found: etree._Element, path: str, hidden: Collection[str] = ()) -> str:
-    """Return an element's content as an editable template, without the ``hidden`` attributes."""
+    """Return the children of the element at ``path`` as template text, except ``hidden`` ones.
+
+    The result is "" if ``found`` has no such element.
+    """
     template = found.find(path)
     if template is None:
         return ""
     return Template.stored(
-        Attribute(str(each.tag), _value(each)) for each in template if each.tag not in hidden
+        Attribute(str(child.tag), _value(child)) for child in template if child.tag not in hidden
     ).to_text()
 
 
 def shown_as_vectors(found: etree._Element, path: str) -> str:
-    """The elements at a path, as attributes that can be edited."""
+    """Return the elements at ``path`` that have children as template text: ``TAG = [...]``."""
     return Template.stored(
-        Attribute(str(each.tag), _value(each)) for each in found.iterfind(path) if len(each)
+        Attribute(str(vector.tag), _value(vector)) for vector in found.iterfind(path) if len(vector)
     ).to_text()
 
 
 def _value(element: etree._Element) -> Value:
+    """Convert an element to a template value: a vector if it has children, else its text."""
     if len(element):
         return Vector.stored({str(item.tag): item.text or "" for item in element})
     return element.text or ""

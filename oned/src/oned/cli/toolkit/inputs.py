@@ -1,4 +1,7 @@
-"""Turns declared parameters into options and arguments, and what was typed into their values."""
+"""Turns declared parameters into click options, and the user's input into API parameters.
+
+Throughout, ``typed`` is the user's unparsed input, keyed by argument name or ``--long`` option.
+"""
 
 from __future__ import annotations
 
@@ -47,15 +50,21 @@ multiple = click.option(
 
 
 def takes(*parameters: Parameter) -> _Decorator:
-    """Give a command the arguments and options of ``parameters``. It gets them as ``typed``."""
+    """Return a decorator that adds the arguments and options of ``parameters`` to a command.
+
+    The command receives those that the user gave in one keyword argument, ``typed``.
+    """
     parts = {f"input_{at}": part for at, part in enumerate(_parts(parameters))}
 
     def decorate(function: Callable[..., Any]) -> Callable[..., Any]:
+        """Wrap ``function``, and declare the click arguments and options on the wrapper."""
+
         @functools.wraps(function)
-        def wrapper(*args: Any, **given: Any) -> Any:
-            words = {part.name: given.pop(key) for key, part in parts.items()}
+        def wrapper(*args: Any, **kwargs: Any) -> Any:
+            """Collect the declared arguments and options in ``typed``, and call the command."""
+            words = {part.name: kwargs.pop(key) for key, part in parts.items()}
             typed = {name: str(word) for name, word in words.items() if word not in {None, False}}
-            return function(*args, typed=typed, **given)
+            return function(*args, typed=typed, **kwargs)
 
         for key, part in reversed(parts.items()):
             _declare(key, part)(wrapper)
@@ -65,16 +74,18 @@ def takes(*parameters: Parameter) -> _Decorator:
 
 
 def _parts(parameters: Iterable[Parameter]) -> Iterator[Typed]:
-    for each in parameters:
-        if isinstance(each, TemplateFile) and FILE not in each.parts:
+    """Yield the individual arguments, options and flags that ``parameters`` consist of."""
+    for parameter in parameters:
+        if isinstance(parameter, TemplateFile) and FILE not in parameter.parts:
             yield _FILE
-        if isinstance(each, Choice | Composed | TemplateFile):
-            yield from each.parts
-        elif isinstance(each, Typed):
-            yield each
+        if isinstance(parameter, Choice | Composed | TemplateFile):
+            yield from parameter.parts
+        elif isinstance(parameter, Typed):
+            yield parameter
 
 
 def _declare(key: str, part: Typed) -> _Decorator:
+    """Return the click decorator for an argument, option or flag, passed on as ``key``."""
     if isinstance(part, Argument):
         return argument(key, metavar=part.name, required=part.default is None)
     names = filter(None, (part.short, part.name, key))
@@ -87,41 +98,49 @@ def _declare(key: str, part: Typed) -> _Decorator:
 
 
 def values(session: Session, parameters: Iterable[Parameter], typed: Words) -> list[Scalar]:
-    """The parameters of the call, without the object's id.
+    """Convert the user's input to the values of an API call, without the object's ID.
+
+    Names are resolved to IDs through the API. Templates may be read from files or standard input.
 
     Raises:
         CommandError: something is missing, malformed, or names no object.
     """
-    found: list[Scalar] = []
-    for each in parameters:
-        match each:
+    result: list[Scalar] = []
+    for parameter in parameters:
+        match parameter:
             case Argument() | Option() | Flag():
-                value = _value(session, each, typed)
-                found += value if isinstance(value, tuple) else [value]
+                value = _value(session, parameter, typed)
+                result += value if isinstance(value, tuple) else [value]
             case Choice():
-                found.append(_chosen(each, typed))
+                result.append(_chosen(parameter, typed))
             case Composed():
-                found.append(_composed(session, each.parts, each.compose, typed))
+                result.append(_composed(session, parameter.parts, parameter.compose, typed))
             case TemplateFile():
-                found.append(template(session, each, typed))
+                result.append(template(session, parameter, typed))
             case Placeholder():
                 pass
             case _:
-                found.append(each)
-    return found
+                result.append(parameter)
+    return result
 
 
 def with_member_id(
     session: Session, resource: Resource, identity: str, member: Member, typed: Words
 ) -> Words:
-    """Replace the name of a member with its ID."""
+    """Return ``typed`` with the name of an object's part, such as a snapshot, replaced by its ID.
+
+    ``identity`` names the object, and ``member`` says which parameter names the part.
+
+    Raises:
+        CommandError: no part, or more than one, has that name.
+    """
     word = typed.get(member.parameter)
     if word is None or word.removeprefix("-").isdecimal():
         return typed
-    found = session.document(f"{resource.prefix}.info", session.identify(resource, identity))
-    variables: dict[str, Any] = {name: it for name, it in typed.items() if name.isidentifier()}
-    is_valid = all(it.isprintable() for it in typed.values())
-    ids: Any = found.xpath(member.xpath, word=word, **variables) if is_valid else []
+    document = session.document(f"{resource.prefix}.info", session.identify(resource, identity))
+    variables: dict[str, Any] = {name: text for name, text in typed.items() if name.isidentifier()}
+    is_valid = all(text.isprintable() for text in typed.values())
+    ids: Any = document.xpath(member.xpath, word=word, **variables) if is_valid else []
     if len(ids) != 1:
         problem = "several have that name, so give its ID" if ids else "none has that name"
         raise CommandError(f'Invalid {member.parameter} "{word}": {problem}.')
@@ -129,6 +148,11 @@ def with_member_id(
 
 
 def _value(session: Session, part: Typed, typed: Words) -> Scalar | tuple[Scalar, ...]:
+    """Return the API value of one argument, option or flag, or its default if it was not given.
+
+    Raises:
+        CommandError: the input is required but missing, is invalid, or names no object.
+    """
     if part.name not in typed:
         if part.default is None:
             raise CommandError(f"The option {part.name} is required.")
@@ -153,6 +177,11 @@ def _value(session: Session, part: Typed, typed: Words) -> Scalar | tuple[Scalar
 
 
 def _chosen(choice: Choice, typed: Words) -> Scalar:
+    """Return the value of the one flag of ``choice`` that was given, or else the default.
+
+    Raises:
+        CommandError: several were given, or none and there is no default.
+    """
     chosen = [flag.value for flag in choice.parts if flag.name in typed]
     if len(chosen) == 1:
         return chosen[0]
@@ -164,6 +193,10 @@ def _chosen(choice: Choice, typed: Words) -> Scalar:
 def _composed(
     session: Session, parts: Iterable[Typed], compose: Callable[[Given], str], typed: Words
 ) -> str:
+    """Convert the input for ``parts``, and return the text that ``compose`` builds from it.
+
+    A ``ValueError`` from ``compose`` is raised as ``CommandError``.
+    """
     needed = [part for part in parts if part.name in typed or part.default is None]
     try:
         return compose({part.name: _value(session, part, typed) for part in needed})
@@ -174,11 +207,20 @@ def _composed(
 def template(
     session: Session, declared: TemplateFile, typed: Words, *, required: bool = True
 ) -> str:
-    """The template in the file, or that the options describe, or else on standard input."""
+    """Return template text from the named file, from the options, or else from standard input.
+
+    ``--name`` overrides the template's NAME. With that option, or without ``required``, a template
+    that has options is read from standard input only if input is waiting there.
+
+    Raises:
+        CommandError: a file is combined with other options, or the input is missing or invalid.
+    """
     path = typed.get(FILE.name if FILE in declared.parts else _FILE.name)
     if declared.compose is None:
         return read_template(path)
-    options = [it.name for it in declared.parts if it.name in typed and it not in {NAME, FILE}]
+    options = [
+        part.name for part in declared.parts if part.name in typed and part not in {NAME, FILE}
+    ]
     if path is not None and options:
         raise CommandError(f"A template file cannot be combined with {', '.join(options)}.")
     name = typed.get(NAME.name) if NAME in declared.parts else None
@@ -196,4 +238,5 @@ def template(
 
 
 def _is_piped() -> bool:
+    """Return True if standard input is no terminal, and is readable within ``_PIPE_SECONDS``."""
     return not sys.stdin.isatty() and bool(select.select([sys.stdin], [], [], _PIPE_SECONDS)[0])

@@ -28,8 +28,9 @@ _NOT_ABOUT_TABLES = ("default_actions", "charters")
 
 
 def read(program: str, name: str | None, columns: Iterable[Column]) -> Table:
-    """A program's table as the user wants it; ``name`` selects a list of columns in the file.
+    """Return a table of ``columns``, with the program's layout file applied if there is one.
 
+    ``name`` selects one of the file's lists of columns.
     Entries that have no effect are reported on standard error.
 
     Raises:
@@ -52,7 +53,10 @@ def read(program: str, name: str | None, columns: Iterable[Column]) -> Table:
 
 
 def setting(program: str, key: str, parse: Callable[[dict[str, object]], T]) -> T:
-    """Parse a mapping in a program's file; an empty one if absent. Raises ``CommandError``."""
+    """Return ``parse`` applied to the mapping under ``key`` in a program's configuration file.
+
+    A missing file or key counts as an empty mapping. An invalid one raises ``CommandError``.
+    """
     path = next(filter(os.path.isfile, _paths(program)), None)
     try:
         content = _load(textfiles.read_text(path, _FILE_BYTES)) if path else {}
@@ -62,12 +66,14 @@ def setting(program: str, key: str, parse: Callable[[dict[str, object]], T]) -> 
 
 
 def _paths(program: str) -> list[Path]:
+    """Return the possible paths of a program's configuration file, the user's own first."""
     # Unlike pathlib, os.path tolerates a home directory that is unknown or cannot be entered.
     places = (Path(os.path.expanduser("~/.one/cli")), SYSTEM_DIRECTORY)  # noqa: PTH111
     return [place / f"{program}.yaml" for place in places]
 
 
 def _load(text: str) -> dict[str, object]:
+    """Parse a YAML mapping, and normalize its top-level keys. Raise ``ValueError`` if invalid."""
     import yaml  # noqa: PLC0415 (few have such a file)
 
     try:
@@ -79,12 +85,16 @@ def _load(text: str) -> dict[str, object]:
 def _table(
     content: dict[str, object], name: str | None, columns: Iterable[Column], ignored: list[str]
 ) -> Table:
+    """Build a table from ``columns`` and a layout file's ``content``.
+
+    ``name`` selects a list of columns. Unknown columns and settings are appended to ``ignored``.
+    """
     known = {column.name.lower(): column for column in columns}
     aliases = {column.alias.lower(): key for key, column in known.items() if column.alias}
     shown = [aliases.get(key, key) for key in _shown(content, name)]
     ignored += [key.upper() for key in shown if key not in known]
-    for given, settings in content.items():
-        key = aliases.get(given, given)
+    for file_key, settings in content.items():
+        key = aliases.get(file_key, file_key)
         # OpenNebula's stock files describe columns that do not exist here.
         is_stock = isinstance(settings, dict) and ":desc" in settings
         if key in known:
@@ -95,6 +105,11 @@ def _table(
 
 
 def _shown(content: dict[str, object], name: str | None) -> list[str]:
+    """Return the lower-case names of the columns that the layout file selects, if any.
+
+    They come from the list ``name``, else the list that ONE_LISTCONF names, else ``:default``. A
+    missing list ``name`` raises ``ValueError``.
+    """
     lists = mapping(content.get("default_conf"), ":default_conf")
     if name and _word(name) not in lists:
         raise ValueError(f"there is no list {name} in :default_conf")
@@ -103,10 +118,14 @@ def _shown(content: dict[str, object], name: str | None) -> list[str]:
     shown = lists.get(wanted, content.get("default")) or []
     if not isinstance(shown, list):
         raise ValueError('a list of columns has one on each line, such as "- :NAME"')  # noqa: TRY004
-    return [_word(each) for each in shown]
+    return [_word(column) for column in shown]
 
 
 def _changed(column: Column, settings: dict[str, object], ignored: list[str]) -> Column:
+    """Return ``column`` with the file's ``settings`` applied.
+
+    Append unknown ones to ``ignored``.
+    """
     from oned.template.types import BOOLEAN, BadValue, Integer  # noqa: PLC0415 (as above)
 
     changes: dict[str, Any] = {}
@@ -124,12 +143,17 @@ def _changed(column: Column, settings: dict[str, object], ignored: list[str]) ->
 
 
 def mapping(value: object, what: str) -> dict[str, object]:
+    """Return a YAML mapping with its keys in lower case and without the leading colon.
+
+    None gives an empty mapping. Any other type raises a ``ValueError`` that names ``what``.
+    """
     if not isinstance(value, dict | None):
         raise ValueError(f'{what} must hold lines such as ":key: value"')  # noqa: TRY004
-    return {_word(key): each for key, each in (value or {}).items()}
+    return {_word(key): item for key, item in (value or {}).items()}
 
 
 def _word(value: object) -> str:
+    """Return a YAML scalar as lower-case text without a leading colon, or raise ``ValueError``."""
     if isinstance(value, dict | list):
         raise ValueError("a list or mapping stands where one word is expected")  # noqa: TRY004
     return str(value).strip().removeprefix(":").lower()

@@ -18,25 +18,26 @@ T = TypeVar("T")
 
 
 def is_outage(error: ClientError) -> bool:
-    """Whether a step that is safe to repeat may succeed later."""
+    """Return True unless ``error`` is a refusal, so that an idempotent step is worth retrying."""
     return error.kind is not FailureKind.REFUSED
 
 
 def through_outages(step: Callable[[], T]) -> T:
-    """Repeat a step while the zone is unavailable, and say why. A refusal is raised at once.
+    """Return the result of ``step``, retrying for ``OUTAGE_SECONDS`` while the zone is down.
 
-    It is also repeated after an unknown outcome. So it must only read, have the same effect when
-    it runs twice, or first check what its last attempt did.
+    The first retry prints its reason. A refusal is raised immediately. The step is also retried
+    after an unknown outcome, so it must only read, be idempotent, or first check what its last
+    attempt did.
     """
     deadline = time.monotonic() + OUTAGE_SECONDS
-    has_said = False
+    has_warned = False
     while True:
         try:
             return step()
         except ClientError as error:
             if not is_outage(error) or time.monotonic() > deadline:
                 raise
-            if not has_said:
+            if not has_warned:
                 echo(f"Retrying for up to {OUTAGE_SECONDS} s: {error}", err=True)
-                has_said = True
+                has_warned = True
         time.sleep(POLL_SECONDS)

@@ -1,6 +1,7 @@
-"""Keeps the commands about this machine's server in that server's zone.
+"""Directs the commands that concern this machine's server to that server's zone.
 
 ``onezone set`` and ONE_XMLRPC may send a user's other commands to another zone of the federation.
+The client or session of those other commands is called ``usual`` here.
 """
 
 from __future__ import annotations
@@ -47,28 +48,30 @@ def client_for(usual: Client, config_path: Path) -> Client:
     status = local_status(config.admin)
     if status and is_named:
         return _local(usual, config)
-    own = status.get("zone_id") if status else stored_zone(environment)
-    if own is None and is_named:
+    local_zone = status.get("zone_id") if status else stored_zone(environment)
+    if local_zone is None and is_named:
         raise CommandError(
             f"The server of {config_path} does not run. Start it, or name another server of its"
             " zone with --endpoint."
         )
-    if own is None or (found := _zone_at(usual)) == own:
+    if local_zone is None or (reached := _zone_at(usual)) == local_zone:
         return usual
     is_exported = bool(os.environ.get("ONE_XMLRPC"))
     if status and not is_exported:
         return _local(usual, config)
-    if found is None:
+    if reached is None:
         return usual  # The command reports why it does not answer.
     raise CommandError(
-        f"This machine's server belongs to zone {own}, but"
-        f" {'ONE_XMLRPC' if is_exported else 'one_endpoint'} leads to zone {found}. Name a server"
+        f"This machine's server belongs to zone {local_zone}, but"
+        f" {'ONE_XMLRPC' if is_exported else 'one_endpoint'} leads to zone {reached}. Name a server"
         " of the zone that you mean with --endpoint."
     )
 
 
 def with_tls(usual: Client) -> Client:
-    """Replace the client of the default URL, if the server on that port needs HTTPS."""
+    """Return a client for the local server if it has API_TLS on the default port, else
+    ``usual``.
+    """
     try:
         config = load_config(default_path().absolute(), server_variables(default_path()))
         return _local(usual, config) if config.api_tls and config.port == RPC_PORT else usual
@@ -77,7 +80,10 @@ def with_tls(usual: Client) -> Client:
 
 
 def session_for(usual: Session, config_path: Path) -> Session:
-    """Like ``client_for``, unless the command line names a server or a zone."""
+    """Return a session with the zone of the server that ``config_path`` describes.
+
+    If the command line names a server or a zone, return ``usual`` unchanged.
+    """
     if usual.is_directed:
         return usual
     return Session(lambda: client_for(usual.client, config_path), verbose=usual.verbose)
@@ -93,6 +99,7 @@ def stored_zone(environment: Environment) -> int | None:
 
 
 def _zone_at(client: Client) -> int | None:
+    """Ask the client's server for its zone's ID. Return None if the call fails."""
     try:
         return Session(lambda: client).within(ANSWER_SECONDS).zone_id()
     except ClientError:
@@ -100,6 +107,11 @@ def _zone_at(client: Client) -> int | None:
 
 
 def _local(usual: Client, config: Config) -> Client:
+    """Return a client for this machine's server, with the login and timeout of ``usual``.
+
+    If API_TLS names no CA, the TLS context of ``usual`` is reused, and changed to skip the host
+    name check.
+    """
     local = local_client(config, usual.session)
     if config.api_tls and not config.api_tls.authority and usual.context:
         usual.context.check_hostname = False  # as in ``local_client``, but with the user's CAs

@@ -11,7 +11,7 @@ if TYPE_CHECKING:
 
 
 def print_placement(found: _Element) -> bool:
-    """Print the choice, and the verdict on each host. Return whether any host fits."""
+    """Print the scheduler's chosen host and its verdict on each host. Return True if one fits."""
     for note in found.iterfind("NOTE"):
         echo(f"{note.text}.")
     if chosen := found.findtext("CHOICE/HOST_ID"):

@@ -31,10 +31,13 @@ def owner_filter(session: Session, user: str | None) -> int:
 
 
 def narrow(session: Session, records: _Element, path: str, noun: str, name: str | None) -> None:
-    """Keep the records that have the id of the named object at a path; without a name, all."""
+    """Remove from ``records`` those whose ID at ``path`` is not that of the object ``name``.
+
+    ``noun`` is the object's kind, such as "host". Nothing is removed if ``name`` is None.
+    """
     if name is not None:
         oid = session.identify(Resource(noun), name)
-        records[:] = [each for each in records if number(each, path) == oid]
+        records[:] = [record for record in records if number(record, path) == oid]
 
 
 def reserve_start_option(command: click.Command) -> None:

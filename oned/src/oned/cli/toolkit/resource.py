@@ -1,4 +1,4 @@
-"""The resource commands' shared options, and reading their templates."""
+"""Names the kinds of API objects, such as hosts, and reads their templates from the user."""
 
 from __future__ import annotations
 
@@ -33,23 +33,23 @@ class Resource:
 
     @property
     def program(self) -> Program:
-        """The declaration of its command line."""
+        """The declaration of the resource's command-line program, imported on demand."""
         declared: Program = importlib.import_module(f"oned.cli.programs.one{self.noun}").PROGRAM
         return declared
 
     @property
     def word(self) -> str:
-        """Its XML element, also used in messages."""
+        """The XML tag of one object, such as ``HOST``, which messages also use."""
         return self.program.root or self.noun.upper()
 
     @property
     def prefix(self) -> str:
-        """The prefix of its methods."""
+        """The prefix of the resource's API methods, such as ``one.host``."""
         return f"one.{self.program.api or self.noun}"
 
     @property
     def pool(self) -> str:
-        """The method that lists them."""
+        """The API method that lists the objects, such as ``one.hostpool.info``."""
         return self.program.pool or f"{self.prefix}pool.info"
 
 
@@ -59,13 +59,17 @@ GROUP = Resource("group")
 
 
 def document_options(function: Callable[..., Any]) -> Callable[..., Any]:
-    """``-x``, ``-j``, ``-y``: the command gets ``form``: ``xml``, ``json``, ``yaml`` or None."""
+    """Add the output options ``-x``, ``-j`` and ``-y`` to a command.
+
+    The command receives the choice as ``form``: "xml", "json", "yaml" or None.
+    """
 
     @click.option("-x", "--xml", "as_xml", is_flag=True, help="Show the resource in XML format")
     @click.option("-j", "--json", "as_json", is_flag=True, help="Show the resource in JSON format")
     @click.option("-y", "--yaml", "as_yaml", is_flag=True, help="Show the resource in YAML format")
     @functools.wraps(function)
     def wrapper(*args: Any, as_xml: bool, as_json: bool, as_yaml: bool, **kwargs: Any) -> Any:
+        """Call the command with ``form`` in place of the three flags."""
         form = "xml" if as_xml else "json" if as_json else "yaml" if as_yaml else None
         return function(*args, form=form, **kwargs)
 
@@ -73,7 +77,7 @@ def document_options(function: Callable[..., Any]) -> Callable[..., Any]:
 
 
 def read_template(path: str | None) -> str:
-    """Text of a template from a file, or from standard input when there is no file.
+    """Read a template's text from the file ``path``, or from standard input if that is None.
 
     Raises:
         CommandError: the file cannot be read, or there is nothing to read.
@@ -89,12 +93,12 @@ def read_template(path: str | None) -> str:
 
 
 def edited(path: str | None, current: Callable[[], str], *, comment: str = "") -> str:
-    """A text from a file, else from a pipe, else from the editor ($EDITOR, or vi).
+    """Return text from a file, else from a pipe, else from the user's editor ($EDITOR, or vi).
 
     Args:
-        path: of the file.
-        current: what the editor begins with.
-        comment: above it.
+        path: the file, if one was given.
+        current: returns the text that the editor starts with.
+        comment: shown above that text, as ``#`` lines.
     """
     if path is not None:
         return read_template(path)
@@ -108,7 +112,7 @@ def edited(path: str | None, current: Callable[[], str], *, comment: str = "") -
 
 
 def program_from(variable: str, default: str) -> list[str]:
-    """The command line in an environment variable such as EDITOR."""
+    """Split the command line in an environment variable such as EDITOR; ``[default]`` if unset."""
     import shlex  # noqa: PLC0415 (few commands need it)
 
     try:
@@ -118,6 +122,7 @@ def program_from(variable: str, default: str) -> list[str]:
 
 
 def _edit(text: str) -> str:
+    """Open ``text`` in the user's editor and return the result, or raise ``CommandError``."""
     import subprocess  # noqa: PLC0415 (as above)
     import tempfile  # noqa: PLC0415
 

@@ -1,4 +1,4 @@
-"""Prints what ``show`` shows: the sections that a resource declares."""
+"""Prints the output of ``show`` commands: the sections that a program declares for an object."""
 
 from __future__ import annotations
 
@@ -30,7 +30,11 @@ _HINT_SECONDS = 1.0
 
 
 def print_sections(session: Session, found: _Element, sections: Iterable[Section]) -> None:
-    """Print each section of an object; the title of the first one is underlined on a terminal."""
+    """Print the sections for the object whose XML is ``found``.
+
+    Sections may make further API calls, and append lists of other objects to ``found``. The first
+    title is underlined on a terminal.
+    """
     is_first = True
     for section, document in _documents(session, found, sections):
         for subject in document.findall(section.each or "."):
@@ -53,7 +57,11 @@ def print_sections(session: Session, found: _Element, sections: Iterable[Section
 def _documents(
     session: Session, found: _Element, sections: Iterable[Section]
 ) -> Iterator[tuple[Section, _Element]]:
-    """Pair each section with the object or its method's answer. None follows one that failed."""
+    """Yield each section with its XML: the object ``found``, or the answer of its own method.
+
+    If such a call fails, a warning is printed, and that section and all later ones with a method
+    are skipped.
+    """
     has_failed = False
     for section in sections:
         if not section.method:
@@ -80,11 +88,13 @@ def _zone(session: Session) -> str:
 
 
 def _title(section: Section, subject: _Element) -> str:
+    """Return the section's padded title, with each ``{TAG}`` filled in from ``subject``."""
     title = re.sub(r"\{(\w+)\}", lambda tag: subject.findtext(tag[1]) or "", section.title)
     return one_line(title).ljust(_TITLE_WIDTH)
 
 
 def _print_content(section: Section, subject: _Element, rows: list[_Element]) -> None:
+    """Print a section's ``name: value`` lines, table, template and free text."""
     for name, value in section.facts:
         shown = value(subject)
         if shown is not None:
@@ -100,6 +110,9 @@ def _print_content(section: Section, subject: _Element, rows: list[_Element]) ->
 
 
 def _print_vms(session: Session, rows: list[_Element]) -> None:
+    """Fetch the VMs whose IDs are in ``rows``, and print them with the columns of ``onevm
+    list``.
+    """
     ids = ",".join(row.text or "" for row in rows)
     vms = list(session.document("one.vmpool.infoset", ids, False)) if ids else []
     echo(f"\n{Table(Resource('vm').program.columns).render(vms)}")

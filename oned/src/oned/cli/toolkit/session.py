@@ -43,17 +43,20 @@ class Session:
         return self._connect()
 
     def of(self, name: str, password: str) -> Session:
-        """The same front-end as another user; the caller need not have credentials."""
+        """Return a session with the same front-end as another user.
+
+        The current session need not have credentials.
+        """
         connect = functools.partial(self._connect, name, password)
         return Session(connect, verbose=self.verbose)
 
     def within(self, seconds: float) -> Session:
-        """The same connection with a shorter timeout."""
+        """Return a session with the same server and user, and a timeout of ``seconds``."""
         client = self.client.at(self.client.endpoint, timeout_seconds=seconds)
         return Session(lambda: client, verbose=self.verbose)
 
     def call(self, method: str, *parameters: str | int | bool) -> Any:
-        """Call the API as this user; errors carry the front-end's text."""
+        """Call an API method and return its result. Connection errors get advice for the user."""
         try:
             return self.client.call(method, *parameters)
         except UnreachableError as error:
@@ -66,7 +69,7 @@ class Session:
             ) from None
 
     def document(self, method: str, *parameters: str | int | bool) -> etree._Element:
-        """Call a method that answers with XML."""
+        """Call an API method that answers with XML, and return the parsed root element."""
         answer = self.call(method, *parameters)
         parser = etree.XMLParser(
             resolve_entities=False, no_network=True, strip_cdata=False, huge_tree=True
@@ -77,34 +80,35 @@ class Session:
             raise ClientError(f"{method} did not answer with XML") from None
 
     def pool(self, resource: Resource) -> etree._Element:
-        """All objects of a kind that this user may see."""
+        """Fetch the XML list of all objects of a kind that this user may see."""
         defaults: list[Any] = [
-            getattr(each, "default", each) for each in resource.program.pool_parameters
+            getattr(parameter, "default", parameter)
+            for parameter in resource.program.pool_parameters
         ]
         return self.document(resource.pool, *defaults)
 
     def identify(self, resource: Resource, text: str) -> int:
-        """Id of the object that ``text`` means: its id or its name.
+        """Return the ID of the object whose ID or name is ``text``. Only a name is looked up.
 
         Raises:
             CommandError: no object, or more than one, has that name.
         """
         if re.fullmatch(r"\d{1,9}", text):
             return int(text)
-        found = [item for item in self.pool(resource) if item.findtext("NAME") == text]
-        found = [item for item in found if item.tag == resource.word]
-        if not found:
+        matches = [item for item in self.pool(resource) if item.findtext("NAME") == text]
+        matches = [item for item in matches if item.tag == resource.word]
+        if not matches:
             raise CommandError(f"{resource.word} named {text} not found.")
-        if len(found) > 1:
+        if len(matches) > 1:
             raise CommandError(f"There are multiple {resource.word}s with name {text}.")
-        return int(found[0].findtext("ID") or -1)
+        return int(matches[0].findtext("ID") or -1)
 
     def zone_id(self) -> int:
-        """The ID of the zone that answers. It needs the right to administer that zone."""
+        """Ask the server for its zone's ID. The user needs the right to administer that zone."""
         return int(self.document("one.zone.raftstatus").findtext("ZONE_ID") or 0)
 
     def zone_endpoint(self, text: str) -> str:
-        """The URL of the zone with this ID or name.
+        """Fetch the URL of the zone with this ID or name.
 
         Raises:
             CommandError: it has none.
@@ -115,10 +119,13 @@ class Session:
         return str(endpoint)
 
     def identify_all(self, resource: Resource, text: str, *, many: bool = True) -> list[int]:
-        """Ids that a list means: ids, ranges and names, separated by commas.
+        """Resolve a comma-separated list of IDs, ranges (``1..5``) and names to unique IDs.
+
+        Without ``many``, all of ``text`` is one ID or name.
 
         Raises:
-            CommandError: a name is unknown. No object is then processed.
+            CommandError: a name or range is invalid, or the list is empty. No object is then
+                processed.
         """
         if not many:
             return [self.identify(resource, text)]
@@ -148,10 +155,10 @@ class Session:
         message: str,
         action: Callable[[int], object],
     ) -> None:
-        """Do ``action`` to each object; ``-v`` reports each.
+        """Call ``action`` with each ID. With ``-v``, print ``message`` after each success.
 
-        If one of several objects is refused, its error is printed and the others are still
-        processed; the exit code reports the failure.
+        If the API refuses one of several objects, the error is printed and the others are still
+        processed. The command then exits with an error code.
         """
         numbers = [ids] if isinstance(ids, int) else list(ids)
         refused = False

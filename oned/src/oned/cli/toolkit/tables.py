@@ -95,22 +95,31 @@ class Table:
         self.default = [name for name in default if name in self.columns] or shown
 
     def chosen(self, names: Iterable[str]) -> list[Column]:
-        """Columns by name, in that order."""
+        """Return the columns with these names, in that order.
+
+        An unknown one is a ``CommandError``.
+        """
         return [self._named(name) for name in names]
 
     def needed(self, options: ListOptions) -> set[str]:
         """Return the names of the columns that are shown or filtered by."""
         filtered = [match[1] for match in map(_FILTER.fullmatch, options.filters) if match]
-        return {each.name for each in self.chosen([*(options.columns or self.default), *filtered])}
+        return {
+            column.name for column in self.chosen([*(options.columns or self.default), *filtered])
+        }
 
     def _named(self, name: str) -> Column:
+        """Return the column with this name or alias, ignoring case, or raise ``CommandError``."""
         for known, column in self.columns.items():
             if name and name.upper() in {known.upper(), column.alias}:
                 return column
         raise CommandError(f"Column {name} is not one of {', '.join(self.columns)}.")
 
     def show(self, rows: Callable[[], Iterable[Any]], options: ListOptions) -> None:
-        """Print the rows. With a delay, repeat until interrupted."""
+        """Fetch the rows and print the table. With ``--delay``, repeat until interrupted.
+
+        With ``--describe``, print the columns' descriptions instead.
+        """
         if options.describe:
             for column in self.columns.values():
                 click.echo(f"{column.name:<20}: {column.description}")
@@ -127,7 +136,7 @@ class Table:
     def render(
         self, rows: Sequence[Any], options: ListOptions = ListOptions(), *, width: int = 0
     ) -> str:
-        """The table as text, without a newline at its end.
+        """Return the table as text, without a newline at its end.
 
         Args:
             rows: objects that the columns' ``value`` understand.
@@ -136,9 +145,9 @@ class Table:
         """
         columns = self.chosen(options.columns or self.default)
         if options.numeric:
-            columns = [each._replace(value=each.numeric or each.value) for each in columns]
+            columns = [column._replace(value=column.numeric or column.value) for column in columns]
         if options.kilobytes:
-            columns = [each._replace(value=each.unitless or each.value) for each in columns]
+            columns = [column._replace(value=column.unitless or column.value) for column in columns]
         cells = [
             [one_line(column.value(row)) for column in columns]
             for row in self.filtered(rows, options)
@@ -160,7 +169,7 @@ class Table:
         return "\n".join(lines)
 
     def filtered(self, rows: Sequence[Any], options: ListOptions) -> Sequence[Any]:
-        """The rows for which the conditions on columns hold."""
+        """Return the rows that match ``--filter``. A malformed filter raises ``CommandError``."""
         conditions = []
         for text in options.filters:
             match = _FILTER.fullmatch(text)
@@ -188,12 +197,12 @@ class Table:
     ) -> list[int]:
         """Compute the columns' widths: fit the content where required, then share the rest."""
         adjusted = {column.name for column in self.chosen(options.adjust)}
-        given = {}
+        requested = {}
         for word in options.sizes:
             name, _, text = word.partition("=")
             if not re.fullmatch(r"[1-9]\d{0,3}", text):
                 raise CommandError(f'The size of {name} is a number, not "{text}".')
-            given[self._named(name).name] = int(text)
+            requested[self._named(name).name] = int(text)
         sizes = []
         for at, column in enumerate(columns):
             size = column.size
@@ -202,9 +211,12 @@ class Table:
                 size = max([size, *map(len, long)])
             else:
                 size = max(
-                    [size, *(min(len(it), _IDS_WIDTH_MAX) for it in long if _IDS.fullmatch(it))]
+                    [
+                        size,
+                        *(min(len(cell), _IDS_WIDTH_MAX) for cell in long if _IDS.fullmatch(cell)),
+                    ]
                 )
-            sizes.append(given.get(column.name, size))
+            sizes.append(requested.get(column.name, size))
         left = width - sum(sizes) - len(sizes) + 1
         if left > 0 and not options.no_expand:
             shares = self._shares(columns, options)
@@ -212,7 +224,8 @@ class Table:
                 if share:
                     # The last column gets the rounding remainder.
                     part = round(left * share / sum(shares[at:]))
-                    sizes[at], left = sizes[at] + part, left - part
+                    sizes[at] += part
+                    left -= part
         return sizes
 
     def _shares(self, columns: Sequence[Column], options: ListOptions) -> list[float]:
@@ -232,29 +245,36 @@ class Table:
 
 
 def list_options(columns: Iterable[Column]) -> Callable[[Callable[..., Any]], Callable[..., Any]]:
-    """The options of a ``list`` command: it gets them as ``options``, a ``ListOptions``."""
+    """Return a decorator that adds the options of ``list``, such as ``--filter``, to a command.
+
+    The command receives them as ``options``, a ``ListOptions``.
+    """
     names = [column.name for column in columns]
 
     def complete(_context: object, _option: object, typed: str) -> list[str]:
+        """Return shell completions for the last column name in a comma-separated list."""
         before, comma, word = typed.rpartition(",")
         return [f"{before}{comma}{name}" for name in names if name.startswith(word.upper())]
 
     def decorate(function: Callable[..., Any]) -> Callable[..., Any]:
+        """Wrap ``function``, and declare the list options on the wrapper."""
+
         @functools.wraps(function)
-        def wrapper(*args: Any, operator: str, csv_delimiter: str, **given: Any) -> Any:
+        def wrapper(*args: Any, operator: str, csv_delimiter: str, **kwargs: Any) -> Any:
+            """Validate the list options, and call the command with them as one ``ListOptions``."""
             if len(csv_delimiter) != 1:
                 raise CommandError("The delimiter of CSV is one character.")
             if csv_delimiter in '"\r\n':
                 raise CommandError("The delimiter of CSV cannot be a quote or a line break.")
-            if not (given["delay_seconds"] or 0) <= _DELAY_SECONDS_MAX:
+            if not (kwargs["delay_seconds"] or 0) <= _DELAY_SECONDS_MAX:
                 raise CommandError(f"The delay is at most {_DELAY_SECONDS_MAX} seconds.")
             for name in ("columns", "filters", "adjust", "sizes", "expand"):
-                given[name] = _words(given[name])
-            known = [each.name for each in fields(ListOptions) if each.name in given]
-            taken = {name: given.pop(name) for name in known}
+                kwargs[name] = _words(kwargs[name])
+            known = [field.name for field in fields(ListOptions) if field.name in kwargs]
+            taken = {name: kwargs.pop(name) for name in known}
             any_filter = operator.upper() == "OR"
             options = ListOptions(**taken, any_filter=any_filter, csv_delimiter=csv_delimiter)
-            return function(*args, options=options, **given)
+            return function(*args, options=options, **kwargs)
 
         for option in reversed(_OPTIONS):
             option(wrapper)
@@ -324,11 +344,15 @@ _OPTIONS = (
 
 
 def _words(text: str | None) -> list[str]:
+    """Split text at commas into stripped, non-empty items."""
     return [word.strip() for word in (text or "").split(",") if word.strip()]
 
 
 def _holds(value: str, sign: str, wanted: str) -> bool:
-    """Numbers are compared as numbers, everything else as text; ``~`` is "contains"."""
+    """Return True if the filter condition ``value sign wanted``, such as ``3 < 5``, is met.
+
+    Numbers are compared as numbers, and everything else as text. ``~`` means "contains".
+    """
     if sign == "~":
         return wanted in value
     compare = _COMPARISONS[sign]
@@ -353,6 +377,7 @@ def _without_formula(column: Column, text: str) -> str:
 
 
 def _csv(rows: Sequence[Sequence[str]], delimiter: str) -> str:
+    """Return the rows as CSV text, without a final newline."""
     import csv  # noqa: PLC0415 (a command starts for each call: what few need is loaded late)
     import io  # noqa: PLC0415
 
@@ -362,11 +387,13 @@ def _csv(rows: Sequence[Sequence[str]], delimiter: str) -> str:
 
 
 def _coloured(column: Column, text: str) -> str:
+    """Return a cell's text, in green or red if it is a good or bad state in the STAT column."""
     colour = _COLOURS.get(text.strip()) if column.name == _STATES else None
     return click.style(text, fg=colour) if colour else text
 
 
 def _terminal_width() -> int:
+    """Return the terminal's width, or 0 if standard output is not a terminal."""
     return shutil.get_terminal_size().columns if sys.stdout.isatty() else 0
 
 

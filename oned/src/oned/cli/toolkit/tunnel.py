@@ -1,4 +1,4 @@
-"""The client's end of the API's WebSocket tunnel."""
+"""The client's end of the WebSocket tunnel, which connects to a VM through the API's port."""
 
 from __future__ import annotations
 
@@ -60,9 +60,13 @@ async def _relay(
     read: Callable[[], Awaitable[bytes | None]],
     write: Callable[[bytes], Awaitable[None]],
 ) -> None:
-    """Copy until the guest's output ends. ``read`` returns b"" at its end, or None to hang up."""
+    """Copy data from ``read`` to the tunnel, and from the tunnel to ``write``, until it closes.
+
+    ``read`` returns b"" at the end of the input, or None to hang up immediately.
+    """
 
     async def send() -> None:
+        """Send local input until ``read`` returns None. After its end, wait to be cancelled."""
         while (block := await read()) is not None:
             with suppress(ConnectionError):  # the receiver reports the cause
                 await socket.send_bytes(block)
@@ -70,6 +74,7 @@ async def _relay(
                 await asyncio.Event().wait()
 
     async def receive() -> None:
+        """Write the tunnel's data until it closes. Raise ``ClientError`` on an abnormal close."""
         while (message := await socket.receive()).type is aiohttp.WSMsgType.BINARY:
             await write(message.data)
         if message.data != aiohttp.WSCloseCode.OK:
@@ -84,6 +89,7 @@ async def relay_stdio(socket: Socket, escape: bytes = b"") -> None:
     has_escaped = False
 
     async def read() -> bytes | None:
+        """Return the next block of standard input before ``escape``, or None after it."""
         nonlocal has_escaped
         if has_escaped:
             return None
@@ -95,6 +101,7 @@ async def relay_stdio(socket: Socket, escape: bytes = b"") -> None:
 
 
 async def _read_stdin() -> bytes:
+    """Wait for standard input, and return one block of it; b"" at its end."""
     loop = asyncio.get_running_loop()
     descriptor = sys.stdin.fileno()
     readable = asyncio.Event()
@@ -117,6 +124,8 @@ async def listen(client: Client, path: str, port: int) -> AsyncIterator[int]:
     """Open a tunnel for each connection to a loopback port. Yield that port; 0 picks a free one."""
 
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        """Relay one local connection through a new tunnel, and print the error if that fails."""
+
         async def write(block: bytes) -> None:
             writer.write(block)
             await writer.drain()

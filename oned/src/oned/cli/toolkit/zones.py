@@ -1,4 +1,4 @@
-"""Reaches another zone of the federation, and makes sure that it is the one that was meant."""
+"""Connects to another zone of the federation, and verifies that the intended zone answers."""
 
 from __future__ import annotations
 
@@ -17,11 +17,11 @@ if TYPE_CHECKING:
     from lxml.etree import _Element
 
 ANSWER_SECONDS = 5.0
-"""How long a zone gets for a question that the command can do without."""
+"""The timeout of calls whose answer the command can do without."""
 
 
 class Listed(NamedTuple):
-    """A zone as the list of zones has it."""
+    """A zone's ID, name and API endpoint."""
 
     oid: int
     name: str
@@ -29,6 +29,7 @@ class Listed(NamedTuple):
 
     @classmethod
     def of(cls, zone: _Element) -> Listed:
+        """Read a ZONE element."""
         endpoint = zone.findtext("TEMPLATE/ENDPOINT") or ""
         return cls(int(zone.findtext("ID") or 0), zone.findtext("NAME") or "", endpoint)
 
@@ -38,7 +39,10 @@ class Listed(NamedTuple):
 
 
 def answering(session: Session) -> int | None:
-    """Return the ID of the zone that answers, to any user. None if it never was in a federation."""
+    """Return the ID of the session's zone, or None if that zone has never been in a federation.
+
+    Unlike ``Session.zone_id``, this needs no special rights.
+    """
     try:
         settings = session.document("one.system.config")
     except UnknownMethodError:
@@ -49,13 +53,17 @@ def answering(session: Session) -> int | None:
 
 
 def find(session: Session, text: str) -> Listed:
-    """Return the zone with this ID or name. If the current zone is down, ``remember`` may know it.
+    """Look up the zone with this ID or name.
+
+    If the current zone is down, fall back on the list that ``remember`` has saved.
 
     Raises:
         CommandError: there is none, or it has no endpoint.
     """
     known = _remembered(session.client.endpoint)
-    known = [it for it in known if text == (str(it.oid) if text.isdecimal() else it.name)]
+    known = [
+        saved for saved in known if text == (str(saved.oid) if text.isdecimal() else saved.name)
+    ]
     asked = session.within(ANSWER_SECONDS) if known else session
     try:
         zone = Listed.of(asked.document("one.zone.info", asked.identify(ZONE, text)))
@@ -76,19 +84,22 @@ def enter(session: Session, zone: Listed) -> Session:
     """
     client = client_from_environment(os.environ, zone.endpoint, session.client.session)
     there = Session(lambda: client, verbose=session.verbose)
-    found = None
+    reached = None
     with suppress(ClientError):  # Commands that show a zone's trouble must still reach it.
-        found = answering(there.within(ANSWER_SECONDS))
-    if found not in (None, zone.oid):
+        reached = answering(there.within(ANSWER_SECONDS))
+    if reached not in (None, zone.oid):
         raise CommandError(
-            f"The ENDPOINT of zone {zone.oid}, {zone.endpoint}, belongs to zone {found}. Correct"
+            f"The ENDPOINT of zone {zone.oid}, {zone.endpoint}, belongs to zone {reached}. Correct"
             f" it with 'onezone update {zone.oid}'."
         )
     return there
 
 
 def identify_in(session: Session, zone_text: str, resource: Resource, text: str) -> int:
-    """Return the ID of a zone's local object. Only that zone can look up its name."""
+    """Return the ID of the object ``text`` (an ID or name) in the zone ``zone_text``.
+
+    A name is looked up by calling that zone, since no other has its local objects.
+    """
     if text.isdecimal():
         return session.identify(resource, text)
     if (oid := session.identify(ZONE, zone_text)) == (answering(session) or 0):
@@ -108,16 +119,21 @@ def directory() -> Path:
 
 
 def remember(session: Session) -> bool:
-    """Try to store all zones' endpoints, so that the user can leave a zone that has gone down."""
+    """Save all zones' endpoints in ``~/.one/one_zones``, and return True if that succeeds.
+
+    They let the user switch away from a zone that has gone down.
+    """
     with suppress(ClientError, OSError):
-        zones = [Listed.of(it) for it in session.within(ANSWER_SECONDS).pool(ZONE).iterfind("ZONE")]
+        zones = [
+            Listed.of(zone) for zone in session.within(ANSWER_SECONDS).pool(ZONE).iterfind("ZONE")
+        ]
         (directory() / "one_zones").write_text(json.dumps(zones), encoding="utf-8")
         return True
     return False
 
 
 def _remembered(current: str) -> list[Listed]:
-    """Return the stored zones, if the current endpoint is one of theirs."""
+    """Return the zones saved by ``remember`` if one has the endpoint ``current``, else none."""
     try:
         stored = json.loads((directory() / "one_zones").read_bytes())
         zones = [Listed(int(oid), str(name), str(endpoint)) for oid, name, endpoint in stored]

@@ -1,4 +1,7 @@
-"""``oneacct``: its columns. The command, which has no subcommands, is in ``commands``."""
+"""Declares the columns of ``oneacct``, which reports where and when VMs ran.
+
+The command, which has no subcommands, is in ``commands``.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +16,8 @@ if TYPE_CHECKING:
 
 
 def _disk(record: _Element) -> str:
-    return in_units(sum(number(each, "SIZE") for each in record.iterfind("VM/TEMPLATE/DISK")), "M")
+    """Format the total size of the VM's disks in an accounting record."""
+    return in_units(sum(number(disk, "SIZE") for disk in record.iterfind("VM/TEMPLATE/DISK")), "M")
 
 
 PROGRAM = Program(

@@ -55,14 +55,16 @@ def oneacct(
         _use_timezone(given["timezone"])
 
     def fetch() -> _Element:
+        """Fetch the period's accounting records, and apply all filter options."""
         owner = reports.owner_filter(session, given["user"])
-        found = session.document("one.vmpool.accounting", owner, _seconds(start), _seconds(end))
-        reports.narrow(session, found, "VM/GID", "group", given["group"])
-        reports.narrow(session, found, "HID", "host", given["host"])
-        found[:] = table.filtered(_select(found, given["xpath"] or "HISTORY"), options)
-        return found
+        history = session.document("one.vmpool.accounting", owner, _seconds(start), _seconds(end))
+        reports.narrow(session, history, "VM/GID", "group", given["group"])
+        reports.narrow(session, history, "HID", "host", given["host"])
+        history[:] = table.filtered(_select(history, given["xpath"] or "HISTORY"), options)
+        return history
 
     def section(record: _Element) -> tuple[int, int]:
+        """Return the key that groups records: the owner's ID, and the VM's ID with --split."""
         return number(record, "VM/UID"), number(record, "OID") if split else 0
 
     if form:
@@ -81,18 +83,20 @@ def oneacct(
 
 
 def _select(records: _Element, expression: str) -> list[_Element]:
+    """Return the records that an XPath selects. Raise ``CommandError`` for any other result."""
     from lxml import etree  # noqa: PLC0415 (help needs no XML parser)
 
     try:
-        found = records.xpath(expression)
+        result = records.xpath(expression)
     except (etree.XPathError, ValueError) as error:
         raise CommandError(f"--xpath is invalid: {error}.") from None
-    if not isinstance(found, list) or not (chosen := set(found)) <= set(records):
+    if not isinstance(result, list) or not (chosen := set(result)) <= set(records):
         raise CommandError("--xpath must select records, such as 'HISTORY[ETIME>0]'.")
-    return [each for each in records if each in chosen]
+    return [record for record in records if record in chosen]
 
 
 def _use_timezone(name: str) -> None:
+    """Set this process's time zone, or raise ``CommandError`` if it is not installed."""
     from zoneinfo import TZPATH, available_timezones  # noqa: PLC0415 (slow to import)
 
     # The C library silently takes UTC for a zone that it has no file for.
@@ -106,6 +110,7 @@ def _use_timezone(name: str) -> None:
 
 
 def _seconds(moment: datetime | None) -> int:
+    """Convert a time to Unix seconds, or None to ``NO_LIMIT``. Refuse years outside 1970-2037."""
     if moment is None:
         return reports.NO_LIMIT
     if moment.year not in range(1970, 2038):

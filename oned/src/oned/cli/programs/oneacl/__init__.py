@@ -1,4 +1,4 @@
-"""``oneacl``; ``create`` is in ``commands``."""
+"""Declares ``oneacl``, which manages access control rules. ``create`` is in ``commands``."""
 
 from __future__ import annotations
 
@@ -37,14 +37,17 @@ RIGHTS = {"USE": "u", "MANAGE": "m", "ADMIN": "a", "CREATE": "c"}
 
 
 def _words(rule: _Element) -> list[str]:
-    """Split the rule's text form into exactly four words."""
+    """Split the rule's text into user, resource, rights and zone, with "" for a missing part."""
     return [*(rule.findtext("STRING") or "").split(), "", "", "", ""][:4]
 
 
 def _mask(number: int, letters: dict[str, str]) -> Value:
+    """Return a function that formats the rule's word at index ``number`` as a mask: ``um--``."""
+
     def value(rule: _Element) -> str:
-        given = _words(rule)[number].partition("/")[0].split("+")
-        return "".join(letter if name in given else "-" for name, letter in letters.items())
+        """Return a letter for each resource type or right in the rule, and ``-`` for the rest."""
+        names = _words(rule)[number].partition("/")[0].split("+")
+        return "".join(letter if name in names else "-" for name, letter in letters.items())
 
     return value
 

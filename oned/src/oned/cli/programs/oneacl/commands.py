@@ -1,4 +1,4 @@
-"""``oneacl create``: rules as text; the rest is declared."""
+"""Builds ``oneacl``, and adds ``create``, which parses an access rule from text."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def create(
 
 
 def encode_rule(text: str) -> tuple[str, ...]:
-    """The hexadecimal numbers of a rule: user, resource, rights, and zone when it is given.
+    """Encode a rule's text as hexadecimal numbers: user, resource, rights, and zone if given.
 
     Raises:
         CommandError: with the part that is wrong and what it must be.
@@ -79,6 +79,10 @@ def encode_rule(text: str) -> tuple[str, ...]:
 
 
 def _scope(part: str, text: str, signs: str) -> int:
+    """Encode ``#id``, ``@id``, ``%id`` or ``*`` as the bits of an ACL rule.
+
+    ``signs`` are the allowed prefixes. Other text raises a ``CommandError`` that names ``part``.
+    """
     from oned.model.access import acl  # noqa: PLC0415
 
     match = _SCOPE.fullmatch(text)

@@ -1,4 +1,7 @@
-"""``onebackupjob``. ``create`` and ``sched-update`` are in ``commands``."""
+"""Declares ``onebackupjob``, which manages jobs that back up sets of VMs.
+
+``create`` and ``sched-update`` are in ``commands``.
+"""
 
 from __future__ import annotations
 
@@ -27,6 +30,7 @@ _STATUS = {"UPDATED": "UPDATED", "OUTDATED": "OUTDATED", "ONGOING": "BACKING_UP"
 
 
 def _duration(job: _Element) -> str:
+    """Format how long the job's last backup took, as in ``0d 01h05m09s``."""
     minutes, seconds = divmod(number(job, "LAST_BACKUP_DURATION"), 60)
     return f"{minutes // 1440}d {minutes // 60 % 24:02}h{minutes % 60:02}m{seconds:02}s"
 

@@ -1,4 +1,4 @@
-"""``onebackupjob create`` and ``sched-update``; the rest is declared."""
+"""Builds ``onebackupjob``, and adds ``create`` and ``sched-update``."""
 
 from __future__ import annotations
 
@@ -28,6 +28,7 @@ _ATTRIBUTES = {
 
 
 def _compose(given: Given) -> str:
+    """Return the template text of the backup job that the options describe."""
     options = {attribute: option.name for attribute, option in _ATTRIBUTES.items()}
     return template_text(*attributes(given, **options).items())
 
@@ -46,7 +47,7 @@ def create(session: Session, typed: inputs.Words) -> None:
     from oned.template import Template  # noqa: PLC0415 (--help needs no XML parser)
 
     text = inputs.template(session, _TEMPLATE, typed)
-    if any(each.name in typed for each in scheduling.OPTIONS):
+    if any(option.name in typed for option in scheduling.OPTIONS):
         # In one call, so that a wrong schedule leaves no job behind.
         (action,) = inputs.values(session, [scheduling.template("backup", [])], typed)
         text = f"{Template.parse(text).to_text()}\n{action}"

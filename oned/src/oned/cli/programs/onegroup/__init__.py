@@ -1,4 +1,4 @@
-"""``onegroup``; ``create`` is in ``commands``."""
+"""Declares ``onegroup``, which manages groups of users. ``create`` is in ``commands``."""
 
 from __future__ import annotations
 
@@ -24,6 +24,7 @@ if TYPE_CHECKING:
 
 
 def _administers(member: _Element) -> str:
+    """Return "*" if the user in this ID element is an administrator of the group, else ""."""
     group = member.getroottree().getroot()
     return "*" if member.text in {admin.text for admin in group.iterfind("ADMINS/ID")} else ""
 

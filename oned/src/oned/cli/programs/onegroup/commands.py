@@ -1,4 +1,4 @@
-"""``onegroup create``, which also grants the members their rights; the rest is declared."""
+"""Builds ``onegroup``, and adds ``create``, which also grants the members their rights."""
 
 from __future__ import annotations
 
@@ -61,19 +61,19 @@ def create(
     from oned.cli.client import ApiError  # noqa: PLC0415 (help needs no client)
 
     encode_rule(f"@0 {resources}/* CREATE *")
-    made = [("group", int(session.call("one.group.allocate", name)))]
-    group = made[0][1]
+    created = [("group", int(session.call("one.group.allocate", name)))]
+    group = created[0][1]
     try:
         session.call("one.acl.addrule", *encode_rule(f"@{group} {resources}/* CREATE *"))
         if admin_user:
             account: list[Any] = [admin_user, admin_password, admin_driver or "core", [group]]
             user = session.call("one.user.allocate", *account)
-            made.append(("user", int(user)))
+            created.append(("user", int(user)))
             session.call("one.group.addadmin", group, user)
         session.call("one.group.update", group, GROUP_VIEWS, 1)
     except ApiError:
         # Roll back, or the partial group would block the next attempt. Its rule is deleted with it.
-        for noun, number in reversed(made):
+        for noun, number in reversed(created):
             session.call(f"one.{noun}.delete", number)
         raise
     echo(f"ID: {group}")

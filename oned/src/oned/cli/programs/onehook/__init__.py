@@ -1,4 +1,7 @@
-"""``onehook``; ``show`` and ``log`` are in ``commands``."""
+"""Declares ``onehook``, which manages scripts that run on API calls or state changes.
+
+``show`` and ``log`` are in ``commands``.
+"""
 
 from __future__ import annotations
 

@@ -73,7 +73,7 @@ def show(session: Session, hookid: str, execution: int | None, form: str | None)
 
     hook = session.document("one.hook.info", session.identify(_HOOK, hookid))
     path = "." if execution is None else f"{_RECORDS}[EXECUTION_ID='{execution}']"
-    if (found := hook.find(path)) is None:
+    if (record := hook.find(path)) is None:
         raise CommandError(f"Cannot find execution record {execution}")
     if form:
         print_document(hook, form, lists=PROGRAM.lists)
@@ -82,7 +82,7 @@ def show(session: Session, hookid: str, execution: int | None, form: str | None)
     else:
         print_sections(session, hook, (_INFORMATION, _EXECUTION._replace(each=path)))
         for name in ("STDOUT", "STDERR"):
-            output = b64decode(found.findtext(f"EXECUTION_RESULT/{name}") or "")
+            output = b64decode(record.findtext(f"EXECUTION_RESULT/{name}") or "")
             echo(f"\nEXECUTION {name}\n{output.decode(errors='replace').rstrip()}")
 
 
@@ -107,10 +107,10 @@ def log(
     from oned.cli.toolkit.documents import print_document
 
     ends = (period["since"], period["until"])
-    times = [int(each.timestamp()) if each else reports.NO_LIMIT for each in ends]
+    times = [int(moment.timestamp()) if moment else reports.NO_LIMIT for moment in ends]
     oid = reports.NO_LIMIT if hook is None else session.identify(_HOOK, hook)
-    found = session.document("one.hooklog.info", *times, oid, success - error)
+    records = session.document("one.hooklog.info", *times, oid, success - error)
     if form:
-        print_document(found, form, lists=PROGRAM.lists)
-    elif len(found):
-        echo(Table(_COLUMNS).render(list(found)))
+        print_document(records, form, lists=PROGRAM.lists)
+    elif len(records):
+        echo(Table(_COLUMNS).render(list(records)))

@@ -1,4 +1,9 @@
-"""``onehost``; ``create``, ``flush``, ``forceupdate`` and ``sync`` are in ``commands``."""
+"""Declares ``onehost``, which manages the machines that run VMs.
+
+Continue with ``commands``, which adds ``create``, ``forceupdate``, ``sync``, and the commands that
+the modules ``check``, ``flush`` and ``monitoring`` implement. ``inventory`` has the sections about
+PCI devices and NUMA nodes.
+"""
 
 from __future__ import annotations
 
@@ -43,10 +48,15 @@ _USED_MEM = "MONITORING/CAPACITY/USED_MEMORY"
 
 
 def _rest(total: str, used: str, show: Callable[[int], str] = str) -> Value:
+    """Return a formatter for the number at the XML path ``total`` minus the one at ``used``."""
     return lambda host: show(number(host, total) - number(host, used))
 
 
 def _amounts(kind: str, used: str, show: Callable[[str], Value]) -> tuple[tuple[str, Value], ...]:
+    """Return the labels and formatters for a host's total and used "CPU" or "MEM".
+
+    ``used`` is the XML path of the measured usage, and ``show`` creates the formatter for a path.
+    """
     return (
         ("  TOTAL", show(f"HOST_SHARE/TOTAL_{kind}")),
         ("  TOTAL +/- RESERVED", show(f"HOST_SHARE/MAX_{kind}")),
@@ -56,6 +66,7 @@ def _amounts(kind: str, used: str, show: Callable[[str], Value]) -> tuple[tuple[
 
 
 def _set_status(command: str, status: int, description: str, done: str) -> Command:
+    """Declare a command that calls ``one.host.status`` with ``status``."""
     return Command(command, description, done, method="status", parameters=(status,))
 
 

@@ -1,4 +1,4 @@
-"""``onehost check``."""
+"""``onehost check``: has the leader check a host, and prints the problems."""
 
 from __future__ import annotations
 
@@ -37,23 +37,26 @@ def check(session: Session, hostid: str, form: str | None) -> None:
     """
     from oned.cli.toolkit.documents import print_document  # noqa: PLC0415 (help needs no client)
 
-    found = _ask(session, hostid)
-    findings = found.findall("FINDINGS/FINDING")
+    report = _ask(session, hostid)
+    findings = report.findall("FINDINGS/FINDING")
     if form:
-        print_document(found, form, lists=_LISTS)
+        print_document(report, form, lists=_LISTS)
     else:
-        for each in findings:
-            echo(f"{each.findtext('SEVERITY')}: {each.findtext('TEXT')}")
-        for each in found.iterfind("SKIPPED/TEXT"):
-            echo(f"Not checked: {each.text}", err=True)
+        for entry in findings:
+            echo(f"{entry.findtext('SEVERITY')}: {entry.findtext('TEXT')}")
+        for entry in report.iterfind("SKIPPED/TEXT"):
+            echo(f"Not checked: {entry.text}", err=True)
         count = f"{len(findings) or 'no'} {'problem' if len(findings) == 1 else 'problems'}"
-        echo(f"{found.findtext('NAME')}: {count} found")
+        echo(f"{report.findtext('NAME')}: {count} found")
     if findings:
         raise click.exceptions.Exit(EXIT_ERROR)
 
 
 def _ask(session: Session, host: str) -> _Element:
-    """Repeat the check if the leader fails during it, but not if the zone never answered."""
+    """Call ``one.host.check`` for a host's ID or name, and return the report.
+
+    The check is retried if the leader fails during it, but not if the zone never answered.
+    """
     from oned.cli.client import ApiError  # noqa: PLC0415 (as above)
     from oned.cli.toolkit.outages import through_outages  # noqa: PLC0415 (as above)
 

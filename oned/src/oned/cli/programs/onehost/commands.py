@@ -1,4 +1,4 @@
-"""The commands of ``onehost`` that are more than one call; the rest is declared."""
+"""Builds ``onehost``, and adds the commands that are more than one API call."""
 
 from __future__ import annotations
 
@@ -66,6 +66,7 @@ def create(session: Session, typed: inputs.Words) -> None:
 
 
 def _wait_until_checked(session: Session, oid: int) -> _Element:
+    """Poll a host until it leaves INIT or ``CHECK_SECONDS`` pass, and return its XML."""
     deadline = time.monotonic() + CHECK_SECONDS
     while True:
         host = session.document("one.host.info", oid)
@@ -75,6 +76,7 @@ def _wait_until_checked(session: Session, oid: int) -> _Element:
 
 
 def _findings(host: _Element) -> list[str]:
+    """Return the lines that report a new host's errors and warnings, and what to do next."""
     oid = host.findtext("ID")
     lines = [
         f"{kind}: {line}"

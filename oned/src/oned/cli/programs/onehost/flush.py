@@ -24,6 +24,8 @@ _MOVABLE = (State.RUNNING, State.POWEROFF, State.SUSPENDED, State.UNKNOWN)
 
 
 class Flush:
+    """One run of ``onehost flush``. A VM is *stuck* if it cannot move without the user's help."""
+
     def __init__(self, session: Session, hosts: list[int]) -> None:
         self._session = session
         self._hosts = hosts
@@ -34,7 +36,13 @@ class Flush:
         self._gone = 0
 
     def run(self, *, wait: bool) -> None:
-        """Raise ``CommandError`` if VMs stay behind."""
+        """Disable the hosts, mark their VMs for rescheduling, and print the progress.
+
+        With ``wait``, poll until every VM has left or is stuck.
+
+        Raises:
+            CommandError: a VM is stuck, or could not be marked yet.
+        """
         # All hosts first, so that no VM moves to another of them.
         for oid in [it for it in self._hosts if STATE(self._host(it)) != "OFFLINE"]:
             self._session.call("one.host.status", oid, _DISABLE)
@@ -49,14 +57,17 @@ class Flush:
             )
 
     def _host(self, oid: int) -> _Element:
+        """Fetch a host's XML."""
         return self._session.document("one.host.info", oid)
 
     def _vm(self, oid: int) -> _Element:
+        """Fetch a VM's XML."""
         return self._session.document("one.vm.info", oid)
 
     def _poll(self) -> None:
+        """Check each VM of the hosts, mark those that can move, and print each changed status."""
         hosts = map(self._host, self._hosts)
-        present = {int(it.text or 0) for host in hosts for it in host.iterfind("VMS/ID")}
+        present = {int(vm_id.text or 0) for host in hosts for vm_id in host.iterfind("VMS/ID")}
         self._shown = dict.fromkeys(present, "") | self._shown
         total = self._gone + len(self._shown)
         for oid in sorted(self._shown):
@@ -73,18 +84,19 @@ class Flush:
             echo(f"[{self._gone}/{total}] VM {oid}: {line}", err=True)
 
     def _is_here(self, vm: _Element) -> bool:
+        """Return True if the VM's latest host is one of those being flushed."""
         return number(vm, f"{LAST_RECORD}/HID") in self._hosts
 
     def _advance(self, oid: int, vm: _Element) -> str:
-        """Mark the VM if it is ready for that, and describe where it stands."""
+        """Mark the VM for rescheduling if it is ready, or record it as stuck. Return its status."""
         state = State((number(vm, "STATE"), number(vm, "LCM_STATE")))
         error = vm.findtext("USER_TEMPLATE/ERROR") or f"see: onevm log {oid}"
         if state not in _MOVABLE or not self._is_here(vm):
-            found = self._session.document("one.vm.operations", oid)
-            if state.name.endswith("FAILURE") or found.find("*[FAILED='1']") is not None:
+            operations = self._session.document("one.vm.operations", oid)
+            if state.name.endswith("FAILURE") or operations.find("*[FAILED='1']") is not None:
                 return self._give_up(oid, f"{state.name}: {error}")
             doing = state.name if self._is_here(vm) else f"{state.name} on {_hostname(vm)}"
-            return f"{doing} {found.findtext('.//OUTPUT') or ''}".strip()
+            return f"{doing} {operations.findtext('.//OUTPUT') or ''}".strip()
         if oid not in self._marked:
             try:
                 self._session.call("one.vm.action", "resched", oid)
@@ -100,9 +112,11 @@ class Flush:
         return "waiting for the scheduler"
 
     def _give_up(self, oid: int, reason: str) -> str:
+        """Record the VM as stuck until the next poll, and return ``reason``."""
         self._stuck.add(oid)
         return reason
 
 
 def _hostname(vm: _Element) -> str:
+    """Return the name of the VM's latest host, or "another host" if that is unknown."""
     return vm.findtext(f"{LAST_RECORD}/HOSTNAME") or "another host"

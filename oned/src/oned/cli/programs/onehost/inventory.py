@@ -15,7 +15,7 @@ _MARKS = {"-1": "-", "-2": "I"}
 
 
 def _cores(node: _Element) -> str:
-    """One word per core, with a mark per CPU: X is pinned, I isolated and - free."""
+    """Format a NUMA node's cores as one word each: X is a pinned CPU, I isolated and - free."""
     words = []
     for core in node.iterfind("CORE"):
         users = dict(pair.partition(":")[::2] for pair in core.findtext("CPUS", "").split(","))
@@ -25,11 +25,15 @@ def _cores(node: _Element) -> str:
 
 
 def _node_id(pages: _Element) -> str:
+    """Return the ID of the NUMA node that contains this HUGEPAGE element."""
     return next(pages.iterancestors()).findtext("NODE_ID", "")
 
 
 def _table(title: str, rows: str, **values: Value) -> Section:
-    columns = (Column(key, "", len(key), it, left=True, adjusts=True) for key, it in values.items())
+    """Declare an optional table of the elements at ``rows``, with a column for each keyword."""
+    columns = (
+        Column(key, "", len(key), value, left=True, adjusts=True) for key, value in values.items()
+    )
     return Section(title, rows=rows, columns=tuple(columns), optional=True)
 
 

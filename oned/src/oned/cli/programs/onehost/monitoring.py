@@ -1,4 +1,4 @@
-"""``onehost monitoring``."""
+"""``onehost monitoring``: prints a host's recent samples of one metric."""
 
 from __future__ import annotations
 
@@ -41,8 +41,8 @@ def monitoring(session: Session, hostid: str, attr: str, **options: Any) -> None
         raise CommandError(f"The metric {attr} is not one of {', '.join(_METRICS)}.")
     oid = session.identify(Resource("host"), hostid)
     points = [
-        (datetime.fromtimestamp(number(each, "TIMESTAMP")), number(each, f"*/{metric}"))  # noqa: DTZ006
-        for each in session.document("one.host.monitoring", oid)
+        (datetime.fromtimestamp(number(sample, "TIMESTAMP")), number(sample, f"*/{metric}"))  # noqa: DTZ006
+        for sample in session.document("one.host.monitoring", oid)
     ]
     start, end, unit, separator = (options[name] for name in ("start", "end", "unit", "csv"))
     points = [(at, it) for at, it in points if (start or at) <= at <= (end or at)][-options["n"] :]

@@ -1,4 +1,8 @@
-"""``oneimage``."""
+"""Declares ``oneimage``, which manages disk images.
+
+Continue with ``commands``, which adds ``create`` and ``restore``. ``upload`` sends a local file,
+with the help of ``retry`` and ``status_line``. ``backups`` has the sections about backup images.
+"""
 
 from __future__ import annotations
 
@@ -42,6 +46,7 @@ DATASTORE = Option("-d", "--datastore", "id|name", "Its datastore", of="datastor
 
 
 def _absolute(path: str) -> str:
+    """Return a file path as an absolute path, and a URL unchanged."""
     return path if "://" in path else str(Path(path).absolute())
 
 
@@ -68,6 +73,7 @@ _ATTRIBUTES: dict[str, Option | Flag] = {
 
 
 def _compose(given: Given) -> str:
+    """Return the template text of the image that the options describe."""
     options = {attribute: option.name for attribute, option in _ATTRIBUTES.items()}
     return template_text(*attributes(given, **options).items())
 
@@ -76,6 +82,7 @@ TEMPLATE = TemplateFile(tuple(_ATTRIBUTES.values()), _compose)
 
 
 def _snapshot(verb: str, description: str, doing: str) -> Command:
+    """Declare the command ``snapshot-<verb>``. ``doing`` begins its message for ``-v``."""
     return Command(
         f"snapshot-{verb}",
         description,

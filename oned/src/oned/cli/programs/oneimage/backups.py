@@ -1,4 +1,4 @@
-"""What ``oneimage show`` says about a backup."""
+"""The sections of ``oneimage show`` for an image that is a VM's backup."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ _INCREMENTS = "BACKUP_INCREMENTS/INCREMENT"
 
 
 def _mode(image: _Element) -> str:
+    """Return "INCREMENTAL" if the backup has increments, else "FULL"."""
     return "FULL" if image.find(_INCREMENTS) is None else "INCREMENTAL"
 
 

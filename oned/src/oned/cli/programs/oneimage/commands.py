@@ -1,4 +1,4 @@
-"""``oneimage create`` and ``restore``; the rest is declared."""
+"""Builds ``oneimage``, and adds ``create`` and ``restore``."""
 
 from __future__ import annotations
 
@@ -67,8 +67,8 @@ def create(session: Session, typed: inputs.Words) -> None:
 def restore(session: Session, imageid: str, typed: inputs.Words) -> None:
     """Restore a backup as a new VM template, with new images in an image datastore."""
     datastore, *values = inputs.values(session, (DATASTORE, *_RESTORE_OPTIONS.values()), typed)
-    given = zip(_RESTORE_OPTIONS, map(str, values), strict=True)
-    options = template_text(*(pair for pair in given if pair[1]))
+    pairs = zip(_RESTORE_OPTIONS, map(str, values), strict=True)
+    options = template_text(*(pair for pair in pairs if pair[1]))
     oid = session.identify(Resource("image"), imageid)
     template, *images = session.call("one.image.restore", oid, datastore, options).split()
     if template != "-1":

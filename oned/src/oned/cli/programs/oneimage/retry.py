@@ -21,22 +21,26 @@ T = TypeVar("T")
 
 
 class Servers:
-    """Stays with the user's endpoint, or with whichever server answered last."""
+    """A zone's servers. Requests go to the one that answered last, at first the user's endpoint."""
 
     def __init__(self, session: Session, say: Callable[[str], None]) -> None:
+        """Fetch the endpoints of the zone's other servers. ``say`` will report each retry."""
         self._say = say
         self._clients = deque([own := session.client])
         with suppress(ClientError):  # A user need not have the right to see the zone.
             endpoints = session.document("one.zonepool.info").iterfind("*/SERVER_POOL/*/ENDPOINT")
             self._clients.extend(
-                own.at(it.text, timeout_seconds=own.timeout_seconds)
-                for it in endpoints
-                if it.text and it.text != own.endpoint
-                if urlsplit(it.text).scheme == urlsplit(own.endpoint).scheme
+                own.at(endpoint.text, timeout_seconds=own.timeout_seconds)
+                for endpoint in endpoints
+                if endpoint.text and endpoint.text != own.endpoint
+                if urlsplit(endpoint.text).scheme == urlsplit(own.endpoint).scheme
             )
 
     def retry(self, request: Callable[[Session], T]) -> T:
-        """Run an idempotent request until a server answers or refuses it."""
+        """Run an idempotent request and return its result, trying the next server on failure.
+
+        A refusal is raised immediately, and other API errors after ``PATIENCE_SECONDS``.
+        """
         pauses = iter(_BACKOFF)
         deadline = None
         while True:

@@ -20,6 +20,7 @@ class StatusLine:
         self._due = 0.0 if self._is_terminal else time.monotonic() + _LOG_SECONDS
 
     def show(self, text: str) -> None:
+        """Display ``text`` as the progress, or drop it if the next update is not yet due."""
         if (now := time.monotonic()) < self._due:
             return
         if self._is_terminal:

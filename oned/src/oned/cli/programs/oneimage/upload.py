@@ -39,7 +39,11 @@ _DELETE = "7"
 
 
 def choose(session: Session, text: str, is_required: bool) -> Template | None:
-    """Return the parsed template if its PATH is a local file, and the zone takes uploads."""
+    """Decide whether to upload: return the parsed template, with an absolute PATH, or None.
+
+    An upload needs a PATH that is a readable local file, and a zone that accepts uploads. If either
+    is missing and ``is_required`` is set, ``CommandError`` is raised.
+    """
     try:
         template = Template.parse(text)
     except TemplateError:
@@ -60,7 +64,11 @@ def choose(session: Session, text: str, is_required: bool) -> Template | None:
 
 
 def create(session: Session, template: Template, datastore: int, *, unchecked: bool) -> int:
-    """Upload the file, and return the image's ID once it is ready. A refused one is deleted."""
+    """Create an image, upload the file at the template's PATH, and return the ID once ready.
+
+    If the upload is refused, the image is deleted. After an interruption it is kept, so that the
+    command can resume. ``unchecked`` skips the check for free space.
+    """
     with closing(StatusLine()) as status, Path(template.get("PATH")).open("rb") as file:
         status.show("Checking the file")
         _check_archive(file, template)
@@ -81,11 +89,15 @@ def create(session: Session, template: Template, datastore: int, *, unchecked: b
 
 
 def _is_refusal(error: BaseException) -> bool:
+    """Return True if ``error`` is permanent, so that resuming the upload would not help."""
     return not is_outage(error) if isinstance(error, ApiError) else isinstance(error, CommandError)
 
 
 def _delete(servers: Servers, oid: int) -> bool:
-    """Return whether the image is gone. A disabled zone, for example, keeps it."""
+    """Try to delete the image, and return True if that is accepted or it no longer exists.
+
+    A disabled zone, for example, refuses.
+    """
     try:
         servers.retry(lambda server: server.call("one.image.delete", oid, False))
     except ClientError as error:
@@ -94,7 +106,10 @@ def _delete(servers: Servers, oid: int) -> bool:
 
 
 def _check_archive(file: BinaryIO, template: Template) -> None:
-    """Ask for --member before an OVA is uploaded. The host makes all other checks."""
+    """Raise ``CommandError`` if the file is a tar archive in which no single disk is selected.
+
+    So the user is asked for --member before an OVA is uploaded. The host makes all other checks.
+    """
     stream = Lookahead(file)
     kind = types.bare(template.get("TYPE")).upper()
     if kind in ("KERNEL", "RAMDISK", "CONTEXT") or not contents.is_tar(stream.peek()):
@@ -111,6 +126,10 @@ class _Upload:
     """The steps of an upload. Each can be repeated, on any server."""
 
     def __init__(self, file: BinaryIO, template: Template, say: Callable[[str], None]) -> None:
+        """Compute the file's checksum, and set SHA256 and UPLOAD_BYTES in ``template``.
+
+        ``say`` shows progress. A different SHA256 in the template raises ``CommandError``.
+        """
         self._file = file
         self._template = template
         self._say = say
@@ -120,15 +139,15 @@ class _Upload:
         digest = hashlib.sha256()
         for block in self._read("Computing the checksum", 0, self._length):
             digest.update(block)
-        given = types.bare(template.get("SHA256")).lower()
-        found = digest.hexdigest()
-        if given not in ("", found):
-            raise CommandError(f"The file's SHA256 checksum is {found}, not {given}.")
-        template.set("SHA256", found)
+        expected = types.bare(template.get("SHA256")).lower()
+        actual = digest.hexdigest()
+        if expected not in ("", actual):
+            raise CommandError(f"The file's SHA256 checksum is {actual}, not {expected}.")
+        template.set("SHA256", actual)
         template.set("UPLOAD_BYTES", str(self._length))
 
     def allocate(self, server: Session, datastore: int, unchecked: bool) -> int:
-        """Create the image, or find the one from an earlier attempt or command."""
+        """Create the image, or find the one from an earlier attempt or command. Return its ID."""
         is_repeated = self._has_allocated
         self._has_allocated = True
         text = self._template.to_text()
@@ -137,15 +156,18 @@ class _Upload:
         except ApiError:
             wanted = [self._template.get("NAME"), self._template.get("SHA256"), str(datastore)]
             for image in server.document("one.imagepool.info", *_MINE):
-                found = [image.findtext(it) for it in ("NAME", "TEMPLATE/SHA256", "DATASTORE_ID")]
-                if found == wanted and (is_repeated or image.findtext("STATE") in _LOCKED):
+                actual = [
+                    image.findtext(path) for path in ("NAME", "TEMPLATE/SHA256", "DATASTORE_ID")
+                ]
+                if actual == wanted and (is_repeated or image.findtext("STATE") in _LOCKED):
                     return int(image.findtext("ID", ""))
             raise
 
     def send_part(self, server: Session, oid: int) -> bool:
-        """Send the next part. Return whether the image still waits for data."""
+        """Send the file's next part, if any. Return False once the image needs no more data."""
         path = f"/upload/{oid}"
-        start, self._offset = self._offset, None  # After a failure, only the host knows.
+        start = self._offset
+        self._offset = None  # If this attempt fails, the next must ask the host for the offset.
         try:
             if start is None:
                 start = int(_request(server, "GET", path)["offset"])
@@ -163,6 +185,10 @@ class _Upload:
         return True
 
     def _is_verifying(self, server: Session, oid: int) -> bool:
+        """Pause, show the host's progress, and return True while it has not accepted the upload.
+
+        If the host reports that it lacks data, reset the offset so that sending resumes.
+        """
         time.sleep(_POLL_SECONDS)
         order = server.document("one.image.orders", oid)
         self._say(output := order.findtext("ORDER/OUTPUT") or "Verifying")
@@ -171,6 +197,11 @@ class _Upload:
         return order.findtext("ORDER/ACTION") == "await-upload"
 
     def is_ready(self, server: Session, oid: int) -> bool:
+        """Return True if the image is no longer locked. Otherwise show the import's progress.
+
+        Raises:
+            CommandError: the import failed, or the image is being deleted.
+        """
         image = server.document("one.image.info", oid)
         if (state := image.findtext("STATE")) in (_ERROR, _DELETE):
             raise CommandError(image.findtext("TEMPLATE/ERROR") or f"Image {oid} was deleted.")
@@ -181,6 +212,7 @@ class _Upload:
         return False
 
     def _read(self, verb: str, start: int, end: int) -> Iterator[bytes]:
+        """Yield the file's bytes from ``start`` to ``end``, showing progress labelled ``verb``."""
         while start < end:
             try:
                 block = os.pread(self._file.fileno(), min(_BLOCK, end - start), start)
@@ -196,7 +228,11 @@ class _Upload:
 def _request(
     server: Session, method: str, path: str, body: Iterable[bytes] | None = None, length: int = 0
 ) -> Any:
-    """Return the JSON answer. A refusal raises ``ApiError`` with the HTTP status as its code."""
+    """Send an authenticated HTTP request, and return its parsed JSON answer.
+
+    A refusal or status 429 raises ``ApiError``, with the HTTP status as its code. Other failures
+    raise ``ClientError``.
+    """
     token = base64.b64encode(server.client.session.encode()).decode()
     headers = {"Authorization": f"Basic {token}", "Content-Length": str(length)}
     with server.client.answer(method, path, body, headers) as response:

@@ -1,4 +1,8 @@
-"""``onemarketapp``; ``export``, ``download`` and the imports are in ``commands``."""
+"""Declares ``onemarketapp``, which manages *apps*: images and VM templates in a marketplace.
+
+To *export* an app is to create local images and a VM template from it (``exporting``). To *import*
+is the reverse (``publishing``). Continue with ``commands``, which adds these and ``download``.
+"""
 
 from __future__ import annotations
 
@@ -38,17 +42,20 @@ _MARKET = Option("-m", "--marketplace", "id|name", "Its marketplace", of="market
 
 
 def decoded(app: _Element, path: str) -> str:
+    """Return the base64-decoded text of the app's element at ``path``."""
     from oned.template import apps  # noqa: PLC0415 (--help needs no XML parser)
 
     return apps.decoded(app, path)
 
 
 def _compose(given: Given) -> str:
+    """Return the template text of the image app that the options describe."""
     values = attributes(given, NAME="--name", DESCRIPTION="--description", ORIGIN_ID="--image")
     return template_text(*values.items(), ("TYPE", "IMAGE"))
 
 
 def _date(app: _Element) -> str:
+    """Format the app's creation date as MM/DD/YY."""
     return time.strftime("%m/%d/%y", time.localtime(number(app, "REGTIME")))
 
 

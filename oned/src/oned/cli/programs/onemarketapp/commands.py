@@ -1,4 +1,4 @@
-"""The commands of ``onemarketapp`` that are several API calls; the rest is declared."""
+"""Builds ``onemarketapp``, and adds the commands that are several API calls."""
 
 from __future__ import annotations
 

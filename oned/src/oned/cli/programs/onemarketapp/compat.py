@@ -1,4 +1,7 @@
-"""Checks an export for a leader of release 0.3, which trusts the administrator who exports."""
+"""Validates an app's VM template on the client, for zones whose leader may run release 0.3.
+
+Such a leader applies the rights of the user who exports the app, not those of its author.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,10 @@ if TYPE_CHECKING:
 
 
 def check_restricted(session: Session, app: _Element, template: Template) -> None:
-    """Refuse attributes that the app's author may not set, unless the leader does so itself."""
+    """Raise ``CommandError`` if ``template`` has an attribute that the app's author may not set.
+
+    The check is skipped in a zone that is new enough for the leader to make it.
+    """
     if int(session.call("one.zone.level")) >= Level.SAFEGUARDS:
         return
     for wanted in privileged_attributes(session, app):

@@ -1,4 +1,4 @@
-"""The objects that one command creates. After an error they are deleted again."""
+"""Tracks the objects that one command creates, and deletes them again after an error."""
 
 from __future__ import annotations
 
@@ -22,6 +22,7 @@ class Created:
         return None
 
     def __exit__(self, error: type[BaseException] | None, *_: object) -> None:
+        """After an exception, delete the objects, newest first, and report any that remain."""
         for noun, oid in reversed(self._objects) if error else ():
             try:
                 self._delete(noun, oid)
@@ -29,15 +30,17 @@ class Created:
                 echo(f"The new {noun} {oid} is left over: {refusal}", err=True)
 
     def call(self, method: str, *parameters: str | int | bool) -> int:
-        """Call a method that creates an object, and return its ID."""
+        """Call a method that creates an object, record the object, and return its ID."""
         oid = int(self._session.call(method, *parameters))
         self._objects.append((method.split(".")[1], oid))
         return oid
 
     def of(self, noun: str) -> list[int]:
-        return [oid for each, oid in self._objects if each == noun]
+        """Return the IDs of the created objects of one kind, such as "image"."""
+        return [oid for kind, oid in self._objects if kind == noun]
 
     def _delete(self, noun: str, oid: int) -> None:
+        """Delete an object through the API. If that fails for an image, retry with force."""
         try:
             self._session.call(f"one.{noun}.delete", oid)
         except ApiError:

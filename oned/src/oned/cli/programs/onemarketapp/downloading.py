@@ -1,4 +1,4 @@
-"""Saves the file of an app on the client's machine."""
+"""Downloads the file of a marketplace app to the client's machine."""
 
 from __future__ import annotations
 
@@ -29,7 +29,10 @@ _SILENCE_SECONDS = 60
 
 
 def download(session: Session, oid: int, path: str) -> None:
-    """The file is complete and verified, or absent. An existing one is never replaced."""
+    """Download the file of the image app ``oid`` to ``path``, or raise ``CommandError``.
+
+    The file appears only when it is complete and verified. An existing ``path`` is refused.
+    """
     app = session.document("one.marketapp.info", oid)
     target = Path(path)
     if TYPE(app) != "IMAGE" or STATE(app) != "rdy":
@@ -37,8 +40,8 @@ def download(session: Session, oid: int, path: str) -> None:
     if os.path.lexists(target):
         raise CommandError(f"{path} exists. Name a new file.")
     url = _url(session, app)
-    given = {"md5": app.findtext("MD5"), "sha256": app.findtext("TEMPLATE/SHA256")}
-    checksums = {name: digest.lower() for name, digest in given.items() if digest}
+    digests = {"md5": app.findtext("MD5"), "sha256": app.findtext("TEMPLATE/SHA256")}
+    checksums = {name: digest.lower() for name, digest in digests.items() if digest}
     try:
         with tempfile.TemporaryDirectory(prefix=".download-", dir=target.parent) as directory:
             _save(url, partial := Path(directory) / "app", checksums)
@@ -53,6 +56,7 @@ def download(session: Session, oid: int, path: str) -> None:
 
 
 def _save(url: str, path: Path, checksums: dict[str, str]) -> None:
+    """Download ``url`` to ``path``, and verify its length and its ``checksums`` (by algorithm)."""
     with (
         urllib.urlopen(url, timeout=_SILENCE_SECONDS, context=system_context()) as response,  # noqa: S310
         path.open("wb") as file,
@@ -65,6 +69,11 @@ def _save(url: str, path: Path, checksums: dict[str, str]) -> None:
 
 
 def _url(session: Session, app: _Element) -> str:
+    """Return the app's download URL: its SOURCE, or for S3 a URL signed with the market's keys.
+
+    Raises:
+        CommandError: SOURCE is neither HTTP nor S3, or the user may not see the keys.
+    """
     source = app.findtext("SOURCE", "")
     if source.startswith(("http://", "https://")):
         return source
@@ -72,8 +81,8 @@ def _url(session: Session, app: _Element) -> str:
         raise CommandError("The app's SOURCE is no HTTP or S3 URL.")
     market = session.document("one.market.info", number(app, "MARKETPLACE_ID"))
     template = Template()
-    for each in market.iterfind("TEMPLATE/*"):
-        template.set(str(each.tag), each.text or "")
+    for attribute in market.iterfind("TEMPLATE/*"):
+        template.set(str(attribute.tag), attribute.text or "")
     if not all(map(template.get, attributes.KEYS)):
         raise CommandError(
             "Only the oneadmin group has the keys to download from an s3 marketplace."

@@ -1,4 +1,8 @@
-"""Creates images and a VM template from an app. As in OpenNebula, the client does this."""
+"""Exports a marketplace app: creates images and a VM template from it.
+
+As in OpenNebula, the client does this. An *image app* is one image, optionally with a VM template.
+A *template app* is a VM template whose disks are other apps.
+"""
 
 from __future__ import annotations
 
@@ -36,7 +40,12 @@ class Export:
         self.created = Created(session)
 
     def run(self, app: _Element, name: str, vm_name: str, base: int, *, only_image: bool) -> None:
-        """``base`` is a VM template to use instead of an image app's own, or -1."""
+        """Create the app's images, named after ``name``, and its VM template ``vm_name``.
+
+        The new objects are recorded in ``self.created``, and deleted again after an error. For an
+        image app, ``base`` is a VM template to copy instead of the app's own, or -1, and
+        ``only_image`` skips the template.
+        """
         if STATE(app) != "rdy":
             raise CommandError("App is not READY")
         with self.created, _template_errors():
@@ -52,6 +61,10 @@ class Export:
     def _export_image(
         self, app: _Element, name: str, vm_name: str, base: int, *, only_image: bool
     ) -> None:
+        """Create an image app's image and, unless ``only_image``, a VM template that uses it.
+
+        The template is a copy of ``base``, or if that is -1 the app's own, if it has one.
+        """
         has_own = not only_image and base < 0 and bool(app.findtext("TEMPLATE/VMTEMPLATE64"))
         template = apps.parsed(app, "TEMPLATE/VMTEMPLATE64") if has_own else Template()
         self._note_other_zone(app, template)
@@ -65,40 +78,47 @@ class Export:
                 self._session.call("one.template.update", oid, template.to_text(), 1)
 
     def _export_template(self, app: _Element, name: str, vm_name: str) -> None:
+        """Create an image for each disk of a template app, and a VM template that uses them."""
         template = apps.parsed(app, "APPTEMPLATE64")
         self._note_other_zone(app, template)
         disks = apps.disks(app)
         pool = self._session.pool(Resource("marketapp"))
-        parts = {each.get("APP", ""): _find(pool, app, each.get("APP", "")) for each in disks}
+        parts = {disk.get("APP", ""): _find(pool, app, disk.get("APP", "")) for disk in disks}
         images = {
-            called: self._create_image(part, f"{name}-disk-{at}")
-            for at, (called, part) in enumerate(parts.items())
+            app_name: self._create_image(part, f"{name}-disk-{at}")
+            for at, (app_name, part) in enumerate(parts.items())
         }
         for disk in disks:
             apps.attach(template, *images[disk["APP"]], disk)
         self._create_template(app, template, vm_name)
 
     def _note_other_zone(self, app: _Element, template: Template) -> None:
+        """Print a warning if the template refers to objects of the app's zone, not this one."""
         notes = apps.foreign_references(template, app, lambda: zones.answering(self._session) or 0)
         for note in notes:
             echo(note, err=True)
 
     def _create_image(self, app: _Element, name: str) -> tuple[int, Template]:
-        """Return its ID and its template."""
+        """Create an image from an image app, and return the image's ID and template."""
         template = apps.image_template(app, name)
         datastore = self._file_datastore() if apps.is_file(template) else self._datastore
         return self.created.call("one.image.allocate", template.to_text(), datastore), template
 
     def _file_datastore(self) -> int:
+        """Return the ID of the chosen file datastore, or the first. Raise if there is none."""
         if self._files >= 0:
             return self._files
-        for each in self._session.pool(Resource("datastore")):
-            if number(each, "TYPE") == _FILE_DATASTORE:
-                return number(each, "ID")
+        for datastore in self._session.pool(Resource("datastore")):
+            if number(datastore, "TYPE") == _FILE_DATASTORE:
+                return number(datastore, "ID")
         raise CommandError("The app has a file, and there is no file datastore for it.")
 
     def _create_template(self, app: _Element, template: Template, name: str) -> None:
-        """The server checks restricted attributes by the app's author, not by who exports it."""
+        """Create the VM template ``name``, without the security groups that the user cannot use.
+
+        This changes ``template``. The server checks restricted attributes against the rights of the
+        app's author, not those of the user who exports it.
+        """
         template.set("NAME", name)
         for note in apps.drop_unusable_groups(template, self._usable_groups):
             echo(note, err=True)
@@ -106,11 +126,13 @@ class Export:
         self.created.call("one.template.allocate", template.to_text(), number(app, "ID"))
 
     def _usable_groups(self) -> set[str | None]:
-        return {each.findtext("ID") for each in self._session.pool(Resource("secgroup"))}
+        """Fetch the IDs of the security groups that the user may see."""
+        return {group.findtext("ID") for group in self._session.pool(Resource("secgroup"))}
 
 
 @contextmanager
 def _template_errors() -> Iterator[None]:
+    """Re-raise a ``TemplateError`` from the block as ``CommandError``."""
     try:
         yield
     except TemplateError as error:
@@ -118,10 +140,16 @@ def _template_errors() -> Iterator[None]:
 
 
 def _find(pool: _Element, app: _Element, name: str) -> _Element:
-    """The app of a disk. Another owner's app of that name could be any disk, so it never counts."""
-    for each in pool:
-        if (each.findtext("NAME"), each.findtext("UID")) == (name, app.findtext("UID")):
-            if STATE(each) != "rdy":
+    """Return the app in ``pool`` that is called ``name`` and has the same owner as ``app``.
+
+    Another owner's app of that name could hold any disk, so it is ignored.
+
+    Raises:
+        CommandError: there is no such app, or it is not READY.
+    """
+    for candidate in pool:
+        if (candidate.findtext("NAME"), candidate.findtext("UID")) == (name, app.findtext("UID")):
+            if STATE(candidate) != "rdy":
                 raise CommandError(f"App `{name}` is not READY")
-            return each
+            return candidate
     raise CommandError(f"App `{name}` of {app.findtext('UNAME')} not found")

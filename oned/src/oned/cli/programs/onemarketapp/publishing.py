@@ -1,4 +1,4 @@
-"""Publishes a VM template as an app, and each of its images as another."""
+"""Publishes a VM template in a marketplace: one app for the template, and one for each image."""
 
 from __future__ import annotations
 
@@ -32,47 +32,61 @@ _Attribute = tuple[str, "str | dict[str, str]"]
 
 
 def choose_market(session: Session, given: int) -> int:
-    """The marketplace that was named, or else the only one that takes apps."""
+    """Return the marketplace ID ``given``, or for -1 that of the only one that accepts apps.
+
+    Raises:
+        CommandError: none was given, and there is not exactly one.
+    """
     if given >= 0:
         return given
-    found = {
-        number(each, "ID"): each.findtext("NAME")
-        for each in session.pool(Resource("market"))
-        if each.findtext("MARKET_MAD") in ("http", "s3") and not number(each, "STATE")
+    markets = {
+        number(market, "ID"): market.findtext("NAME")
+        for market in session.pool(Resource("market"))
+        if market.findtext("MARKET_MAD") in ("http", "s3") and not number(market, "STATE")
     }
-    if not found:
+    if not markets:
         raise CommandError("There are no http/s3 marketplaces")
-    if len(found) > 1:
-        choices = ", ".join(f"{oid} ({name})" for oid, name in found.items())
+    if len(markets) > 1:
+        choices = ", ".join(f"{oid} ({name})" for oid, name in markets.items())
         raise CommandError(f"Choose a marketplace with --market: {choices}")
-    return next(iter(found))
+    return next(iter(markets))
 
 
 def publish(session: Session, oid: int, market: int, name: str, *, with_images: bool) -> None:
-    """Print the IDs of the new apps. After an error, none is left."""
+    """Publish the VM template ``oid`` in ``market``, and print the IDs of the new apps.
+
+    Secrets and NIC addresses are left out. With ``with_images``, each disk's image becomes an app
+    too. After an error, the new apps are deleted again.
+    """
     template = session.document("one.template.info", oid)
     created = Created(session)
-    own: list[_Attribute] = []
+    attributes: list[_Attribute] = []
     disks: list[_Attribute] = []
-    parents = {it.text for it in template.iterfind("TEMPLATE/NIC_ALIAS/PARENT")}
+    parents = {parent.text for parent in template.iterfind("TEMPLATE/NIC_ALIAS/PARENT")}
     with created:
         for tag, value in without_secrets(session, template):
             items = value if isinstance(value, dict) else {}
             if tag == "DISK" and with_images and (items.get("IMAGE_ID") or items.get("IMAGE")):
-                position = len(disks) + sum(each == "DISK" for each, _ in own)
+                position = len(disks) + sum(other == "DISK" for other, _ in attributes)
                 disk = _publish_image(created, _image(session, template, items), market, position)
                 disks.append((tag, _without(items, NAMING_IMAGE) | disk))
             elif tag == "NIC" and items:
-                name_in_vm = items.get("NAME") or f"NIC{sum(each == tag for each, _ in own)}"
-                own.append((tag, _portable(items, has_alias=name_in_vm in parents)))
+                name_in_vm = (
+                    items.get("NAME") or f"NIC{sum(other == tag for other, _ in attributes)}"
+                )
+                attributes.append((tag, _portable(items, has_alias=name_in_vm in parents)))
             elif tag in _OF_ONE_VM and items:
                 if kept := _without(items, _OF_ONE_VM[tag]):
-                    own.append((tag, kept))
+                    attributes.append((tag, kept))
             elif tag not in _LEFT_OUT:
-                own.append((tag, value))
+                attributes.append((tag, value))
         text = template_text(
             ("NAME", name or _unique(template)),
-            *(("TYPE", "VMTEMPLATE"), ("ORIGIN_ID", "-1"), ("APPTEMPLATE64", _encoded(*own))),
+            *(
+                ("TYPE", "VMTEMPLATE"),
+                ("ORIGIN_ID", "-1"),
+                ("APPTEMPLATE64", _encoded(*attributes)),
+            ),
             ("FROM_TEMPLATE", str(oid)),
             *disks,
         )
@@ -82,7 +96,11 @@ def publish(session: Session, oid: int, market: int, name: str, *, with_images: 
 
 
 def _portable(nic: dict[str, str], *, has_alias: bool) -> dict[str, str]:
-    """Let the scheduler choose the network, unless the NIC was set up for this one."""
+    """Return a NIC's attributes without addresses, and with the network left to the scheduler.
+
+    A NIC with aliases, filter exemptions or bandwidth limits was set up for its network. It keeps
+    that network, and a note is printed.
+    """
     items = _without(nic, _ADDRESSES)
     if has_alias:
         echo("A NIC and its aliases keep their networks.", err=True)
@@ -99,18 +117,19 @@ def _without(items: dict[str, str], keys: tuple[str, ...]) -> dict[str, str]:
 
 
 def _image(session: Session, template: _Element, disk: dict[str, str]) -> _Element:
+    """Fetch the image that a DISK of ``template`` names, by ID or by name and owner."""
     if oid := disk.get("IMAGE_ID"):
         return session.document("one.image.info", session.identify(Resource("image"), oid))
     key = next((key for key in ("UID", "UNAME") if disk.get(f"IMAGE_{key}")), "UID")
     wanted = disk["IMAGE"], disk.get(f"IMAGE_{key}") or template.findtext("UID")
-    for each in session.pool(Resource("image")):
-        if (each.findtext("NAME"), each.findtext(key)) == wanted:
-            return each
+    for image in session.pool(Resource("image")):
+        if (image.findtext("NAME"), image.findtext(key)) == wanted:
+            return image
     raise CommandError(f"Image {disk['IMAGE']} not found")
 
 
 def _publish_image(created: Created, image: _Element, market: int, position: int) -> dict[str, str]:
-    """Return the items of the DISK that names the new app."""
+    """Create an app from ``image``, and return the DISK attributes that refer to that app."""
     name = _unique(image)
     kind = _IMAGE_TYPE(image)
     own = _encoded(("TYPE", kind), ("DEV_PREFIX", image.findtext("TEMPLATE/DEV_PREFIX") or "vd"))
@@ -122,9 +141,11 @@ def _publish_image(created: Created, image: _Element, market: int, position: int
     return {"NAME": f"{kind}_{position}", "APP": name, POSITION: str(position)}
 
 
-def _unique(found: _Element) -> str:
-    return f"{found.findtext('NAME', '')[:100]}-{secrets.token_hex(5)}"
+def _unique(element: _Element) -> str:
+    """Return the object's name, cut to 100 characters, with a random suffix."""
+    return f"{element.findtext('NAME', '')[:100]}-{secrets.token_hex(5)}"
 
 
 def _encoded(*attributes: _Attribute) -> str:
+    """Return the attributes as base64-encoded template text."""
     return base64.b64encode(f"{template_text(*attributes)}\n".encode()).decode()

@@ -24,13 +24,19 @@ _VARIABLE = re.compile(r"\$(\w+)(\[[^\]]*\])?")
 def without_secrets(
     session: Session, template: _Element
 ) -> Iterator[tuple[str, str | dict[str, str]]]:
-    """Yield the template's attributes, and say what is left out."""
+    """Yield the template's (name, value) pairs without secrets, and report each omission.
+
+    A removed console password is replaced with RANDOM_PASSWD.
+    """
     config = session.document("one.system.config")
-    paths = {(each.text or "").upper() for each in config.iterfind("VM_ENCRYPTED_ATTR")}
-    inputs = {str(it.tag): it.text or "" for it in template.iterfind("TEMPLATE/USER_INPUTS/*")}
-    paths |= {name for name, it in inputs.items() if UserInput.parse(it).kind == "password"}
+    paths = {(setting.text or "").upper() for setting in config.iterfind("VM_ENCRYPTED_ATTR")}
+    inputs = {
+        str(item.tag): item.text or "" for item in template.iterfind("TEMPLATE/USER_INPUTS/*")
+    }
+    paths |= {name for name, text in inputs.items() if UserInput.parse(text).kind == "password"}
 
     def keeps(path: str, value: str) -> bool:
+        """Return True if the attribute holds no secret. Otherwise print that it is left out."""
         name = path.rpartition("/")[2]
         if not value or not (path in paths or name in paths or _SECRET_NAME.search(name)):
             return True
@@ -44,7 +50,7 @@ def without_secrets(
 
     for element in template.iterfind("TEMPLATE/*"):
         tag = str(element.tag)
-        items = {str(it.tag): it.text or "" for it in element}
+        items = {str(item.tag): item.text or "" for item in element}
         if not items:
             if keeps(tag, element.text or ""):
                 yield tag, element.text or ""
@@ -54,7 +60,7 @@ def without_secrets(
                     items[name] = "|".join(definition.split("|")[:3])
             yield tag, items
         else:
-            kept = {key: it for key, it in items.items() if keeps(f"{tag}/{key}", it)}
+            kept = {key: text for key, text in items.items() if keeps(f"{tag}/{key}", text)}
             if tag == "GRAPHICS" and items.get("PASSWD") and "PASSWD" not in kept:
                 kept |= {"RANDOM_PASSWD": "YES"}  # The console must not be open instead.
             yield tag, kept

@@ -1,4 +1,7 @@
-"""``oneshowback``: its columns. The commands are in ``commands``."""
+"""Declares the columns of ``oneshowback``, which reports the monthly cost of VMs.
+
+The commands are in ``commands``.
+"""
 
 from __future__ import annotations
 

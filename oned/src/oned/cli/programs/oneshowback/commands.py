@@ -47,11 +47,12 @@ def list_costs(
     table = layouts.read("oneshowback", options.layout, PROGRAM.columns)
 
     def fetch() -> _Element:
+        """Fetch the cost records of the period, and apply the filter options."""
         owner = reports.owner_filter(session, given["user"])
-        found = session.document("one.vmpool.showback", owner, *_month(start), *_month(end))
-        reports.narrow(session, found, "GID", "group", given["group"])
-        found[:] = table.filtered(list(found), options)
-        return found
+        records = session.document("one.vmpool.showback", owner, *_month(start), *_month(end))
+        reports.narrow(session, records, "GID", "group", given["group"])
+        records[:] = table.filtered(list(records), options)
+        return records
 
     if form:
         from oned.cli.toolkit.documents import print_document  # noqa: PLC0415 (slow to import)
@@ -72,6 +73,7 @@ def calculate(session: Session, start: datetime | None, end: datetime | None) ->
 
 
 def _month(date: datetime | None) -> tuple[int, int]:
+    """Return (month, year) for the API, or ``NO_LIMIT`` twice if there is no date."""
     return (date.month, date.year) if date else (reports.NO_LIMIT, reports.NO_LIMIT)
 
 

@@ -1,4 +1,7 @@
-"""``onetemplate``; ``instantiate`` is in ``commands``."""
+"""Declares ``onetemplate``, which manages VM templates.
+
+``commands`` adds ``instantiate``, and ``user_inputs`` prompts for the values that a template needs.
+"""
 
 from __future__ import annotations
 

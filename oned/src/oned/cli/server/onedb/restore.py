@@ -1,4 +1,9 @@
-"""Commands that create a database from a backup or an archive: ``restore`` and ``prepare``."""
+"""Commands that create a database from a backup or an archive: ``restore`` and ``prepare``.
+
+An *archive* holds backups and the log entries after them, for a restore to a point in time. A
+*sealed* backup is encrypted, and includes the zone's keys and settings. To *rebuild* a zone is to
+start it again with one server, the *first server*, as its only member.
+"""
 
 from __future__ import annotations
 
@@ -47,7 +52,10 @@ from oned.storage.snapshot import Header
 from oned.storage.store import Store
 
 REPORT = "restore-report.txt"
-"""On Kubernetes, the output of ``prepare`` is lost with its pod."""
+"""The file beside the database that keeps the report of ``prepare``.
+
+On Kubernetes, the printed report is lost with its pod.
+"""
 
 
 @onedb.command("prepare")
@@ -74,44 +82,49 @@ def prepare(config_path: Path, *, preview: bool, **target: Any) -> None:
     --roll-back-accounts"; any other zone is restored with a warning.
     """
     config, environment = settings(config_path)
-    asked = forced_bootstrap.parse(forced_bootstrap.requested(os.environ))
+    request = forced_bootstrap.parse(forced_bootstrap.requested(os.environ))
     if targets.parse(**target) is not None:
-        if asked is None:
+        if request is None:
             raise click.UsageError("ONED_REBUILD is not set: use 'onedb restore' instead")
-        asked = msgspec.structs.replace(asked, **target)
-        asked.target()
+        request = msgspec.structs.replace(request, **target)
+        request.target()
     if preview:
-        found = forced_bootstrap.held(environment.var / "one.db")
-        echo(json.dumps(asdict(found) if found else None))
+        contents = forced_bootstrap.held(environment.var / "one.db")
+        echo(json.dumps(asdict(contents) if contents else None))
         return
-    carry_out(asked, config, environment)
+    carry_out(request, config, environment)
 
 
 def carry_out(
     asked: forced_bootstrap.Request | None, config: Config, environment: Environment
 ) -> None:
-    """Do this stopped server's part of a rebuild, and print what was done."""
+    """Prepare this stopped server's database for the rebuild ``asked``, and print what was done.
+
+    The first server rebuilds the zone from its own database or a backup. Any other server's
+    database is renamed, so that the server starts empty.
+    """
     try:
-        done = forced_bootstrap.prepare(
+        task = forced_bootstrap.prepare(
             asked, config, environment, partial(_report, environment.var / REPORT)
         )
-        is_rebuilt = done in (Task.BEGIN_WITH_OWN, Task.BEGIN_WITH_BACKUP)
+        is_rebuilt = task in (Task.BEGIN_WITH_OWN, Task.BEGIN_WITH_BACKUP)
         zone_id = identity.zone_id(environment.var / "one.db") if is_rebuilt else None
     finally:
         for name in ("one.db", forced_bootstrap.NOTE, REPORT):
             private.give_back(environment.var / name)
-    said = {
+    messages = {
         Task.NOTHING: "Nothing to prepare.",
         Task.BEGIN_WITH_OWN: "The zone was rebuilt from the database of this server.",
         Task.BEGIN_WITH_BACKUP: "The zone was rebuilt from the backup.",
         Task.MAKE_WAY: "This server starts with an empty database.",
     }
-    echo(said[done])
+    echo(messages[task])
     if asked and zone_id is not None:
         echo(_how_it_starts(zone_id, standby=asked.standby, inactive=asked.inactive))
 
 
 def _how_it_starts(zone_id: int, *, standby: bool, inactive: bool) -> str:
+    """Return a message on whether the restored zone will start as a standby or inactive."""
     if standby:
         return f"The zone is a read-only standby until you run 'onezone promote {zone_id}'."
     if inactive:
@@ -123,6 +136,7 @@ def _how_it_starts(zone_id: int, *, standby: bool, inactive: bool) -> str:
 
 
 def _report(path: Path, outcome: restoring.Outcome) -> None:
+    """Print the restore's report and write it to ``path``. If it is empty, delete ``path``."""
     lines = list(describe(outcome))
     for line in lines:
         echo(line)
@@ -231,10 +245,10 @@ def restore_backup(
     rebuilds = first_server and not dry_run
     with (
         ends_in_order(),
-        scratch_directory(scratch or _parent(place)) as made,
+        scratch_directory(scratch or _parent(place)) as directory,
         Replacements() as changes,
     ):
-        source, manifest = _fetch(location, target, made, keyring)
+        source, manifest = _fetch(location, target, directory, keyring)
         if replace_files and not (manifest and first_server and database is None):
             raise click.UsageError("--replace-files needs a sealed backup and --first-server")
         server = FirstServer(config_path, changes, inactive=inactive or standby)
@@ -245,7 +259,7 @@ def restore_backup(
             server.keep_recovery_key(keyring)
         rebuild = server.rebuild if rebuilds else _nothing if dry_run else None
         config, environment = settings(config_path) if rebuilds else _settings_if_any(config_path)
-        new = Path(made) / "dry-run" / place.name if dry_run else place
+        new = Path(directory) / "dry-run" / place.name if dry_run else place
         try:
             outcome = restoring.restore(
                 source,
@@ -276,18 +290,27 @@ def restore_backup(
 
 
 def _require_key(location: str, keyring: Keyring) -> None:
-    """Refuse a sealed file without a key now, before an empty machine is asked for oned.conf."""
+    """Raise an error if ``location`` is a local sealed file and there is no recovery key.
+
+    This is checked first, so that an empty machine does not report its missing oned.conf instead.
+    """
     with suppress(OSError):
         if Path(location).is_file() and envelope.is_sealed(Path(location)):
             keyring.recovery_key(location)
 
 
 def _check_role(*, first_server: bool, inactive: bool) -> None:
+    """Raise a usage error if ``--inactive`` is given without ``--first-server``."""
     if inactive and not first_server:
         raise click.UsageError("--inactive needs --first-server")
 
 
 def _rollback(*, is_asked: bool, leads: bool) -> Rollback:
+    """Convert ``--roll-back-accounts`` (``is_asked``) to a ``Rollback``.
+
+    The option raises a usage error unless ``leads``: the restore creates a first server or is a dry
+    run, and is not for a standby.
+    """
     if is_asked and not leads:
         raise click.UsageError("--roll-back-accounts needs --first-server, and no --standby")
     return Rollback.REQUIRED if is_asked else Rollback.NO
@@ -296,6 +319,11 @@ def _rollback(*, is_asked: bool, leads: bool) -> Rollback:
 def _fetch(
     location: str, target: targets.Target | None, directory: str, keyring: Keyring
 ) -> tuple[restoring.Source, Manifest | None]:
+    """Open the backup at ``location``, or with a ``target`` the archive there.
+
+    Returns the source to restore from, and the manifest of a sealed backup or None. Temporary files
+    go into ``directory``.
+    """
     if target is not None:
         return restoring.from_archive(location, target, Path(directory), keyring), None
     if Path(location).is_dir():
@@ -307,6 +335,7 @@ def _fetch(
 
 
 def _settings_if_any(config_path: Path) -> tuple[Config, Environment | None]:
+    """Load the server's settings, or return defaults and None if they are missing or invalid."""
     try:
         return settings(config_path)
     except ConfigError:
@@ -314,7 +343,7 @@ def _settings_if_any(config_path: Path) -> tuple[Config, Environment | None]:
 
 
 def _nothing(_store: Store, _also: Change) -> None:
-    """Take the place of the rebuild in a dry run."""
+    """Do nothing. A dry run passes this in place of the function that rebuilds the zone."""
 
 
 def _what_next(
@@ -344,7 +373,10 @@ def _what_next(
 
 
 def _parent(database: Path) -> Path:
-    """The directory of a database, which has the space for a backup of it."""
+    """Create the database's directory if needed, and return it.
+
+    Temporary files go there, since it has the space for a backup.
+    """
     try:
         database.parent.mkdir(parents=True, exist_ok=True)
     except OSError as error:

@@ -1,4 +1,7 @@
-"""``onedb restore-check``: the operator's Job before it stops or creates a zone."""
+"""``onedb restore-check``: verifies that a backup, or a point in an archive, can be restored.
+
+The Kubernetes operator runs it in a Job before it stops or creates a zone.
+"""
 
 from __future__ import annotations
 
@@ -35,7 +38,10 @@ from oned.storage.store import Store
 _FOLDER = "kubernetes/"
 _REQUEST_SECONDS = 15
 _PAUSE_SECONDS = (0, 1, 2, 4, 8)
-"""Before each attempt. A new Role or NetworkPolicy takes a moment to admit the pod."""
+"""The pause before each attempt to write the Secret.
+
+A new Role or NetworkPolicy takes a moment to admit the pod.
+"""
 
 
 @onedb.command("restore-check")
@@ -67,7 +73,7 @@ def check_restore(
 
 
 def _replay(location: str, target: Target, scratch: Path, keyring: Keyring) -> int:
-    """Restore a point into a temporary database, and return its last entry."""
+    """Restore an archive up to ``target`` into ``scratch``, and return the last applied index."""
     source = restoring.from_archive(location, target, scratch, keyring)
     assert source.archive is not None
     assert source.route is not None
@@ -78,7 +84,11 @@ def _replay(location: str, target: Target, scratch: Path, keyring: Keyring) -> i
 
 
 def _operator_files(location: str, manifest: Manifest | None) -> dict[str, str]:
-    """Return the files of the operator's deposit, as the data of a Secret."""
+    """Return the operator's files in a sealed backup by name, base64-encoded for a Secret.
+
+    Raises:
+        StorageError: the backup has none.
+    """
     data = {
         name.removeprefix(_FOLDER): base64.b64encode(file.content).decode()
         for name, file in (manifest.files if manifest else {}).items()

@@ -1,4 +1,7 @@
-"""``seal`` and ``unseal``."""
+"""``onedb seal`` and ``onedb unseal``: turn on sealed backups, and unpack one.
+
+A *sealed* backup is encrypted and signed. Opening it takes the *recovery key*.
+"""
 
 from __future__ import annotations
 
@@ -89,6 +92,7 @@ def seal(
 
 
 def _create_key_file(path: Path, key: RecoveryKey) -> None:
+    """Write the key to a new file with mode 0600, and sync it. An existing file is an error."""
     try:
         with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w") as file:
             file.write(key.text())
@@ -118,8 +122,8 @@ def unseal(location: str, folder: Path, recovery_key: Path | None, scratch: Path
     """Verify a sealed backup, and unpack it: the plain zone.bck, and the zone's files."""
     if folder.exists() and any(folder.iterdir()):
         raise StorageError(f"{folder} is not empty")
-    with ends_in_order(), scratch_directory(scratch) as made, Replacements() as changes:
-        plain, manifest = open_backup(location, made, Keyring.of(default_path(), recovery_key))
+    with ends_in_order(), scratch_directory(scratch) as directory, Replacements() as changes:
+        plain, manifest = open_backup(location, directory, Keyring.of(default_path(), recovery_key))
         if manifest is None:
             raise StorageError(f"{location} is not a sealed backup")
         summary = msgspec.structs.asdict(manifest) | {"files": sorted(manifest.files)}
