@@ -29,9 +29,9 @@ def run() -> None:
     try:
         settings = Settings()
     except ValidationError as error:
-        for each in error.errors(include_url=False, include_input=False):
-            variable = "ONEZONE_" + "_".join(str(part) for part in each["loc"]).upper()
-            click.echo(f"{variable}: {each['msg']}", err=True)
+        for problem in error.errors(include_url=False, include_input=False):
+            variable = "ONEZONE_" + "_".join(str(part) for part in problem["loc"]).upper()
+            click.echo(f"{variable}: {problem['msg']}", err=True)
         sys.exit(2)
     except SettingsError as error:
         click.echo(f"ONEZONE_ALLOWED must be JSON: {error.__cause__}", err=True)

@@ -81,7 +81,11 @@ ALIASES = {f"onezone_operator.{old}": f"onezone_operator.{new}" for old, new in 
 
 
 def install(package: str = "onezone_operator") -> None:
-    """Bind the former paths of a package's own modules, which imports their successors."""
+    """Register the ``ALIASES`` whose former module is a direct child of ``package``.
+
+    This imports the current modules, adds former module paths to ``sys.modules``, and sets former
+    names on their modules.
+    """
     for former, current in ALIASES.items():
         module, _, name = former.partition(":")
         parent, _, last = module.rpartition(".")
@@ -96,10 +100,14 @@ def install(package: str = "onezone_operator") -> None:
 
 
 def takes_address_type(function: _F) -> _F:
-    """Accept the keyword ``address_type``, which has become a field of the argument ``zone``."""
+    """Decorate a function so that it accepts the former keyword ``address_type``.
+
+    The value is set in a copy of the first argument, ``zone``, which now has that field.
+    """
 
     @wraps(function)
     def call(zone: Any, *arguments: Any, address_type: str = "", **keywords: Any) -> Any:
+        """Call the function, with ``address_type`` set in a copy of ``zone`` if it is given."""
         if address_type:
             zone = zone.model_copy(update={"address_type": address_type})
         return function(zone, *arguments, **keywords)
@@ -111,10 +119,11 @@ def takes_address_type(function: _F) -> _F:
 
 
 def takes_founding(function: _F) -> _F:
-    """Accept ``founding`` for the keyword ``forced_bootstrap``."""
+    """Decorate a function so that it accepts ``founding`` for the keyword ``forced_bootstrap``."""
 
     @wraps(function)
     def call(*arguments: Any, **keywords: Any) -> Any:
+        """Call the function, passing a keyword ``founding`` as ``forced_bootstrap``."""
         renamed = {"forced_bootstrap": keywords.pop("founding")} if "founding" in keywords else {}
         return function(*arguments, **keywords, **renamed)
 
@@ -123,22 +132,27 @@ def takes_founding(function: _F) -> _F:
 
 
 def pod_uses(spec: Any, namespace: str) -> Any:
+    """Return the values in ``spec.pods`` and ``spec.scheduling`` that need allowlist entries."""
     fields = resolve_name("onezone_operator.reconcile.allowed_fields:")
     rules = (it for it in fields.ZONE_RULES if it.keys[1] in {"pods", "scheduling"})
     return fields.evaluate(rules, {"spec": spec}, namespace=namespace)
 
 
 def awaited(step: Any) -> Any:
+    """Return ``step.awaited``, the attribute that replaces this function."""
     return step.awaited
 
 
 def describe(step: Any) -> Any:
+    """Return the sentence that describes a reconciliation step."""
     return step.sentence
 
 
 def notice_of_step(step: Any) -> Any:
+    """Return ``step.notice``, the Kubernetes Event to record for a step, if any."""
     return step.notice
 
 
 def is_change(step: Any) -> bool:
+    """Return True for every reconciliation step except ``Rest``, which changes nothing."""
     return not isinstance(step, resolve_name("onezone_operator.reconcile.steps:Rest"))

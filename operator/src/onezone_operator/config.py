@@ -151,7 +151,7 @@ class Allowed(BaseModel):
 
     @classmethod
     def everything(cls) -> Allowed:
-        """No restriction: for clusters whose users are all administrators."""
+        """Return an allowlist that permits everything, as if all users were administrators."""
         return cls(**dict.fromkeys(cls.model_fields, ("*",)))
 
 
@@ -235,18 +235,21 @@ class Settings(BaseSettings):
 
     @model_validator(mode="after")
     def _keep_tenants_apart(self) -> Settings:
+        """Raise ``ValueError`` if ``namespaces`` and ``tenant_namespaces`` overlap."""
         if both := sorted(set(self.namespaces) & set(self.tenant_namespaces)):
             raise ValueError(f"{both[0]} is in both namespaces and tenant_namespaces")
         return self
 
     @model_validator(mode="before")
     @classmethod
-    def _detect_address_type(cls, given: dict[str, object]) -> dict[str, object]:
-        return {"address_type": "IPv6", **given} if ":" in str(given.get("pod_ip")) else given
+    def _detect_address_type(cls, values: dict[str, object]) -> dict[str, object]:
+        """Return the raw settings, with IPv6 as default ``address_type`` if ``pod_ip`` is IPv6."""
+        return {"address_type": "IPv6", **values} if ":" in str(values.get("pod_ip")) else values
 
     @field_validator("namespaces", "tenant_namespaces", mode="before")
     @classmethod
     def _split(cls, value: object) -> object:
+        """Split a comma-separated string into a tuple. Return other values unchanged."""
         if isinstance(value, str):
             return tuple(part.strip() for part in value.split(",") if part.strip())
         return value

@@ -33,7 +33,7 @@ FIXTURE_PLURALS: Final = {
         *("SecurityGroup", "VDC", "VM"),
     )
 }
-"""By kind, for the resources that declare an object of a zone."""
+"""The plural of each kind of fixture, a resource that declares an object of a zone."""
 
 KEPT_ANNOTATIONS: Final = {
     "argocd.argoproj.io/sync-options": "Prune=false,Delete=false",
@@ -242,12 +242,12 @@ MANAGED_SELECTOR: Final = f"{MANAGED_BY_LABEL}={OPERATOR}"
 
 
 def server_name(zone: str, ordinal: int) -> str:
-    """The server's name, which is its pod's."""
+    """Return the name of a zone's server, which is also the name of its pod."""
     return f"{zone}-{ordinal}"
 
 
 def server_ordinal(zone: str, server: str) -> int | None:
-    """The ordinal of a server that this operator runs, None for any other name."""
+    """Return the ordinal in a server name ``<zone>-<ordinal>``, or None for any other name."""
     prefix, _, number = server.rpartition("-")
     if prefix != zone or not number.isdecimal() or str(int(number)) != number:
         return None
@@ -259,14 +259,17 @@ def config_map_name(zone: str) -> str:
 
 
 def auth_secret_name(zone: str) -> str:
+    """Return the name of the Secret with the zone's credentials."""
     return f"{zone}-auth"
 
 
 def authority_secret_name(zone: str) -> str:
+    """Return the name of the Secret with the zone's CA."""
     return f"{zone}-ca"
 
 
 def peers_secret_name(zone: str) -> str:
+    """Return the name of the Secret with which the servers authenticate each other."""
     return f"{zone}-peers"
 
 
@@ -279,17 +282,20 @@ def ssh_secret_name(zone: str) -> str:
 
 
 def bundle_secret_name(zone: str) -> str:
-    """The Secret that carries the spec and its Secrets out of a sealed backup."""
+    """Return the name of the Secret that receives the spec and Secrets of an encrypted backup."""
     return f"{zone}-unsealed"
 
 
 def deposit_secret_name(zone: str) -> str:
-    """The servers' Secret with the sealing key, and the encrypted spec and Secrets."""
+    """Return the name of the Secret that servers need for sealed (encrypted) backups.
+
+    It holds the sealing key, and the encrypted spec and Secrets.
+    """
     return f"{zone}-deposit"
 
 
 def tls_secret_name(zone: str) -> str:
-    """The Secret with the API's certificate, and cert-manager's Certificate for it."""
+    """Return the name of the API's TLS Secret, and of cert-manager's Certificate for it."""
     return f"{zone}-tls"
 
 
@@ -298,29 +304,35 @@ def leader_service_name(zone: str) -> str:
 
 
 def any_service_name(zone: str) -> str:
+    """Return the name of the Service that routes to any server, not only to the leader."""
     return f"{zone}-any"
 
 
 def servers_service_name(zone: str) -> str:
+    """Return the name of the headless Service that gives each server its DNS name."""
     return f"{zone}-servers"
 
 
 def console_name(zone: str) -> str:
-    """The Service and the Ingress of the web console."""
+    """Return the name of the web console's Service and Ingress."""
     return f"{zone}-console"
 
 
 def companion_name(zone: str, companion: str) -> str:
-    """The workload, Service, ConfigMap and NetworkPolicy of FireEdge or OneFlow."""
+    """Return the name of the workload, Service, ConfigMap and NetworkPolicy of a companion.
+
+    A companion is FireEdge or OneFlow.
+    """
     return f"{zone}-{companion}"
 
 
 def companion_keys_name(zone: str) -> str:
-    """The Secret with the keys of FireEdge and OneFlow."""
+    """Return the name of the Secret with the keys of FireEdge and OneFlow."""
     return f"{zone}-service-keys"
 
 
 def leader_slice_name(zone: str) -> str:
+    """Return the name of the EndpointSlice that routes to the leader."""
     return f"{zone}-leader"
 
 
@@ -329,36 +341,37 @@ def scheduled_backup_name(zone: str, stamp: str) -> str:
 
 
 def backup_job_name(backup: str, attempt: int) -> str:
-    """Each attempt of a backup has its own Job."""
+    """Return the name of the Job for one attempt of a backup."""
     return f"{backup}-take-{attempt}"
 
 
 def delete_job_name(backup: str) -> str:
-    """The Job that deletes a backup's file."""
+    """Return the name of the Job that deletes a backup's file."""
     return f"{backup}-drop"
 
 
 def import_job_name(zone: str, digest: str) -> str:
-    """Each version of an import's spec has its own dry run Job."""
+    """Return the name of an import's dry run Job. ``digest`` identifies the import's spec."""
     return f"{zone}-import-{digest}"
 
 
 def check_job_name(zone: str, digest: str) -> str:
-    """The Job that verifies the source of a restore."""
+    """Return the name of the Job that verifies the source of a restore."""
     return f"{zone}-check-{digest}"
 
 
 def servers_policy_name(zone: str) -> str:
+    """Return the name of the NetworkPolicy for the servers' pods."""
     return zone
 
 
 def backups_policy_name(zone: str) -> str:
-    """The NetworkPolicy of the pods of backup Jobs."""
+    """Return the name of the NetworkPolicy for the pods of backup Jobs."""
     return f"{zone}-backup"
 
 
 def volume_name(zone: str, ordinal: int) -> str:
-    """The PVC that the StatefulSet creates for a server."""
+    """Return the name of the PVC that the StatefulSet creates for a server."""
     return f"{DATA_VOLUME}-{server_name(zone, ordinal)}"
 
 
@@ -373,12 +386,12 @@ def server_endpoint(zone: str, namespace: str, server: str, *, scheme: str = "ht
 
 
 def server_peer(zone: str, namespace: str, server: str) -> str:
-    """``host:port`` for the server's peers."""
+    """Return the ``host:port`` at which the other servers connect to a server for Raft."""
     return f"{server_host(zone, namespace, server)}:{PEER_PORT}"
 
 
 def zone_endpoint(zone: str, namespace: str, *, scheme: str = "http") -> str:
-    """The zone's own endpoint: the leader Service."""
+    """Return the zone's XML-RPC URL, which points to the leader Service."""
     return f"{scheme}://{leader_service_name(zone)}.{namespace}.svc:{API_PORT}/RPC2"
 
 
@@ -401,7 +414,7 @@ def companion_labels(zone: str, companion: str) -> dict[str, str]:
 
 
 def kept_secret_names(zone: str) -> tuple[str, ...]:
-    """The Secrets that outlive a OneZone, unless its volumes are deleted with it."""
+    """Return the names of the Secrets that outlive a OneZone, unless its volumes are deleted."""
     return auth_secret_name(zone), ssh_secret_name(zone)
 
 

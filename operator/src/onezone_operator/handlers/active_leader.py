@@ -1,4 +1,4 @@
-"""Finds where to call the leader of an active zone, for what its reports do not say."""
+"""Finds the API address of a zone's leader, for queries that its /status does not answer."""
 
 from __future__ import annotations
 
@@ -15,7 +15,11 @@ from onezone_operator.zone.interface import ApiAddress
 def find_active_leader(
     zone: OneZone, observed: ObservedZone, credentials: Credentials
 ) -> tuple[str, ApiAddress] | None:
-    """Return its name and address; None if there is none, or the zone is not allowed."""
+    """Return the name and API address of the zone's leader.
+
+    Return None if no leader with a pod address is known, the zone is not activated, or the
+    operator's allowlist refuses its spec.
+    """
     if plan_not_allowed(zone, observed):
         return None
     leader = diagnose(observed, zone_uuid=zone_uuid(zone, observed)).leader

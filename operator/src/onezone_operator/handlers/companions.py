@@ -1,4 +1,4 @@
-"""Collects the facts about FireEdge and OneFlow that only a running zone or its pods can give."""
+"""Observes a zone's *companions*, FireEdge and OneFlow: their credentials and their pods."""
 
 from __future__ import annotations
 
@@ -27,7 +27,11 @@ async def observe_companions(
     observed: ObservedZone,
     credentials: Credentials | None,
 ) -> ObservedZone:
-    """Return ``observed`` with these facts. A zone without companions costs no call."""
+    """Return ``observed`` with the companions' access to the zone, and their unready pods.
+
+    This calls the leader. ``observed`` is returned unchanged, without a call, if the zone has no
+    companions, credentials or active leader.
+    """
     if not zone.spec.has_companions or credentials is None:
         return observed
     if (leader := find_active_leader(zone, observed, credentials)) is None:
@@ -48,7 +52,8 @@ async def observe_companions(
 async def _unready_pods(
     kube: KubeApi, zone: OneZone, observed: ObservedZone
 ) -> dict[str, UnreadyPod]:
-    found: dict[str, UnreadyPod] = {}
+    """Return one unready or terminating pod, with the cause, for each unready companion."""
+    unready: dict[str, UnreadyPod] = {}
     for companion in COMPANIONS:
         workload = observed.objects.get((companion.kind, companion.object_name(zone)))
         if workload is None or is_ready(workload):
@@ -57,8 +62,8 @@ async def _unready_pods(
             pod = parse_pod(live)
             if pod.is_terminating:
                 since = datetime.fromisoformat(live["metadata"]["deletionTimestamp"])
-                found.setdefault(companion.name, UnreadyPod(pod.name, since, _TERMINATING))
+                unready.setdefault(companion.name, UnreadyPod(pod.name, since, _TERMINATING))
             elif not pod.ready:
                 trouble = pod.trouble or f"it does not listen on port {companion.port} yet"
-                found[companion.name] = UnreadyPod(pod.name, pod.created, trouble)
-    return found
+                unready[companion.name] = UnreadyPod(pod.name, pod.created, trouble)
+    return unready

@@ -1,4 +1,4 @@
-"""Deals with fixtures that no longer exist, while their objects do."""
+"""Tracks deleted fixtures (resources such as OneHost) whose objects still exist in the zone."""
 
 from __future__ import annotations
 
@@ -37,21 +37,32 @@ class Departures:
     """By namespace and zone."""
 
     def note(self, present: list[AnyFixture], now: datetime) -> list[AnyFixture]:
-        """Given all fixtures of a namespace and zone, list the vanished ones, the latest first."""
+        """Remember the ``present`` fixtures, and return the recently deleted ones, latest first.
+
+        ``present`` must be all fixtures of one namespace and zone. If it is empty, so is the
+        result.
+        """
         if not present:
             return []
         oldest = now - REMEMBERED
         key = (present[0].metadata.namespace, present[0].zone_key)
         known = self._seen.pop(key, [])
-        uids = {each.metadata.uid for each in present}
-        gone = [(time, it) for time, it in known if time > oldest and it.metadata.uid not in uids]
+        uids = {fixture.metadata.uid for fixture in present}
+        gone = [
+            (time, fixture)
+            for time, fixture in known
+            if time > oldest and fixture.metadata.uid not in uids
+        ]
         self._seen = {place: seen for place, seen in self._seen.items() if seen[0][0] > oldest}
-        self._seen[key] = [*((now, each) for each in present), *gone]
-        return [each for _, each in gone]
+        self._seen[key] = [*((now, fixture) for fixture in present), *gone]
+        return [fixture for _, fixture in gone]
 
 
 async def report_unclaimed(kube: KubeApi, zone: OneZone, to: Connection, now: datetime) -> None:
-    """Record an Event about the objects that a restore may have brought back, or log why not."""
+    """Record a Warning Event if a restored zone has objects whose fixtures were deleted.
+
+    This reads the zone's pools into ``to.cloud``. Failed calls are only logged.
+    """
     try:
         for noun in (NOUNS[each] for each in MARKED):
             to.cloud.pools[noun] = await to.objects.read_pool(noun)

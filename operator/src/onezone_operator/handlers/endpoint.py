@@ -1,4 +1,4 @@
-"""Reads the zone's ENDPOINT while the API takes both protocols."""
+"""Reads the zone's ENDPOINT attribute while its API serves both HTTP and HTTPS."""
 
 from __future__ import annotations
 
@@ -15,7 +15,11 @@ from onezone_operator.zone.interface import ZoneApi
 async def observe_endpoint(
     zone_api: ZoneApi, zone: OneZone, observed: ObservedZone, credentials: Credentials | None
 ) -> ObservedZone:
-    """Return ``observed`` with it. The answer also proves that the current scheme works."""
+    """Return ``observed`` with the ENDPOINT that the leader reports, or with the call's error.
+
+    It is unchanged unless both protocols are served, and an active leader can be called. An answer
+    also proves that the current scheme works.
+    """
     if zone.api.protocols != "Both" or credentials is None:
         return observed
     if (leader := find_active_leader(zone, observed, credentials)) is None:

@@ -1,4 +1,9 @@
-"""One reconciliation of all fixtures of one zone. It runs apart from that of the zone's servers."""
+"""Reconciles all fixtures of one zone, independently of the zone's servers.
+
+A *fixture* is a resource, such as a OneHost, that declares one object of the zone. An ``Outage``
+says why the zone cannot be changed now. ``is_brief`` means that the zone has been unavailable for
+less than a minute, if at all, so that statuses need not report it yet.
+"""
 
 from __future__ import annotations
 
@@ -49,7 +54,7 @@ from onezone_operator.zone.objects import ZoneObjects
 from onezone_operator.zone.vms import Searches
 
 WORKERS_PER_KIND = 4
-"""Each kind has its own, so that slow calls for one kind delay no other."""
+"""Concurrent workers for each kind, so that slow calls for one kind delay no other."""
 
 WORK_SECONDS = 5
 """After this long, a reconciliation leaves the remaining fixtures to the next one."""
@@ -100,18 +105,25 @@ class FixtureMemory:
     memo_failures: MemoFailures = field(default_factory=MemoFailures, kw_only=True)
 
     def update(self, listed: list[tuple[str, Manifest]]) -> None:
-        """Parse what has changed, and forget what is gone."""
+        """Replace ``parsed`` with the listed (kind, manifest) pairs, parsing only changed ones.
+
+        Invalid manifests are logged and skipped. Also drops the state of deleted fixtures, and
+        evicts some cached Secrets, so that they are read again.
+        """
         known = self.parsed
         self.parsed = {}
         for kind, live in listed:
             metadata = live["metadata"]
-            found = known.get(metadata["uid"])
-            if found is not None and found.metadata.generation != metadata.get("generation", 0):
+            fixture = known.get(metadata["uid"])
+            if fixture is not None and fixture.metadata.generation != metadata.get("generation", 0):
                 self.arrivals.pop(metadata["uid"], None)
             try:
-                if found is None or found.metadata.resource_version != metadata["resourceVersion"]:
-                    found = FIXTURES[kind].model_validate(live)
-                self.parsed[metadata["uid"]] = found
+                if (
+                    fixture is None
+                    or fixture.metadata.resource_version != metadata["resourceVersion"]
+                ):
+                    fixture = FIXTURES[kind].model_validate(live)
+                self.parsed[metadata["uid"]] = fixture
             except ValidationError:
                 log.warning("the CRD is of another version", kind=kind, name=metadata["name"])
         for uid in known.keys() - self.parsed.keys():
@@ -128,7 +140,13 @@ class FixtureMemory:
 
 @dataclass(frozen=True, slots=True)
 class Turn:
-    """The fixtures that needed work, the fixtures and objects read, and whether a read failed."""
+    """The result of reconciling a group of fixtures.
+
+    Attributes:
+        busy: how many fixtures needed work.
+        items: how many fixtures and objects were read.
+        is_silent: the zone was unavailable, or a read failed.
+    """
 
     busy: int
     items: int
@@ -186,7 +204,10 @@ class FixtureReconciler:
         is_brief: bool,
         workers: int = WORKERS_PER_KIND,
     ) -> Turn:
-        """Reconcile fixtures that share a connection."""
+        """Reconcile fixtures that share one connection or outage, and return counts of the work.
+
+        This changes the zone, writes statuses, and updates ``memory``.
+        """
         if isinstance(zone, Connection):
             zone.cloud.fixtures = [recall(peer, zone.cloud) for peer in zone.cloud.fixtures]
             zone.cloud.departed = self.departures.note(zone.cloud.fixtures, self.clock())
@@ -208,7 +229,11 @@ class FixtureReconciler:
         return Turn(len(busy), len(fixtures) + read, is_silent)
 
     def pause(self, memory: FixtureMemory, *, busy: int, items: int) -> float:
-        """End a reconciliation, and return the seconds until the next one."""
+        """Count a reconciliation in ``memory``, and return the seconds until the next one.
+
+        The pause is shortest if any fixtures were ``busy``, and then doubles. It grows with
+        ``items``, the number of fixtures and objects read.
+        """
         longest = max(self.settings.steady_seconds, SECONDS_PER_ITEM * items)
         # What follows from a change, such as a host's first report, tends to follow soon.
         least = max(self.settings.progress_seconds, longest / _BUSY_SPEEDUP)
@@ -218,17 +243,22 @@ class FixtureReconciler:
     async def connect(
         self, namespace: str, name: str, fixtures: list[AnyFixture], *, is_brief: bool
     ) -> Connection | Outage:
-        """Find the zone's leader, unless the zone's objects must not be changed now."""
+        """Observe the zone, and return a connection to its leader as oneadmin, or an outage.
+
+        Once after a restore, this also records an Event about objects whose fixtures were deleted.
+        """
         if (raw := await read_zone(self.kube, namespace, name)) is None:
             return Outage(f"There is no OneZone {name}", is_final=True)
         try:
             zone = OneZone.model_validate(raw)
         except ValidationError:
             return Outage(f"OneZone {name} is unreadable")
-        if (found := outage.find_zone_outage(zone)) is not None:
-            return found
+        if (obstacle := outage.find_zone_outage(zone)) is not None:
+            return obstacle
         observation = await observe_kubernetes(self.kube, zone)
-        addresses = {it.name: it.address for it in observation.zone.pods if it.address is not None}
+        addresses = {
+            pod.name: pod.address for pod in observation.zone.pods if pod.address is not None
+        }
         observed = replace(
             observation.zone,
             reports=await self.zone_api.read_reports(addresses),
@@ -245,8 +275,8 @@ class FixtureReconciler:
         key = await read_digest_key(self.kube, namespace, name)
         if leader is None or credentials is None or key is None:
             return Outage(f"Waiting for a leader of OneZone {name}", is_brief=is_brief)
-        if (found := outage.find_leader_outage(zone, leader)) is not None:
-            return found
+        if (obstacle := outage.find_leader_outage(zone, leader)) is not None:
+            return obstacle
         host = naming.server_host(name, namespace, leader.name)
         trusted = credentials.authority if zone.api.is_https else None
         address = ApiAddress(addresses[leader.name], host, trusted, leader.zone_id)
@@ -278,10 +308,15 @@ class FixtureReconciler:
         memory: FixtureMemory,
         each_kind: int,
     ) -> None:
-        """Work on those first that have waited longest."""
+        """Reconcile the ``busy`` fixtures, with ``each_kind`` concurrent workers per kind.
+
+        Those that have waited longest come first, and none is started after ``WORK_SECONDS``.
+        Errors of Kubernetes or the zone do not stop the others.
+        """
         end = self.clock() + timedelta(seconds=WORK_SECONDS)
 
         async def work(queue: Iterator[AnyFixture]) -> None:
+            """Reconcile fixtures from a shared queue until it is empty, or the time is up."""
             for fixture in queue:
                 if self.clock() > end:
                     return
@@ -297,8 +332,8 @@ class FixtureReconciler:
                     )
 
         never = datetime.min.replace(tzinfo=UTC)
-        busy = sorted(busy, key=lambda each: memory.served.get(each.metadata.uid, never))
-        queues = [iter([each for each in busy if each.kind == kind]) for kind in FIXTURES]
+        busy = sorted(busy, key=lambda fixture: memory.served.get(fixture.metadata.uid, never))
+        queues = [iter([fixture for fixture in busy if fixture.kind == kind]) for kind in FIXTURES]
         workers = (work(queue) for queue in queues for _ in range(each_kind if busy else 0))
         for result in await asyncio.gather(*workers, return_exceptions=True):
             if result is not None:
@@ -314,12 +349,12 @@ def _is_copy(zone: OneZone) -> bool:
 
 
 async def _find_busy(executor: FixtureExecutor, fixtures: list[AnyFixture]) -> list[AnyFixture]:
-    """Return the fixtures that need a write."""
+    """Plan each fixture, and return those that need a change in the zone or in Kubernetes."""
     busy = []
-    for each in fixtures:
-        planned = await executor.plan(each)
+    for fixture in fixtures:
+        planned = await executor.plan(fixture)
         has_step = planned.change or planned.finalizer is not None
-        if has_step or planned.status != each.status or executor.plan_memo(each):
-            busy.append(each)
+        if has_step or planned.status != fixture.status or executor.plan_memo(fixture):
+            busy.append(fixture)
         await asyncio.sleep(0)  # Other zones and the Lease share the event loop.
     return busy

@@ -68,7 +68,7 @@ class LeaseHolder:
             raise NotLeading("this operator does not hold the Lease")
 
     def find_problem(self) -> str | None:
-        """Say why this process can neither hold the Lease nor stand by for it."""
+        """Return the error that keeps this process from using the Lease, or None."""
         return self._problem
 
     async def run(self, work: Callable[[], AbstractAsyncContextManager[None]]) -> None:
@@ -88,39 +88,42 @@ class LeaseHolder:
                 await asyncio.sleep(RETRY_SECONDS)
 
     async def _acquire(self, lease: LeaseClient) -> LeaseFacts:
-        """Stand by until the Lease is held."""
-        told = ""
+        """Wait until the Lease is free, acquire it, and return its new state."""
+        logged_holder = ""
         while True:
             sent = self._clock()
-            found = await lease.read()
-            intent = decide(found, me=lease.identity, unchanged_seconds=self._unchanged(found))
+            current = await lease.read()
+            intent = decide(current, me=lease.identity, unchanged_seconds=self._unchanged(current))
             with contextlib.suppress(Conflict):
                 match intent:
                     case Acquire(transitions=transitions):
                         held = await (
-                            lease.create() if found is None else lease.acquire(found, transitions)
+                            lease.create()
+                            if current is None
+                            else lease.acquire(current, transitions)
                         )
                         self._renewed = sent
-                        log.info("took the lease", identity=lease.identity, before=told)
+                        log.info("took the lease", identity=lease.identity, before=logged_holder)
                         return held
                     case Renew():
-                        assert found is not None
-                        held = await lease.renew(found)
+                        assert current is not None
+                        held = await lease.renew(current)
                         self._renewed = sent
                         return held
                     case Stand(seconds=seconds):
-                        assert found is not None
+                        assert current is not None
                         self._problem = None
-                        if told != found.holder:
-                            told = found.holder
-                            log.info("standing by", holder=told)
-                        await _wait(lease, found, seconds)
+                        if logged_holder != current.holder:
+                            logged_holder = current.holder
+                            log.info("standing by", holder=logged_holder)
+                        await _wait(lease, current, seconds)
 
-    def _unchanged(self, found: LeaseFacts | None) -> float:
-        """Return how many seconds ago this process first saw this version of the Lease."""
-        version = found.version if found is not None else ""
+    def _unchanged(self, current: LeaseFacts | None) -> float:
+        """Remember the Lease's version, and return the seconds since it was first seen."""
+        version = current.version if current is not None else ""
         if version != self._seen:
-            self._seen, self._seen_since = version, self._clock()
+            self._seen = version
+            self._seen_since = self._clock()
         return self._clock() - self._seen_since
 
     async def _hold(
@@ -137,11 +140,11 @@ class LeaseHolder:
                 done, _ = await asyncio.wait({working}, timeout=RENEW_SECONDS)
                 if done:
                     working.result()
-                found = await self._renew(lease, held)
-                if found is None:
+                current = await self._renew(lease, held)
+                if current is None:
                     log.warning("lost the lease")
                     return
-                held = found
+                held = current
         finally:
             # Block writes first, because cancellation is not immediate.
             self._renewed = None
@@ -149,7 +152,7 @@ class LeaseHolder:
             await _release(lease, held)
 
     async def _renew(self, lease: LeaseClient, held: LeaseFacts) -> LeaseFacts | None:
-        """Renew the Lease before the deadline. Return None if it is lost."""
+        """Renew the Lease, with retries until the deadline. Return its state, or None if lost."""
         assert self._renewed is not None
         while (left := self._renewed + RENEW_DEADLINE_SECONDS - self._clock()) > 0:
             sent = self._clock()
@@ -158,10 +161,10 @@ class LeaseHolder:
                     renewed = await lease.renew(held)
             except Conflict:
                 # The response to our own renewal may have been lost: check who the holder is.
-                found = await lease.read()
-                if found is None or found.holder != lease.identity:
+                current = await lease.read()
+                if current is None or current.holder != lease.identity:
                     return None
-                held = found
+                held = current
             except (KubeError, TimeoutError) as error:
                 log.warning("the lease was not renewed", reason=str(error) or "timed out")
                 await asyncio.sleep(min(RETRY_SECONDS, max(left, 0)))
@@ -171,12 +174,12 @@ class LeaseHolder:
         return None
 
 
-async def _wait(lease: LeaseClient, found: LeaseFacts, seconds: float) -> None:
+async def _wait(lease: LeaseClient, current: LeaseFacts, seconds: float) -> None:
     """Wait until the Lease changes, for at most ``seconds``."""
     started = time.monotonic()
     try:
         async with asyncio.timeout(seconds):
-            await lease.wait_until_changed(found)
+            await lease.wait_until_changed(current)
     except TimeoutError:
         return
     except KubeError:
@@ -184,6 +187,7 @@ async def _wait(lease: LeaseClient, found: LeaseFacts, seconds: float) -> None:
 
 
 async def _release(lease: LeaseClient, held: LeaseFacts) -> None:
+    """Try to release the Lease within ``RELEASE_SECONDS``. A failure is only logged."""
     try:
         async with asyncio.timeout(RELEASE_SECONDS):
             await lease.release(held)
@@ -194,7 +198,7 @@ async def _release(lease: LeaseClient, held: LeaseFacts) -> None:
 
 
 async def _work(work: Callable[[], AbstractAsyncContextManager[None]]) -> None:
-    """Run the work until cancelled."""
+    """Stay in the context ``work()`` until cancelled, with the metric ``LEADING`` set to 1."""
     LEADING.set(1)
     try:
         async with work():

@@ -58,7 +58,7 @@ class ZoneMemory:
     _attempts: dict[ObjectKey, _Attempts] = field(default_factory=dict)
 
     def contested(self, now: datetime) -> frozenset[ObjectKey]:
-        """Objects that are not to be written now."""
+        """Return the objects whose writes are paused, because something keeps reverting them."""
         return frozenset(
             key
             for key, attempts in self._attempts.items()
@@ -70,16 +70,16 @@ class ZoneMemory:
         return self.asked_at is None or now - self.asked_at >= ASK_AGAIN
 
     def note_step(self, step: Step, now: datetime) -> None:
-        """Count consecutive writes of each object.
+        """Count the consecutive writes of each object that ``step`` applies with equal content.
 
-        One that needs no write is no longer contested.
+        The counts of all other objects are dropped, unless their writes are paused.
         """
         written: dict[ObjectKey, str] = {}
         if isinstance(step, ApplyObjects):
-            for each in step.manifests:
-                metadata = each["metadata"]
+            for manifest in step.manifests:
+                metadata = manifest["metadata"]
                 digest = metadata["annotations"][naming.DESIRED_ANNOTATION]
-                written[each["kind"], metadata["name"]] = digest
+                written[manifest["kind"], metadata["name"]] = digest
         paused = self.contested(now)
         for key in [key for key in self._attempts if key not in written and key not in paused]:
             del self._attempts[key]

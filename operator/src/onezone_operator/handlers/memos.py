@@ -1,5 +1,8 @@
 """Keeps the memos of a zone and its requests up to date, before each plan.
 
+A *memo* is an annotation with a copy of a resource's progress, because backup tools do not restore
+statuses. A *request* is a OneZoneTask or a OneZoneBackup.
+
 A request records its start in its status, and acts in a later reconciliation. So its memo is
 written before it acts. Like statuses, memos are written also while the zone is paused.
 """
@@ -54,7 +57,11 @@ class MemoKeeper:
     async def _update_requests(
         self, stored: tuple[R, ...], recalled: tuple[R, ...]
     ) -> tuple[R, ...]:
-        """Update the newest first, and return all in the given order."""
+        """Write each request's outdated memo and recovered status, the newest request first.
+
+        ``recalled`` is ``stored`` with the statuses recovered from memos. It is returned in the
+        same order, with updated metadata.
+        """
         updated = []
         for before, request in zip(reversed(stored), reversed(recalled), strict=True):
             status = None
@@ -69,7 +76,12 @@ class MemoKeeper:
     async def _write(
         self, kind: str, metadata: M, annotations: dict[str, str], status: Manifest | None = None
     ) -> M:
-        """Write the status and then the memo, and return the resource's latest metadata."""
+        """Write any ``status`` and then the memo, and return the resource's latest metadata.
+
+        This uses one unit of ``budget``. Nothing is written if that is spent, or a failed write is
+        not due for a retry. A conflict is ignored; other API errors are reported, and zero the
+        budget.
+        """
         if not (
             (annotations or status) and self.budget and self.failures.is_due(metadata, self.now)
         ):

@@ -97,7 +97,7 @@ def note_api_call(verb: str, resource: str, answer: str, seconds: float) -> None
 
 
 def note_gap(gap: Gap, is_open: bool) -> None:
-    """Export a failing watch, or remove its series."""
+    """Set the metric for a failing watch if ``is_open``, and otherwise remove its series."""
     labels = (gap.namespace or "*", gap.kind, gap.cause.value)
     if is_open:
         _WATCH_FAILING.labels(*labels).set(1)
@@ -106,14 +106,15 @@ def note_gap(gap: Gap, is_open: bool) -> None:
 
 
 def note_success(namespace: str, zone: str) -> None:
+    """Set the metric for the zone's last successful reconciliation to the current time."""
     _LAST_SUCCESS.labels(namespace, zone).set_to_current_time()
 
 
 def note_conditions(namespace: str, zone: str, conditions: Iterable[Condition]) -> None:
-    """Export the conditions of a status, whether or not it is written."""
-    for each in conditions:
-        value = _VALUES.get(each.status, _UNKNOWN)
-        _CONDITION.labels(namespace, zone, each.type).set(value)
+    """Export a zone's conditions as gauges: 1 for True, 0 for False and -1 for Unknown."""
+    for condition in conditions:
+        value = _VALUES.get(condition.status, _UNKNOWN)
+        _CONDITION.labels(namespace, zone, condition.type).set(value)
 
 
 def note_backups(namespace: str, zone: str, status: BackupStatus | None) -> None:
@@ -135,11 +136,15 @@ def note_backups(namespace: str, zone: str, status: BackupStatus | None) -> None
 
 
 def note_fixtures(namespace: str, group: str, fixtures: Iterable[AnyFixture]) -> None:
-    """Export the stalled ones among all fixtures of one reconciliation. No zone need exist."""
+    """Export a series for each stalled fixture, and remove the group's other series.
+
+    ``group`` names the fixtures that are reconciled together, usually by their zone, which need not
+    exist.
+    """
     stalled = {
-        (namespace, each.spec.zone_ref.name, each.kind, each.name, stall.reason)
-        for each in fixtures
-        if (stall := each.status.stall) is not None
+        (namespace, fixture.spec.zone_ref.name, fixture.kind, fixture.name, stall.reason)
+        for fixture in fixtures
+        if (stall := fixture.status.stall) is not None
     }
     # Another thread serves the metrics, so a series that stays must never be absent.
     for labels in _stalled.pop((namespace, group), set()) - stalled:

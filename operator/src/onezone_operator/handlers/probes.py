@@ -25,13 +25,14 @@ class Readiness:
 async def serve_probes(
     address: str, port: int, judge: Callable[[], Readiness]
 ) -> AsyncIterator[None]:
-    """Answer the probes until the context exits."""
+    """Serve both probes over HTTP until the context exits, calling ``judge`` for each request."""
 
     async def answer(request: web.Request) -> web.Response:
-        found = judge()
-        is_good = found.is_ready or request.path == "/healthz"
+        """Return readiness and problems as JSON, with status 503 for an unready ``/readyz``."""
+        readiness = judge()
+        is_good = readiness.is_ready or request.path == "/healthz"
         return web.json_response(
-            {"ready": found.is_ready, "problems": found.problems},
+            {"ready": readiness.is_ready, "problems": readiness.problems},
             status=HTTPStatus.OK if is_good else HTTPStatus.SERVICE_UNAVAILABLE,
         )
 

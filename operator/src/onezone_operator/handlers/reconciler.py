@@ -106,7 +106,7 @@ class Reconciler:
     find_gaps: Callable[[str], list[Gap]] = lambda _: []
 
     async def run_pass(self, namespace: str, name: str) -> Outcome:
-        """Reconcile a zone once.
+        """Reconcile a zone once, and return what was done and when to reconcile it again.
 
         Raises:
             OperatorError: the reconciliation failed, and should be retried.
@@ -140,6 +140,10 @@ class Reconciler:
             return await self._run(zone, replace(observation, zone=observed))
 
     async def _observe(self, zone: OneZone) -> Observation:
+        """Collect the planner's input from Kubernetes, the servers and the zone's retry state.
+
+        Refused steps are forgotten if the spec or the credentials have changed.
+        """
         observation = await observe_kubernetes(self.kube, zone)
         addresses = {
             pod.name: pod.address for pod in observation.zone.pods if pod.address is not None
@@ -164,6 +168,11 @@ class Reconciler:
         return replace(observation, zone=observed)
 
     async def _run(self, zone: OneZone, observation: Observation) -> Outcome:
+        """Plan one step, write the status, execute the step, and update the retry state.
+
+        If Kubernetes refuses the step, the outcome has its message. A ``ZoneFailure`` is written to
+        the status and raised again.
+        """
         observed = observation.zone
         memory = self.memories[zone.namespace, zone.name]
         planned = self._plan(zone, observed)
@@ -175,12 +184,12 @@ class Reconciler:
         bind_contextvars(step=type(step).__name__, leader=zone.status.leader, term=zone.status.term)
         if not zone.is_deleted:
             # Report a failed step until it succeeds or another one is planned.
-            told = _failed(memory) if planned == memory.failed_step else planned
+            reported = _failed(memory) if planned == memory.failed_step else planned
             if isinstance(step, ExpandVolume):
                 # Keep reporting a refused expansion during the retry, which may fail again.
                 memory.asked_at = self.clock()
-                told = self._plan(zone, replace(observed, asks_again=False))
-            zone = await self._report(zone, observed, told)
+                reported = self._plan(zone, replace(observed, asks_again=False))
+            zone = await self._report(zone, observed, reported)
         executor = Executor(self.kube, self.zone_api, zone, observed, observation.credentials)
         try:
             refused = await self._execute(executor, step)
@@ -212,7 +221,11 @@ class Reconciler:
         return Outcome(step.sentence, self._retry_seconds(step))
 
     def _choose_retry(self, zone: OneZone, observed: ObservedZone, planned: Step) -> Step | None:
-        """Return a refused step that is due, unless there is other work. Forget obsolete ones."""
+        """Return a step that Kubernetes refused and whose retry is due, or None.
+
+        A retry waits while ``planned`` is other useful work. Refused steps that the planner no
+        longer wants are forgotten.
+        """
         memory = self.memories[zone.namespace, zone.name]
         due = memory.refusals.due(self.clock())
         if not due or not (isinstance(planned, Rest) or planned == memory.failed_step):
@@ -225,7 +238,11 @@ class Reconciler:
         return None
 
     async def _execute(self, executor: Executor, step: Step) -> RefusedStep | None:
-        """Execute a step up to the first part that Kubernetes refuses; remember and return that."""
+        """Execute the parts of a step in order. Return None if all of them succeed.
+
+        If Kubernetes refuses a part, stop, remember the refusal for a retry, and return it. Other
+        errors are raised.
+        """
         zone = executor.zone
         observed = executor.observed
         refusals = self.memories[zone.namespace, zone.name].refusals
@@ -250,6 +267,7 @@ class Reconciler:
         return None
 
     def _plan(self, zone: OneZone, observed: ObservedZone) -> Step:
+        """Return the zone's next step at the current time, without executing it."""
         return plan(zone, observed, self.clock())
 
     def _parse(self, raw: Manifest) -> OneZone:
@@ -263,7 +281,10 @@ class Reconciler:
         )
 
     async def _report(self, zone: OneZone, observed: ObservedZone, step: Step) -> OneZone:
-        """Write the status if it has changed, and return the zone with its current status."""
+        """Write the status that announces ``step`` if it has changed, and return the updated zone.
+
+        Also updates the zone's metrics, and records Events for changes of the status.
+        """
         status = build_status(zone, observed, step, self.clock())
         note_conditions(zone.namespace, zone.name, status.conditions)
         note_backups(zone.namespace, zone.name, status.backup)
@@ -283,11 +304,14 @@ class Reconciler:
         return self._parse(written)
 
     async def _report_unreadable(self, raw: Manifest, message: str) -> None:
+        """Write ``message`` to the status of a OneZone that cannot be parsed, if it is new."""
         if (status := build_unreadable_status(raw, message, self.clock())) is not None:
             await patch_status(self.kube, Metadata.model_validate(raw["metadata"]), status)
 
     async def _report_unobserved(self, raw: Manifest, message: str) -> None:
-        """Withdraw what the status says about the zone's health."""
+        """Report in status and metrics that the zone cannot be observed, so its health is
+        unknown.
+        """
         metadata = Metadata.model_validate(raw["metadata"])
         if (status := build_unobserved_status(raw, message, self.clock())) is not None:
             conditions = map(Condition.model_validate, status["conditions"])
@@ -309,6 +333,7 @@ class Reconciler:
             log.warning("event was not written", error=str(error))
 
     def _retry_seconds(self, step: Step) -> float:
+        """Return the delay between this step and the next reconciliation."""
         match step:
             case Nothing() | Wait(is_slow=True):
                 return self.settings.steady_seconds
@@ -319,11 +344,13 @@ class Reconciler:
 
 
 def _failed(memory: ZoneMemory) -> Wait:
+    """Return a ``Wait`` step that shows the last failed step's error in the status."""
     if memory.is_failure_lasting:
         return Wait("StepFailed", memory.failure, is_trouble=True)
     return Wait(STEP_RETRIED, memory.failure)
 
 
 def _first_error(error: ValidationError) -> str:
+    """Format the first validation error as "field.path: message", without the input value."""
     first = error.errors(include_url=False, include_input=False)[0]
     return f"{'.'.join(map(str, first['loc']))}: {first['msg']}"

@@ -39,7 +39,10 @@ class Refusals:
         return {key: failure.refused for key, failure in self._failures.items() if failure.refused}
 
     def note_inputs(self, zone: OneZone, observed: ObservedZone) -> None:
-        """Forget everything if a user may have corrected the spec, the credentials or the token."""
+        """Forget all failures if the spec, the credentials or the token changed since last time.
+
+        A user may have corrected their cause.
+        """
         credentials = observed.objects.get(("Secret", zone.auth_secret_name), {})
         version = credentials.get("metadata", {}).get("resourceVersion")
         inputs = zone.metadata.generation, version, observed.token

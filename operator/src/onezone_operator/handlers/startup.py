@@ -68,9 +68,9 @@ class Runtime:
     wakeups: Wakeups | None = None
     """None until the cache is filled."""
     fixture_wakeups: Wakeups | None = None
-    """Likewise."""
+    """The queue for fixtures without a login. None until the cache is filled."""
     informers: Informers | None = None
-    """Likewise."""
+    """The watches. None until the cache is filled."""
     task: asyncio.Task[None] | None = None
     resources: contextlib.AsyncExitStack = field(default_factory=contextlib.AsyncExitStack)
     tenant_wakeups: Wakeups | None = None
@@ -84,7 +84,11 @@ class Runtime:
             self.wakeups.wake(namespace, name)
 
     def wake_fixtures(self, namespace: str, name: str) -> None:
-        """Reconcile a zone's fixtures soon, likewise."""
+        """Queue a reconciliation of zone ``name``'s fixtures, if this operator is active.
+
+        For ``WITH_LOGIN`` or a tenant's namespace, queue the namespace's fixtures with a login
+        instead.
+        """
         if name == WITH_LOGIN or namespace in self.settings.tenant_namespaces:
             if self.tenant_wakeups is not None:
                 self.tenant_wakeups.wake(namespace, WITH_LOGIN)
@@ -92,7 +96,10 @@ class Runtime:
             self.fixture_wakeups.wake(namespace, name)
 
     def judge_readiness(self, holder: LeaseHolder) -> Readiness:
-        """A replica is ready if it stands by, or can manage the zones of some namespace."""
+        """Return the replica's readiness and problems, for its probes.
+
+        It is ready if it stands by, or can manage the zones of at least one namespace.
+        """
         if (problem := holder.find_problem()) is not None:
             return Readiness(False, (problem,))
         if self.informers is not None:
@@ -131,6 +138,7 @@ async def wake_zone(*, body: kopf.Body, memo: Runtime, **_: Any) -> None:
         return
 
     def is_known() -> bool:
+        """Return True once the cache has this event's version, or there is no need to wait."""
         if memo.store is not store or not store.is_silent(store.place(kind, namespace)):
             return True  # The store wakes the zone itself.
         return store.version(kind, namespace) >= version
@@ -142,7 +150,7 @@ async def wake_zone(*, body: kopf.Body, memo: Runtime, **_: Any) -> None:
 
 @kopf.on.startup()
 async def start(*, settings: kopf.OperatorSettings, memo: Runtime, **_: Any) -> None:
-    """Log in, and start competing for the Lease."""
+    """Open the API clients, serve metrics and probes, and start competing for the Lease."""
     configure(settings, memo.settings)
     own = memo.settings
     if own.metrics_port:
@@ -184,6 +192,7 @@ async def _require_crd(client: KubeClient, own: Settings) -> None:
 
 
 def _lease(client: KubeClient, own: Settings) -> LeaseClient | None:
+    """Return a client for the Lease with a unique identity, or None if no Lease is configured."""
     if not own.lease_namespace:
         return None
     identity = f"{socket.gethostname()}_{uuid.uuid4().hex[:12]}"
@@ -226,12 +235,12 @@ async def look_after(
             reconciler = FixtureReconciler(kube, zone_api, own)
             fixtures, tenants = (
                 Wakeups(
-                    each.run_pass,
+                    worker.run_pass,
                     concurrent_passes=own.concurrent_passes,
                     backoff_max_seconds=own.backoff_max_seconds,
                     has_metrics=False,
                 )
-                for each in (reconciler, TenantReconciler(reconciler))
+                for worker in (reconciler, TenantReconciler(reconciler))
             )
             await informers.wait_until_tried()
             CACHED.set_function(store.count)
@@ -258,7 +267,7 @@ async def look_after(
 
 @kopf.on.cleanup()
 async def stop(*, memo: Runtime, **_: Any) -> None:
-    """Shut down. It is safe to interrupt a running step."""
+    """Cancel all work, and close the clients and servers. A running step can safely be cut off."""
     await memo.supervisor.stop()
     await memo.resources.aclose()
 

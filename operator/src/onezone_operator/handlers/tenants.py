@@ -1,7 +1,10 @@
-"""One reconciliation of all fixtures with a login in one namespace.
+"""Reconciles the fixtures of one namespace that have their own login to a zone.
 
-Each namespace has its own task and memory, and each login reads its own pools. So nothing that is
-read for one login, or declared in one namespace, can reach another.
+A *fixture* is a resource, such as a OneVM, that declares one object of a zone. A ``Group`` is a
+zone with the name of a login's Secret. An ``Outage`` says why the zone cannot be used now.
+
+Each namespace has its own task and memory, and each login reads its own lists of objects. So
+nothing that is read for one login, or declared in one namespace, can reach another.
 """
 
 from __future__ import annotations
@@ -50,7 +53,7 @@ from onezone_operator.zone.interface import ApiAddress, ObjectApi
 from onezone_operator.zone.objects import ZoneObjects
 
 WORKERS_PER_KIND = 1
-"""All tenants together must leave connections to the zones for the operator's other work."""
+"""Concurrent workers per kind. It is low to leave connections for the operator's other work."""
 
 _AUTHENTICATION = 0x0100
 _NEVER = datetime.min.replace(tzinfo=UTC)
@@ -80,7 +83,7 @@ class TenantMemory:
     last_read: dict[Group, tuple[SecretData, datetime]] = field(default_factory=dict, repr=False)
 
     def recall(self, group: Group, now: datetime) -> SecretData | None:
-        """Return a login's Secret if it existed a moment ago, and otherwise forget it."""
+        """Return the last data read from a login's Secret, or None. Expired data is dropped."""
         data, time = self.last_read.get(group, (None, _NEVER))
         if abs(now - time) <= timedelta(seconds=login.REMEMBERED_SECONDS):
             return data
@@ -97,9 +100,16 @@ class _LoginApi:
     refusal: ZoneRefused | None = None
 
     async def read_reports(self, addresses: Mapping[str, str]) -> dict[str, ServerReport]:
+        """Return the servers' status reports from the wrapped API."""
         return await self.api.read_reports(addresses)
 
     async def call(self, address: ApiAddress, method: str, *parameters: Parameter) -> Any:
+        """Forward an API call, and return its result.
+
+        An authentication failure is passed to ``note_refused``, and all later calls raise it
+        without being sent. Transport errors are logged, and replaced by a ``ZoneUnreachable``
+        without addresses.
+        """
         if self.refusal is not None:
             raise self.refusal
         try:
@@ -129,7 +139,9 @@ class TenantReconciler:
     _found: dict[ZoneKey, tuple[datetime, Connection | Outage]] = field(default_factory=dict)
 
     async def run_pass(self, namespace: str, _: str = "") -> Outcome:
-        """Give each login a turn, starting with the one that has waited longest.
+        """Reconcile the fixtures of each login, starting with the one that has waited longest.
+
+        No further login is started after ``WORK_SECONDS``. The outcome says when to run again.
 
         Raises:
             OperatorError: Kubernetes could not be read.
@@ -142,12 +154,12 @@ class TenantReconciler:
             is_tenant = namespace in self.fixtures.settings.tenant_namespaces
             zones: dict[ZoneKey, list[AnyFixture]] = {}
             groups: dict[Group, list[AnyFixture]] = {}
-            for each in memory.fixtures.parsed.values():
-                zones.setdefault(each.zone_key, []).append(each)
-                if each.login_secret is not None:
-                    groups.setdefault((each.zone_key, each.login_secret), []).append(each)
+            for fixture in memory.fixtures.parsed.values():
+                zones.setdefault(fixture.zone_key, []).append(fixture)
+                if fixture.login_secret is not None:
+                    groups.setdefault((fixture.zone_key, fixture.login_secret), []).append(fixture)
                 elif is_tenant:
-                    groups.setdefault(_WITHOUT_LOGIN, []).append(each)
+                    groups.setdefault(_WITHOUT_LOGIN, []).append(fixture)
             self._forget_others(namespace, groups)
             note_fixtures(namespace, WITH_LOGIN, chain.from_iterable(groups.values()))
             if not groups:
@@ -155,7 +167,7 @@ class TenantReconciler:
             end = clock() + timedelta(seconds=WORK_SECONDS)
             busy = 0
             items = 0
-            for group in sorted(groups, key=lambda it: memory.served.get(it, _NEVER)):
+            for group in sorted(groups, key=lambda key: memory.served.get(key, _NEVER)):
                 if clock() > end:
                     busy = busy + len(groups[group])
                     items = items + len(groups[group])
@@ -169,13 +181,18 @@ class TenantReconciler:
     async def _serve(
         self, namespace: str, group: Group, fixtures: list[AnyFixture], peers: list[AnyFixture]
     ) -> Turn:
-        """``peers`` are all fixtures of this namespace and zone, which references can name."""
+        """Log in, reconcile one group's ``fixtures``, and return counts of the work.
+
+        ``peers`` are all fixtures of this namespace and zone, which references can name. If the
+        login's Secret has just been deleted, its remembered data is used for deletions.
+        """
         memory = self.memories[namespace]
         now = memory.served[group] = self.fixtures.clock()
         since = memory.silent_since.pop(group, now)
         is_brief = now - since < timedelta(seconds=BRIEF_SECONDS)
 
         async def serve(zone: Connection | Outage, served: list[AnyFixture]) -> Turn:
+            """Reconcile the ``served`` fixtures. An outage counts as brief only for a minute."""
             if isinstance(zone, Outage) and not is_brief:
                 zone = replace(zone, is_brief=False)
             return await self.fixtures.serve(
@@ -196,13 +213,14 @@ class TenantReconciler:
         return turn
 
     def _forget_others(self, namespace: str, groups: dict[Group, list[AnyFixture]]) -> None:
+        """Drop the namespace's state for logins not in ``groups``, except for failed logins."""
         memory = self.memories[namespace]
         for known in (memory.served, memory.silent_since, memory.last_read):
             for group in known.keys() - groups.keys():
                 del known[group]
         for (place, zone), logins in self.logins.items():
             if place == namespace:
-                logins.keep_only({secret for each, secret in groups if each == zone})
+                logins.keep_only({secret for zone_key, secret in groups if zone_key == zone})
         if not groups:
             del self.memories[namespace]
 
@@ -213,9 +231,11 @@ class TenantReconciler:
         peers: list[AnyFixture],
         remembered: SecretData | None = None,
     ) -> Connection | Outage:
-        """Log in to a zone, unless its objects must not be changed now.
+        """Log in with the group's Secret, and return the connection, or an outage that says why
+        not.
 
-        ``remembered`` replaces the login's Secret if that does not exist.
+        ``peers`` are the fixtures that references can name. The Secret's data is remembered for
+        deletions; ``remembered`` is used if the Secret no longer exists.
         """
         if group == _WITHOUT_LOGIN:
             return login.MISSING
@@ -250,7 +270,11 @@ class TenantReconciler:
     async def _build_cloud(
         self, zone: Cloud, namespace: str, scope: str, peers: list[AnyFixture]
     ) -> Cloud:
-        """Keep the facts about a zone, and replace those about its namespace."""
+        """Return a copy of a zone's planning input for a tenant's namespace, with empty caches.
+
+        It has that namespace's fixtures (``peers``), allowlist, key and protected Secrets.
+        ``scope`` is the namespace, or "" if it is the zone's own.
+        """
         kube = self.fixtures.kube
         settings = self.fixtures.settings
         is_managed = settings.manages(namespace)
@@ -270,7 +294,9 @@ class TenantReconciler:
     async def _log_in(
         self, address: ApiAddress, logins: Logins, secret: str, session: str
     ) -> tuple[ZoneObjects, ZoneObject]:
-        """Return the objects as a session sees them, and its user.
+        """Verify a session, and return (a client that calls the zone with it, its user).
+
+        The result is recorded in ``logins``, which limits failed attempts.
 
         Raises:
             Halt: the zone refuses the session, or it may not be tried now.
@@ -291,7 +317,10 @@ class TenantReconciler:
         return objects, user
 
     async def _find_zone(self, key: ZoneKey, namespace: str) -> Connection | Outage:
-        """Find a zone's leader, if this namespace may use that zone."""
+        """Return a connection to a zone's leader, or an outage, as ``namespace`` may see it.
+
+        A zone that this namespace may not use looks as if it did not exist.
+        """
         is_remote = key[0] != namespace
         if not self.fixtures.settings.manages(key[0]):
             return login.unlisted(key, namespace)
@@ -316,13 +345,18 @@ class TenantReconciler:
         return list(memory.parsed.values())
 
     async def _find_leader(self, key: ZoneKey) -> Connection | Outage:
-        """Observe a zone once for all tenants that ask at about the same time."""
+        """Return oneadmin's connection to a zone's leader, or an outage.
+
+        The result is cached for ``progress_seconds``, so that tenants share one observation.
+        """
         now = self.fixtures.clock()
         oldest = now - timedelta(seconds=self.fixtures.settings.progress_seconds)
-        self._found = {it: found for it, found in self._found.items() if found[0] > oldest}
-        if (found := self._found.get(key)) is None:
+        self._found = {
+            zone_key: entry for zone_key, entry in self._found.items() if entry[0] > oldest
+        }
+        if (cached := self._found.get(key)) is None:
             zone = await self.fixtures.connect(*key, [], is_brief=True)
             if isinstance(zone, Connection):
                 zone.cloud.outdated = find_outdated(await self._list_shared(key), zone.cloud)
-            found = self._found[key] = now, zone
-        return found[1]
+            cached = self._found[key] = now, zone
+        return cached[1]

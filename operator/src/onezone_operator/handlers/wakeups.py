@@ -71,6 +71,7 @@ class Wakeups:
             self._forget(key)
 
     async def _work(self, key: Key) -> None:
+        """Reconcile one zone whenever it is woken or due, until nothing is left to manage."""
         signal = self._signals[key]
         failures = 0
         while True:

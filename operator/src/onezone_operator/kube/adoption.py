@@ -39,6 +39,10 @@ async def release_fields(kube: KubeApi, manifest: Manifest, live: Manifest) -> M
 async def _patch_metadata(
     kube: KubeApi, manifest: Manifest, live: Manifest, fields: Manifest
 ) -> Manifest:
+    """Merge ``fields`` into the metadata of the object ``live``, and return the result.
+
+    Raises ``FactsChanged`` if it was changed or deleted since it was read.
+    """
     kind = manifest["kind"]
     metadata = live["metadata"]
     change = {"metadata": {"resourceVersion": metadata["resourceVersion"], **fields}}

@@ -65,7 +65,7 @@ async def apply_objects(
 
 
 def secret_data(secret: Manifest | None) -> dict[str, bytes]:
-    """A Secret's values, decoded; those that are not base64 are left out."""
+    """Return a Secret's decoded values, or {} for None. Invalid Base64 is skipped."""
     values = {}
     for key, value in ((secret or {}).get("data") or {}).items():
         try:
@@ -76,7 +76,7 @@ def secret_data(secret: Manifest | None) -> dict[str, bytes]:
 
 
 async def read_secret(kube: KubeApi, zone: OneZone, name: str) -> Manifest | None:
-    """A Secret, None when it does not exist."""
+    """Read a Secret of the zone's namespace. Return None if it does not exist."""
     try:
         return await kube.get("Secret", zone.namespace, name)
     except NotFound:
@@ -158,6 +158,7 @@ def _build_secret(
     annotations: dict[str, str] | None,
     kind: str,
 ) -> Manifest:
+    """Return the manifest of a Secret of type ``kind``. With ``owned``, the OneZone owns it."""
     if name in naming.kept_secret_names(zone.name):
         annotations = {**naming.KEPT_ANNOTATIONS, **(annotations or {})}
     annotations = build_label_record(zone) | (annotations or {})
@@ -174,6 +175,7 @@ def _build_secret(
 
 
 def _encoded(values: Mapping[str, bytes]) -> dict[str, str]:
+    """Encode values as Base64, for a Secret's ``data``."""
     return {key: base64.b64encode(value).decode() for key, value in values.items()}
 
 
@@ -224,7 +226,7 @@ async def set_secret_owner(kube: KubeApi, zone: OneZone, name: str, *, owned: bo
 
 
 async def protect_object(kube: KubeApi, zone: OneZone, key: ObjectKey) -> None:
-    """Add those of ``KEPT_ANNOTATIONS`` that an object lacks. A user's own values stay.
+    """Add the annotations that keep Argo CD from pruning an object. Existing values stay.
 
     Raises:
         FactsChanged: it was changed or deleted meanwhile.
@@ -234,7 +236,11 @@ async def protect_object(kube: KubeApi, zone: OneZone, key: ObjectKey) -> None:
     try:
         metadata = (await kube.get(kind, zone.namespace, name))["metadata"]
         known = metadata.get("annotations") or {}
-        missing = {it: value for it, value in naming.KEPT_ANNOTATIONS.items() if it not in known}
+        missing = {
+            annotation: value
+            for annotation, value in naming.KEPT_ANNOTATIONS.items()
+            if annotation not in known
+        }
         change = {"resourceVersion": metadata["resourceVersion"], "annotations": missing}
         written = await kube.patch(
             kind, zone.namespace, name, {"metadata": change}, manager=naming.SECRET_FIELD_MANAGER
@@ -378,7 +384,10 @@ async def write_status(kube: KubeApi, zone: OneZone, status: OneZoneStatus) -> M
 
 
 async def patch_status(kube: KubeApi, zone: Metadata, content: Manifest) -> Manifest:
-    """Merge fields into a OneZone's status, unless it has changed since it was read."""
+    """Merge fields into a OneZone's status, and return the updated OneZone.
+
+    Raises ``Conflict`` if it has changed since it was read.
+    """
     return await kube.patch(
         naming.KIND,
         zone.namespace,

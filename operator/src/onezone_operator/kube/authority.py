@@ -1,5 +1,6 @@
 """Creates and rotates a zone's CA, and issues certificates, as the values of Secrets.
 
+``authority`` is always the data of the CA's Secret. No function here writes to Kubernetes.
 A server's identity is the subject alternative name ``URI:onezone://<zone uuid>/<server name>``.
 Keys are random, so these are not pure builders: ``execute`` calls them once and stores the result.
 """
@@ -124,7 +125,7 @@ def _issue(
 
 
 def announce(authority: Mapping[str, bytes], zone_uuid: str) -> dict[str, bytes]:
-    """Add a next CA, which is trusted but does not issue certificates yet."""
+    """Return the current CA's data with a new next CA, which is trusted but issues nothing yet."""
     coming = create_authority(zone_uuid)
     return {
         **_present(authority),
@@ -134,7 +135,7 @@ def announce(authority: Mapping[str, bytes], zone_uuid: str) -> dict[str, bytes]
 
 
 def promote(authority: Mapping[str, bytes]) -> dict[str, bytes]:
-    """Make the next CA the issuer. The previous one stays trusted, but its key is dropped.
+    """Return data in which the next CA issues. The previous one stays trusted, without its key.
 
     Raises:
         OperatorError: there is no usable next CA.
@@ -151,7 +152,7 @@ def promote(authority: Mapping[str, bytes]) -> dict[str, bytes]:
 
 
 def retire(authority: Mapping[str, bytes]) -> dict[str, bytes]:
-    """Drop every CA but the current one."""
+    """Return the data without the old and the next CA, which ends a rotation."""
     return _present(authority)
 
 
@@ -162,6 +163,7 @@ def trusted_pem(authority: Mapping[str, bytes]) -> bytes:
 
 
 def _present(authority: Mapping[str, bytes]) -> dict[str, bytes]:
+    """Return only the current CA's certificate and key."""
     return {name: authority[name] for name in (AUTHORITY_CERTIFICATE, AUTHORITY_PRIVATE_KEY)}
 
 
@@ -204,6 +206,10 @@ def certificate_ends(
 
 
 def _load(values: Mapping[str, bytes]) -> tuple[x509.Certificate, ec.EllipticCurvePrivateKey]:
+    """Parse the current CA's certificate and key from its Secret's data.
+
+    Raises ``OperatorError`` if either is missing or invalid, or they do not match.
+    """
     try:
         certificate = x509.load_pem_x509_certificate(values[AUTHORITY_CERTIFICATE])
         key = serialization.load_pem_private_key(values[AUTHORITY_PRIVATE_KEY], password=None)
@@ -224,6 +230,7 @@ def _builder(
     *,
     until: datetime | None = None,
 ) -> x509.CertificateBuilder:
+    """Start a backdated certificate for ``key`` that lasts ``days``, but not beyond ``until``."""
     now = datetime.now(UTC).replace(microsecond=0)
     end = now + timedelta(days=days)
     return (
@@ -239,6 +246,7 @@ def _builder(
 
 
 def _key_usage(*, is_authority: bool) -> x509.KeyUsage:
+    """Return the KeyUsage extension of a CA, or of a leaf certificate."""
     return x509.KeyUsage(
         digital_signature=not is_authority,
         content_commitment=False,

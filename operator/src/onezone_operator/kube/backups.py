@@ -23,13 +23,13 @@ _WAITING_IS_NORMAL = frozenset({"ContainerCreating", "PodInitializing"})
 async def _backups(kube: KubeApi, zone: OneZone) -> tuple[OneZoneBackup, ...]:
     """List all backups of the namespace, oldest first. Users create them, so they have no label."""
     try:
-        found = await kube.list_objects(naming.BACKUP_KIND, zone.namespace, selector="")
+        manifests = await kube.list_objects(naming.BACKUP_KIND, zone.namespace, selector="")
     except NotFound:
         return ()  # The CRD is not installed.
     backups = []
-    for each in found:
+    for manifest in manifests:
         with contextlib.suppress(ValidationError):  # from another version of the CRD
-            backups.append(OneZoneBackup.model_validate(each))
+            backups.append(OneZoneBackup.model_validate(manifest))
     return tuple(sorted(backups, key=lambda backup: backup.order))
 
 
@@ -44,14 +44,18 @@ async def read_backup_facts(
 async def _jobs(
     kube: KubeApi, zone: OneZone, backups: Sequence[OneZoneBackup]
 ) -> tuple[ObservedJob, ...]:
-    """The zone's Jobs. Their termination messages are read only during a backup or an import, and
-    for the check of a restore: finished Jobs stay for a day or more.
+    """Read the zone's Jobs in name order, with any reason why Kubernetes refuses their pods.
+
+    Termination messages are read only during a backup, an import or the check of a restore, because
+    finished Jobs stay for a day or more.
     """
     selector = naming.zone_selector(zone.name)
     jobs = await kube.list_objects("Job", zone.namespace, selector=selector)
     pods: list[Manifest] = []
     is_backing_up = any(
-        each.is_started and not each.is_finished for each in backups if each.zone == zone.name
+        backup.is_started and not backup.is_finished
+        for backup in backups
+        if backup.zone == zone.name
     )
     prefix = naming.check_job_name(zone.name, "")
     is_checking = any(
@@ -114,13 +118,14 @@ async def write_backup_status(
 
 
 def _job(live: Manifest, pods: list[Manifest]) -> ObservedJob:
+    """Parse a Job's manifest, with the result or problem of its newest pod among ``pods``."""
     metadata = live["metadata"]
     conditions = {
-        each["type"]: each
-        for each in (live.get("status") or {}).get("conditions") or []
-        if each.get("status") == "True"
+        condition["type"]: condition
+        for condition in (live.get("status") or {}).get("conditions") or []
+        if condition.get("status") == "True"
     }
-    own = [each for each in pods if _is_owned_by(each, metadata.get("uid"))]
+    own = [pod for pod in pods if _is_owned_by(pod, metadata.get("uid"))]
     newest = max(own, key=_created, default=None)
     failed = conditions.get("Failed")
     if "Complete" in conditions:
@@ -146,31 +151,33 @@ def _is_owned_by(pod: Manifest, uid: str | None) -> bool:
 
 
 def _containers(pod: Manifest | None) -> list[dict[str, Any]]:
+    """Return a pod's ``containerStatuses``, or [] if there are none."""
     return ((pod or {}).get("status") or {}).get("containerStatuses") or []
 
 
 def _termination_message(pod: Manifest | None) -> str:
     """Return the message of the operator's container, not that of an injected sidecar."""
-    for each in _containers(pod):
-        ended = (each.get("state") or {}).get("terminated")
-        if ended and each["name"] in {naming.BACKUP_CONTAINER, naming.IMPORT_CONTAINER}:
+    for container in _containers(pod):
+        ended = (container.get("state") or {}).get("terminated")
+        if ended and container["name"] in {naming.BACKUP_CONTAINER, naming.IMPORT_CONTAINER}:
             return str(ended.get("message") or "")
     return ""
 
 
 def _trouble(pod: Manifest | None) -> str | None:
-    """Why the pod does not run."""
-    for each in ((pod or {}).get("status") or {}).get("conditions") or []:
-        if each.get("type") == "PodScheduled" and each.get("status") == "False":
-            return f"{each.get('reason')}: {each.get('message', '')}".rstrip(": ")
-    for each in _containers(pod):
-        waiting = (each.get("state") or {}).get("waiting")
+    """Return why a pod cannot be scheduled or a container cannot start, or None."""
+    for condition in ((pod or {}).get("status") or {}).get("conditions") or []:
+        if condition.get("type") == "PodScheduled" and condition.get("status") == "False":
+            return f"{condition.get('reason')}: {condition.get('message', '')}".rstrip(": ")
+    for container in _containers(pod):
+        waiting = (container.get("state") or {}).get("waiting")
         if waiting and waiting.get("reason") not in _WAITING_IS_NORMAL:
             return f"{waiting.get('reason')}: {waiting.get('message', '')}".rstrip(": ")
     return None
 
 
 def _created(pod: Manifest) -> tuple[str, str]:
+    """Return a pod's creation time and name, as a sort key."""
     return str(pod["metadata"].get("creationTimestamp") or ""), _name(pod)
 
 
