@@ -37,6 +37,9 @@ class AliasFinder:
             self._attributes.setdefault(aliases.get(owner) or owner, {})[name] = current or former
 
     def install(self) -> None:
+        """Add this finder to ``sys.meta_path``, and add former names to modules already
+        imported.
+        """
         # Ahead of the standard finder, which would load a moved package's modules a second time.
         # Other import hooks keep their precedence.
         sys.meta_path.insert(sys.meta_path.index(PathFinder), self)
@@ -46,6 +49,10 @@ class AliasFinder:
     def find_spec(
         self, name: str, path: Sequence[str] | None, _target: ModuleType | None = None, /
     ) -> ModuleSpec | None:
+        """Return the spec for a former module, or for a module that needs former names added.
+
+        Return None for any other module, which leaves it to the next finder.
+        """
         current = self._current(name)
         if not current:
             return ModuleSpec(name, _EmptyLoader(name, "", self._add_attributes), is_package=True)
@@ -59,21 +66,28 @@ class AliasFinder:
         return None
 
     def _current(self, name: str) -> str:
+        """Return a module's current name: ``name`` if it has not moved, "" for a dissolved
+        package.
+        """
         if name in self._aliases:
             return self._aliases[name]
         package, _, last = name.rpartition(".")
         return f"{self._current(package) or package}.{last}" if package else name
 
     def _add_attributes(self, module: ModuleType) -> None:
+        """Patch a module so that its former names, class members and keyword arguments work."""
         attributes = self._attributes[module.__name__]
-        names = [it for it in attributes if it.isidentifier() and ":" in attributes[it]]
+        names = [alias for alias in attributes if alias.isidentifier() and ":" in attributes[alias]]
 
         def look_up(name: str) -> object:
+            """Resolve a former name or ``__all__``, as the module's ``__getattr__``."""
             if name in attributes:
                 return _resolve(attributes[name])
             if name == "__all__":
                 successor = [import_module(attributes["*"])] if "*" in attributes else []
-                return [it for each in (module, *successor) for it in _public(each)] + names
+                return [
+                    public for source in (module, *successor) for public in _public(source)
+                ] + names
             if "*" in attributes and not name.startswith("__"):
                 # `from package import submodule` asks for the attribute before it imports.
                 if not PathFinder.find_spec(name, module.__path__):
@@ -92,16 +106,18 @@ class AliasFinder:
 
 
 def _resolve(path: str) -> Any:
+    """Import and return the object at ``module:name``, or the module if there is no name."""
     owner, _, name = path.partition(":")
     return getattr(import_module(owner), name) if name else import_module(owner)
 
 
 def _public(module: ModuleType) -> list[str]:
+    """Return a module's ``__all__``, or else its names without a leading underscore."""
     return vars(module).get("__all__") or [it for it in vars(module) if not it.startswith("_")]
 
 
 class _Member:
-    """A former member: another one of its class, or a function or property in a module."""
+    """A descriptor that forwards a former member to another one, or to a function or property."""
 
     def __init__(self, current: str) -> None:
         self._current = current
@@ -118,13 +134,17 @@ class _Member:
 
 
 def _accept_keyword(module: ModuleType, name: str, former: str, *, current: str) -> None:
-    """Wrap a function or constructor, which must therefore not be on a hot path."""
-    found = getattr(module, name)
-    owner, name = (found, "__init__") if isinstance(found, type) else (module, name)
+    """Patch the function or class ``name`` to accept the keyword ``former`` for ``current``.
+
+    This wraps the function or constructor, which must therefore not be on a hot path.
+    """
+    target = getattr(module, name)
+    owner, name = (target, "__init__") if isinstance(target, type) else (module, name)
     function = getattr(owner, name)
 
     @wraps(function)
     def call(*arguments: object, **keywords: object) -> object:
+        """Call the original function, with the former keyword renamed."""
         renamed = {current: keywords.pop(former)} if former in keywords else {}
         return function(*arguments, **keywords, **renamed)
 
@@ -133,6 +153,7 @@ def _accept_keyword(module: ModuleType, name: str, former: str, *, current: str)
 
 
 def _alias_spec(former: str, current: str) -> ModuleSpec | None:
+    """Return a spec that imports the module ``current`` as ``former``; None if it is missing."""
     from importlib.util import find_spec  # noqa: PLC0415 (only former names need it)
 
     spec = find_spec(current)
@@ -150,6 +171,7 @@ class _AliasLoader(SourceFileLoader):
     """Puts the current module in the place of the one that is being imported."""
 
     def exec_module(self, module: ModuleType) -> None:
+        """Import the current module, and store it in ``sys.modules`` under the former name."""
         sys.modules[module.__name__] = import_module(self.name)
 
     def get_code(self, _fullname: str) -> CodeType | None:
@@ -165,6 +187,7 @@ class _NotifyingLoader(SourceFileLoader):
         self._loaded = loaded
 
     def exec_module(self, module: ModuleType) -> None:
+        """Execute the module, and then pass it to the ``loaded`` callback."""
         super().exec_module(module)
         self._loaded(module)
 
@@ -173,4 +196,5 @@ class _EmptyLoader(_NotifyingLoader):
     """Loads a former package that has no source any more."""
 
     def exec_module(self, module: ModuleType) -> None:
+        """Pass the empty module to the ``loaded`` callback, without executing any code."""
         self._loaded(module)

@@ -1,4 +1,8 @@
-"""How earlier releases protected unknown guests. The comparison with hosts has replaced it."""
+"""The functions with which earlier releases protected *zombies* after a restore.
+
+A zombie is a guest that runs on a host, but that the restored database does not list there. Its ID,
+addresses and console ports must not be reused. ``oned.resources.zone.restores`` now does this.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +26,7 @@ from oned.resources.vms.model import Vm
 from oned.resources.zone.restores import holds, reservations
 
 IDS_AHEAD_MAX = 1_000_000
-"""A higher ID than the restored one by this much is no VM of the zone. It must not use up IDs."""
+"""IDs further than this above the restored counter are ignored, so they cannot use up all IDs."""
 
 _DOMAIN = re.compile(r"one-([0-9]{1,10})")
 _DIRECTORY = re.compile(r"[0-9]+/([0-9]{1,10})")
@@ -30,16 +34,22 @@ _NETWORKS = rows.loose(Network.KIND.table, "SELECT oid FROM network_pool")
 
 
 def zombies(call: Call, host_id: int, report: Report) -> dict[int, str] | None:
-    """The UUIDs of domains that the zone does not have on a host, by VM ID; None if not asked."""
+    """Return the UUIDs of the zombies in a host's report, by VM ID.
+
+    Return None if the zone was never restored, or libvirt did not list its domains.
+    """
     if report["domains"] is None or holds.last_restored_id(call.reader) is None:
         return None
-    own = call.load(Host, host_id).vms
+    known = call.load(Host, host_id).vms
     named = ((_DOMAIN.fullmatch(name), uuid) for name, uuid in report["domains"].items())
-    return {int(found[1]): uuid for found, uuid in named if found and int(found[1]) not in own}
+    return {int(match[1]): uuid for match, uuid in named if match and int(match[1]) not in known}
 
 
 def skip_ids(call: Call, report: Report) -> None:
-    """Give no new VM the ID of a domain or directory that a host has."""
+    """In a restored zone, raise the VM counter to the highest ID in a host's report.
+
+    So no new VM gets the ID of an existing domain or directory.
+    """
     if (restored := holds.last_restored_id(call.reader)) is None:
         return
     ids = [*_ids(_DOMAIN, report["domains"] or ()), *_ids(_DIRECTORY, report["directories"])]
@@ -53,8 +63,11 @@ def skip_ids(call: Call, report: Report) -> None:
 
 
 def protect(call: Call, host_id: int, found: Mapping[int, Footprint]) -> None:
-    """Hold the addresses and ports of all of a host's zombies, by VM ID."""
-    bridges = {nic["bridge"] for each in found.values() for nic in each["nics"]}
+    """Reserve the addresses and console ports of a host's zombies, and free former zombies' ports.
+
+    ``found`` has the NICs and ports of all its zombies, by VM ID.
+    """
+    bridges = {nic["bridge"] for guest in found.values() for nic in guest["nics"]}
     networks = [
         call.view(Network, int(oid or 0))
         for (oid,) in (call.reader.rows(*_NETWORKS()) if bridges else ())
@@ -71,7 +84,8 @@ def protect(call: Call, host_id: int, found: Mapping[int, Footprint]) -> None:
 
 
 def _ids(pattern: re.Pattern[str], names: Iterable[str]) -> list[int]:
-    return [int(found[1]) for found in map(pattern.fullmatch, names) if found]
+    """Return the ID that ``pattern`` captures in each name that it matches."""
+    return [int(match[1]) for match in map(pattern.fullmatch, names) if match]
 
 
 _PORTS = rows.loose(
@@ -82,21 +96,23 @@ _PORTS = rows.loose(
 def hold_address(draft: Draft, network_id: int, mac: str, ended: Collection[int] = ()) -> None:
     """Put an address on hold if it is free, or is leased to one of the VMs that have ``ended``."""
     with suppress(Failure):  # the network or its range is newer too, or the address is in use
-        found = ranges.matching(draft.call.view(Network, network_id).ranges, {"MAC": mac})
-        for each, index in found:
-            if each.is_shared:
+        matches = ranges.matching(draft.call.view(Network, network_id).ranges, {"MAC": mac})
+        for candidate, index in matches:
+            if candidate.is_shared:
                 continue
             network = draft.edit(Network, network_id)
-            own = network.find_range(each.id)
-            assert own is not None
-            editor = LeaseEditor.of(draft, network_id, own)
+            editable = network.find_range(candidate.id)
+            assert editable is not None
+            editor = LeaseEditor.of(draft, network_id, editable)
             if editor.holder(index) in ended:
                 editor.free(index)
-            leases.hold(draft, network, [ranges.Lease(own, index)])
+            leases.hold(draft, network, [ranges.Lease(editable, index)])
 
 
 def release_ports(draft: Draft, host: int, running: Collection[int]) -> None:
-    """Free the ports of such guests that no longer run."""
+    """Free a host's console ports that are reserved for zombies whose IDs are not in
+    ``running``.
+    """
     first, last = (vnc_ports.row_name(host, port) for port in (0, 99999))
     for name, body in draft.call.reader.rows(*_PORTS(first, last)):
         if str(body).endswith(UNKNOWN) and int(str(body).split()[0]) not in running:

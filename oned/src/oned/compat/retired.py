@@ -1,4 +1,7 @@
-"""Released names that have no successor. Only ``moved_names`` refers to them."""
+"""Names that earlier releases exported, and that have no direct successor.
+
+Only ``moved_names`` refers to them. Invalid input raises the API's ``Failure``.
+"""
 
 from __future__ import annotations
 
@@ -47,7 +50,7 @@ Action: TypeAlias = Literal[
 ]
 
 LATER: tuple[str, ...] = ()
-"""What 0.2 refused by such lists is supported, or declared with its attribute."""
+"""Formerly the attributes that 0.2 refused. They are now supported, or declared as unsupported."""
 LATER_METHODS: dict[str, str] = {}
 
 BRIDGE_NETWORKS_MAX = 1024
@@ -78,46 +81,55 @@ ensure = network.before
 
 @dataclass(frozen=True)
 class Layout:
-    """The columns that a list shows, and what is changed of each."""
+    """The columns that a CLI list shows by default, and overrides for the settings of each."""
 
     default: Sequence[str] = ()
     columns: Mapping[str, Mapping[str, Any]] = field(default_factory=dict)
 
     def table(self, columns: Iterable[Column]) -> Table:
+        """Return a table of ``columns``, with this layout's overrides and default columns."""
         return Table((it._replace(**self.columns.get(it.name, {})) for it in columns), self.default)
 
 
 def quoted(value: str) -> str:
+    """Return ``value`` in double quotes, escaped as in a template."""
     return assignment("", value).removeprefix("=")
 
 
 def integer(values: Mapping[str, str], key: str, least: int = 1, most: int = INT_MAX) -> int:
+    """Parse ``values[key]`` as an integer. Raise if it is missing, invalid or out of bounds."""
     return checks.required(values, key, Integer(least, most))
 
 
 def parse_size(digits: str) -> int:
+    """Parse an image's SIZE and return it in MB. Raise if it is invalid."""
     return checks.required({"SIZE": digits}, "SIZE", SIZE)
 
 
 def choose(values: dict[str, str], key: str, *words: str) -> None:
+    """Convert ``values[key]``, if present, to lower case. Raise unless it is one of ``words``."""
     if key in values:
         values[key] = checks.required(values, key, Choice(*words)).lower()
 
 
 def match(values: Mapping[str, str], key: str, pattern: str, expected: str) -> None:
+    """Raise "``key`` must be ``expected``" if a non-empty ``values[key]`` fails ``pattern``."""
     if values.get(key) and not re.fullmatch(pattern, values[key], re.ASCII):
         raise internal_error(f"{key} must be {expected}")
 
 
 def check_queues(values: Mapping[str, str], key: str) -> None:
+    """Raise unless ``values[key]`` is absent, empty, "auto" or a number below 100."""
     match(values, key, "auto|[0-9]{1,2}", "auto or a number below 100")
 
 
 def check_link(values: Template | Mapping[str, str]) -> None:
+    """Raise if the attributes that connect a virtual network to its hosts are invalid."""
     checks.validate(LINK, values)
 
 
 def check_read_only(new: Iterable[Mapping[str, str]], old: Iterable[Mapping[str, str]]) -> None:
+    """Raise if ``new`` has more IDE disks than ``old`` whose READONLY would have no effect."""
     if sum(map(stays_writable, new)) > sum(map(stays_writable, old)):
         raise internal_error(
             "A read-only DISK needs DEV_PREFIX=vd. For a CD-ROM, write READONLY=YES"
@@ -125,11 +137,20 @@ def check_read_only(new: Iterable[Mapping[str, str]], old: Iterable[Mapping[str,
 
 
 def refuse_later(values: Template | Mapping[str, str], *keys: str, **only: str) -> None:
+    """Raise if ``values`` asks for an unsupported feature.
+
+    The attributes in ``keys`` must be unset or off. Those in ``only`` may have only the given
+    value.
+    """
     fields = dict.fromkeys(keys, UNSUPPORTED) | {key: Unsupported(it) for key, it in only.items()}
     checks.validate(Schema(fields), values)
 
 
 def hold(reader: Reader, *, held: bool) -> tuple[Statement, ...]:
+    """Return the SQL that sets or clears the hold on the zone's level; none if nothing changes.
+
+    A held level does not rise, so an upgrade can be rolled back.
+    """
     if held == levels.is_held(reader):
         return ()
     delete_and_insert = attributes.put(*levels.HELD)
@@ -137,61 +158,77 @@ def hold(reader: Reader, *, held: bool) -> tuple[Statement, ...]:
 
 
 def delete_order(kind: str, oid: int) -> Statement:
+    """Return the SQL statement that deletes an object's open order for a host."""
     return rows.delete(orders.TABLE, by="name")(orders.name(kind, oid))
 
 
 def delete_rules(found: Iterable[Rule]) -> tuple[Statement, ...]:
+    """Return the SQL statements that delete these ACL rules."""
     return tuple(rows.delete(rules.TABLE, by="oid")(rule.oid) for rule in found)
 
 
 def network_switch(template: Template) -> dict[str, str]:
-    """The item NETWORK of a template's context, as written."""
+    """Return a template's unparsed CONTEXT/NETWORK under the key NETWORK; "" if it is unset."""
     return {"NETWORK": dict(template.vector("CONTEXT") or {}).get("NETWORK", "")}
 
 
 def extents(network: Network) -> Extents:
+    """Return the size of each address range of a network, by the range's ID and bridge."""
     return {(each.id, bridges.of(network, each)): each.size for each in network.ranges}
 
 
 def overlapping(ranges: Iterable[Range], own: Range) -> Iterator[tuple[Range, int]]:
+    """Iterate over (range, shift) for the ranges that share addresses with ``own``.
+
+    Adding the shift to an index of ``own`` gives that range's index of the same address.
+    """
     return iter(Overlaps(ranges).of(own))
 
 
 def measured(draft: Draft, oid: int, space: Space) -> None:
+    """Store the measured space of datastore ``oid`` in the draft, if the datastore exists."""
     if Datastore.load(draft.call.reader, oid):
         draft.edit(Datastore, oid).set_space(space)
 
 
 def next_backup(call: Call) -> int | None:
+    """Return the ID of the VM whose queued backup is next, or None if none can start now."""
     return Turns().next_vm(call)
 
 
 def is_valid_user_input(word: str, kind: str, choices: str) -> bool:
+    """Return True if a mandatory USER_INPUTS entry of this type and choices accepts ``word``."""
     return UserInput.parse(f"M|{kind}||{choices}").accepts(word)
 
 
 def with_page_of_leases(call: Call, network: Network, offset: int, limit: int) -> tuple[str, int]:
+    """Return a network's XML with one page of its visible leases, and their total number."""
     return at_once(views.page_of_leases(call, network, offset, limit))
 
 
 def wanted_ruleset(call: Call, host_id: int) -> enforcement.Wanted:
+    """Build and return the security group rules that a host should enforce."""
     return at_once(enforcement.build(call, host_id, Compiler(call)))
 
 
 def confirm_groups(call: Call, host_id: int, generations: dict[int, str]) -> None:
+    """Record which version of each security group a host has loaded, and clear its error."""
     changed = enforcement.unconfirmed_groups(call, host_id, generations)
     enforcement.confirm_generations(call, host_id, changed)
 
 
 def vm_states(call: Call, oid: int) -> dict[int, str]:
+    """Return UPDATED, OUTDATED or ERROR for each VM of the security group ``oid``, by VM ID."""
     return at_once(enforcement.find_states(call, oid, Compiler(call)))
 
 
 def vm_rules_xml(reader: Reader, vm: int) -> str:
+    """Return the XML of the rules of all of a VM's security groups."""
     return at_once(vm_rules.render(reader, vm))
 
 
 def publish(draft: Draft, app: App, market: Marketplace) -> None:
+    """Set an app's source, size and format, and order a host to copy its image to ``market``."""
     image = files.origin(draft.call, app, market)
     app.source = files.new_source(draft.call, app, market)
     app.size = image.size
@@ -200,6 +237,7 @@ def publish(draft: Draft, app: App, market: Marketplace) -> None:
 
 
 async def can_create() -> bool:
+    """Return True if the agent can create bridges, which needs ``ip link`` with sudo."""
     try:
         await require_links()
     except AgentError:
@@ -208,12 +246,13 @@ async def can_create() -> bool:
 
 
 async def halted_domains() -> dict[str, str]:
+    """Ask libvirt for the paused, sleeping and crashed domains, and return their states by name."""
     states = await libvirt.query("domstats", "--state", "--nowait", "--list-active")
     return libvirt.parse_halted(states)
 
 
 def skip_attribute(body: str, start: int) -> tuple[str, int]:
     """Return the name and the end of the stored attribute that begins at ``start``."""
-    if (found := markup.element_at(body, start)) is None:
+    if (element := markup.element_at(body, start)) is None:
         raise ValueError("no attribute begins there")
-    return found[0], found[1][3]
+    return element[0], element[1][3]

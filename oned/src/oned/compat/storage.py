@@ -31,6 +31,7 @@ class DiskType(IntEnum):
 
 
 def is_pooled(disk: Mapping[str, str]) -> bool:
+    """Return True if a VM's DISK is an RBD image in a Ceph pool."""
     return backends.of_disk(disk) is CEPH
 
 
@@ -39,6 +40,11 @@ def is_in_ceph(disk: Items) -> bool:
 
 
 def bind(disk: MutableMapping[str, str], vm_id: int, system: Datastore) -> None:
+    """Set the Ceph attributes of a VM's DISK in place, if the disk belongs in Ceph.
+
+    A volatile disk first loses those of its former backend, and then follows the datastore
+    ``system``.
+    """
     is_volatile = "IMAGE_ID" not in disk
     if is_volatile:
         backends.of_disk(disk).unbind(disk)
@@ -47,14 +53,17 @@ def bind(disk: MutableMapping[str, str], vm_id: int, system: Datastore) -> None:
 
 
 def location(call: Call, disk: Mapping[str, str]) -> Location:
+    """Return the ``Location`` of the RBD image behind a VM's DISK."""
     return CEPH.locate(call.view(Datastore, int(disk["DATASTORE_ID"])), disk["RBD_NAME"])
 
 
 def image_content(attempt: Attempt, image: Location, disk_format: str) -> Content:
+    """Return the object through which the agent accesses an image's data, in a file or in Ceph."""
     if disk_types.is_file(image):
         return FileContent(attempt, image["path"], disk_format, None)
     return RbdContent(attempt, image, None)
 
 
 async def export(ceph: Ceph, image: str, path: str, lock: Lock) -> None:
+    """Copy an RBD image to the file ``path``."""
     await Cluster(ceph, lock).export(image, path)

@@ -1,4 +1,7 @@
-"""The loop of earlier releases for ``restored_guests``. No server runs it."""
+"""The loop with which earlier releases protected zombies. No server runs it.
+
+A *zombie* is a running guest that a restored database lacks: see ``restored_guests``.
+"""
 
 from __future__ import annotations
 
@@ -32,14 +35,25 @@ class Zombies:
         self._protected: dict[int, dict[int, str]] = {}
 
     async def follow(self, host_id: int, target: Target, report: Report) -> None:
-        found = self._changes.read(guests.zombies, host_id, report)
-        if found is None:
+        """Process a host's report, if the zone was restored.
+
+        Raise the VM counter past the host's IDs. If its zombies have changed, start a task that
+        reserves their addresses and ports.
+        """
+        zombies = self._changes.read(guests.zombies, host_id, report)
+        if zombies is None:
             return
         await self._changes.decide(guests.skip_ids, report)
-        if found != self._protected.get(host_id) and ("zombies", host_id) not in self._tasks:
-            self._tasks.start(("zombies", host_id), partial(self._protect, host_id, target, found))
+        if zombies != self._protected.get(host_id) and ("zombies", host_id) not in self._tasks:
+            self._tasks.start(
+                ("zombies", host_id), partial(self._protect, host_id, target, zombies)
+            )
 
     async def _protect(self, host_id: int, target: Target, domains: dict[int, str]) -> None:
+        """Ask a host for the addresses and ports of ``domains`` (UUIDs by VM ID), and reserve them.
+
+        If a query fails, nothing is changed, and the next report tries again.
+        """
         uuids = list(domains.values())
         answers = dict[str, Footprint]()
         for first in range(0, len(uuids), DOMAINS_AT_ONCE):
@@ -48,8 +62,10 @@ class Zombies:
             if result["outcome"] != "done":
                 return  # the next report tries again
             answers |= msgspec.convert(result.get("details", {}), dict[str, Footprint])
-        found = {oid: answers[uuid] for oid, uuid in domains.items() if uuid in answers}
-        await self._changes.decide(guests.protect, host_id, found)
+        footprints = {oid: answers[uuid] for oid, uuid in domains.items() if uuid in answers}
+        await self._changes.decide(guests.protect, host_id, footprints)
         self._protected[host_id] = domains
-        if found:
-            _log.warning("a host runs VMs that the zone lacks", host=target.host, vms=sorted(found))
+        if footprints:
+            _log.warning(
+                "a host runs VMs that the zone lacks", host=target.host, vms=sorted(footprints)
+            )

@@ -1,8 +1,19 @@
-"""oned.conf and the environment as frozen settings.
+"""Reads oned.conf and the environment into frozen settings. It opens no database or socket.
 
-``settings`` declares the attributes, ``kinds`` validates their values, ``reader`` reads the file
-(and ``guards`` its lists), and ``environment`` reads the process's variables. Nothing here opens a
-database or a socket.
+Begin with ``settings``, which declares the attributes, and ``reader``, which parses the file. A
+*kind* is the type of a value, and a *section* a vector attribute such as ``RAFT = [ ... ]``. A
+*slip* is a mistake that only causes a warning. A *guard* is a setting that protects something, and
+a *hazard* is a slip that disables a guard or truncates a value.
+
+declarations  ties dataclass fields to attributes; ``kinds`` parses their values
+findings      collects the warnings; ``names`` recognizes misspelt attributes
+guards        reads the lists of protected attributes and operations; see also ``restricted``
+environment   reads the process's variables; ``environment_file`` reads oned.env
+ldap          reads ldap_auth.conf
+comparison    computes digests, by which servers compare their settings
+published     adapts the settings for ``one.system.config``
+
+The other modules declare the settings of one area each.
 """
 
 from oned.config.environment import Environment, load_environment

@@ -19,6 +19,7 @@ class Location:
     """
 
     def parse(self, text: str) -> str:
+        """Return ``text`` if it is an absolute path, or a file or S3 URL; else raise ValueError."""
         if not _LOCATION.fullmatch(text):
             raise ValueError("an absolute path, file:///directory or s3://bucket/folder")
         return text
@@ -54,7 +55,7 @@ class StandbySettings:
 
     Attributes:
         location: the primary's archive.
-        interval_seconds: between two looks for new entries.
+        interval_seconds: between two polls for new entries.
     """
 
     location: str = single("LOCATION", Location(), "")

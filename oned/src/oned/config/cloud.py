@@ -17,7 +17,7 @@ from oned.template import types
 from oned.template.ranks import RANK
 
 _GATE_URL = types.Pattern(r"(https?://\S+)?", "a URL").tolerating(types.Pattern(r"\S+", "a word"))
-"""Only guests read it."""
+"""The kind of ONEGATE_ENDPOINT. Any single word is tolerated, because only guests read it."""
 _WEEK_SECONDS = 7 * 24 * 3600
 
 
@@ -136,7 +136,7 @@ class UsageSettings:
 
     @property
     def expiration_seconds(self) -> tuple[int, int]:
-        """How long samples are kept, by their kind: hosts, then VMs."""
+        """The seconds for which the monitoring samples of hosts, and those of VMs, are kept."""
         return self.host_seconds, self.vm_seconds
 
 
@@ -172,7 +172,7 @@ class TimeoutSettings:
     backup: int = lenient("BACKUP", types.Integer(60, _WEEK_SECONDS), 48 * 3600)
 
     def factor(self, name: Literal["ssh", "libvirt", "mount"]) -> float:
-        """Return by how much a timeout exceeds its default. Related limits grow by as much."""
+        """Return a timeout divided by its default. Related limits are scaled by this factor."""
         return float(getattr(self, name) / getattr(DEFAULT_TIMEOUTS, name))
 
 

@@ -28,39 +28,51 @@ _NOT_COMPARED_IN_LDAP = ("password", "attributes", "mapping_filename", "mapping_
 
 
 def digests(config: Config) -> dict[str, str]:
-    """Return a digest of each setting's meaning, by its name in oned.conf."""
+    """Return a digest of each shared setting's normalized value, by its name in oned.conf."""
     values = dict(_values(config))
     for resource in guards.RESOURCES:
         guarded = set(config.restricted_attributes.get(resource, ()))
         guarded |= {implied for name, implied in restricted.IMPLIED.items() if name in guarded}
         values[resource + RESTRICTED_SUFFIX] = sorted(guarded)
         values[resource + ENCRYPTED_SUFFIX] = sorted(config.encrypted_attributes.get(resource, ()))
-    return {name: _digest(it) for name, it in values.items() if name not in names.WITHOUT_EFFECT}
+    return {
+        name: _digest(value) for name, value in values.items() if name not in names.WITHOUT_EFFECT
+    }
 
 
 def ldap_digest(path: Path) -> str:
-    """Return a digest of what the LDAP file means, without its passwords."""
+    """Return a digest of the LDAP file's settings without passwords; "invalid" if loading fails."""
     try:
         directories = ldap.load(path)
     except ConfigError:
         return "invalid"
-    order = [[*map(_given, each)] for each in directories.order]
-    patterns = [[it.pattern, *map(_given, each)] for it, each in directories.by_pattern.items()]
+    order = [[*map(_given, servers)] for servers in directories.order]
+    patterns = [
+        [regex.pattern, *map(_given, servers)] for regex, servers in directories.by_pattern.items()
+    ]
     return _digest([order, patterns])
 
 
 def _given(server: ldap.Server) -> dict[str, object]:
-    """Leave out defaults, so that a release with a further option has the same digest."""
-    given = {
-        it.name: value
-        for it in msgspec.structs.fields(server)
-        if (value := getattr(server, it.name)) != it.default
-        and it.name not in _NOT_COMPARED_IN_LDAP
+    """Return an LDAP server's non-default options, without its password and unused options.
+
+    Defaults are left out so that a release with a further option has the same digest. Of the
+    encryption settings, only the method counts.
+    """
+    options = {
+        option.name: value
+        for option in msgspec.structs.fields(server)
+        if (value := getattr(server, option.name)) != option.default
+        and option.name not in _NOT_COMPARED_IN_LDAP
     }
-    return given | {"encryption": server.tls and server.tls.method}
+    return options | {"encryption": server.tls and server.tls.method}
 
 
 def _values(settings: Any, prefix: str = "") -> Iterator[tuple[str, object]]:
+    """Yield the name and normalized value of each setting that is not ``per_server``.
+
+    Items of sections are named ``SECTION/ITEM``. An optional section also yields whether it is set.
+    """
     for item in fields(settings):
         value = getattr(settings, item.name)
         match None if item.metadata.get(PER_SERVER) else item.metadata.get(METADATA):
@@ -80,7 +92,7 @@ def _values(settings: Any, prefix: str = "") -> Iterator[tuple[str, object]]:
 
 
 def _meaning(name: str, kind: kinds.Kind, value: Any) -> object:
-    """Return the same for all ways to write a value."""
+    """Normalize a value, so that equivalent spellings have the same digest."""
     text = kind.format(value)
     if isinstance(kind, kinds.Rights):
         return sorted(set(text.split("+")) - {"", "-"})
@@ -96,6 +108,9 @@ def _meaning(name: str, kind: kinds.Kind, value: Any) -> object:
 
 
 def _operations(settings: VmOperationSettings) -> Iterator[tuple[str, object]]:
+    """Yield each VM_*_OPERATIONS name with its sorted operations, except those of a stricter
+    list.
+    """
     decided: set[str] = set()
     for right in ("admin", "manage", "use"):  # The strictest list wins.
         words = set(getattr(settings, right).lower().replace(",", " ").split())
@@ -104,4 +119,5 @@ def _operations(settings: VmOperationSettings) -> Iterator[tuple[str, object]]:
 
 
 def _digest(value: object) -> str:
+    """Return the first 12 hex digits of the SHA-256 of a value's JSON."""
     return hashlib.sha256(json.dumps(value, sort_keys=True).encode()).hexdigest()[:12]

@@ -19,7 +19,7 @@ class Single:
     name: str
     kind: kinds.Kind
     lenient: bool = False
-    """A wrong value is only a slip, because existing files may have one: see ``findings``."""
+    """If True, an invalid value only causes a warning, because existing files may have one."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,15 +41,20 @@ class Group:
 
 
 def single(name: str, kind: kinds.Kind, default: Any, *, repr: bool = True) -> Any:  # noqa: A002
+    """Return a dataclass field for the plain attribute ``name``. An invalid value is an error.
+
+    Pass ``repr=False`` for a secret.
+    """
     return field(default=default, repr=repr, metadata={METADATA: Single(name, kind)})
 
 
 def lenient(name: str, kind: kinds.Kind, default: Any) -> Any:
+    """Return a field like ``single``, where an invalid value gives a warning and the default."""
     return field(default=default, metadata={METADATA: Single(name, kind, lenient=True)})
 
 
 def per_server(declared: Any) -> Any:
-    """Mark a setting or section in which the servers of a zone may differ.
+    """Mark a field as a setting in which the servers of a zone may differ, and return it.
 
     All others are compared: see ``comparison``.
     """
@@ -58,13 +63,16 @@ def per_server(declared: Any) -> Any:
 
 
 def section(name: str, settings: type[Any]) -> Any:
+    """Return a field for the vector attribute ``name``, whose items ``settings`` declares."""
     return field(default_factory=settings, metadata={METADATA: Section(name, settings)})
 
 
 def optional(name: str, settings: type[Any], *required: str) -> Any:
+    """Return a field for a vector attribute that is None if absent, and else needs ``required``."""
     section = Section(name, settings, optional=True, required=required)
     return field(default=None, metadata={METADATA: section})
 
 
 def group(settings: type[Any]) -> Any:
+    """Return a field that bundles the top-level attributes which ``settings`` declares."""
     return field(default_factory=settings, metadata={METADATA: Group(settings)})

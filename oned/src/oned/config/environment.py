@@ -84,44 +84,46 @@ def load_environment(config: Config, environ: Mapping[str, str] | None = None) -
     Raises:
         ConfigError: with variable, the given value and what is allowed.
     """
-    given = {k: v for k, v in (os.environ if environ is None else environ).items() if v}
-    name = _server_name(given, "ONED_SERVER_NAME") or _host_name()
+    variables = {k: v for k, v in (os.environ if environ is None else environ).items() if v}
+    name = _server_name(variables, "ONED_SERVER_NAME") or _host_name()
     endpoint = _checked(
-        given,
+        variables,
         "ONED_SERVER_ENDPOINT",
         kinds.Endpoint(),
         default=f"{config.api_scheme}://{name}:{config.port}/RPC2",
     )
-    location = given.get("ONE_LOCATION")
+    location = variables.get("ONE_LOCATION")
     default_var = Path(location) / "var" if location else DEFAULT_VAR
-    var = Path(given.get("ONED_VAR", default_var))
+    var = Path(variables.get("ONED_VAR", default_var))
     return Environment(
         server_name=name,
         server_endpoint=endpoint,
         server_peer=_checked(
-            given, "ONED_SERVER_PEER", kinds.HostPort(), default=peer_address(endpoint, config)
+            variables, "ONED_SERVER_PEER", kinds.HostPort(), default=peer_address(endpoint, config)
         ),
         zone_endpoint=_checked(
-            given,
+            variables,
             "ONED_ZONE_ENDPOINT",
             kinds.Endpoint(),
             default=f"{config.api_scheme}://localhost:{config.port}/RPC2",
         ),
-        bootstrap=_server_name(given, "ONED_BOOTSTRAP"),
-        auth_file=Path(given.get("ONE_AUTH", var / ".one" / "one_auth")),
+        bootstrap=_server_name(variables, "ONED_BOOTSTRAP"),
+        auth_file=Path(variables.get("ONE_AUTH", var / ".one" / "one_auth")),
         var=var,
         log_file=Path(
-            given.get("ONED_LOG_FILE", default_var / DEFAULT_LOG.name if location else DEFAULT_LOG)
+            variables.get(
+                "ONED_LOG_FILE", default_var / DEFAULT_LOG.name if location else DEFAULT_LOG
+            )
         ),
-        fence_file=Path(given.get("ONED_FENCE_FILE", var / "fenced")),
-        ssh_directory=Path(given.get("ONED_SSH_DIR", var / ".ssh")),
-        node_name=given.get("ONED_NODE_NAME", ""),
-        pod_name=given.get("ONED_POD_NAME", ""),
-        pod_ip=given.get("ONED_POD_IP", ""),
-        pod_ips=tuple(filter(None, given.get("ONED_POD_IPS", "").split(","))),
-        namespace=given.get("ONED_NAMESPACE", ""),
-        route_seconds=_seconds(given, "ONED_ROUTE_SECONDS"),
-        is_located="ONED_SERVER_ENDPOINT" in given,
+        fence_file=Path(variables.get("ONED_FENCE_FILE", var / "fenced")),
+        ssh_directory=Path(variables.get("ONED_SSH_DIR", var / ".ssh")),
+        node_name=variables.get("ONED_NODE_NAME", ""),
+        pod_name=variables.get("ONED_POD_NAME", ""),
+        pod_ip=variables.get("ONED_POD_IP", ""),
+        pod_ips=tuple(filter(None, variables.get("ONED_POD_IPS", "").split(","))),
+        namespace=variables.get("ONED_NAMESPACE", ""),
+        route_seconds=_seconds(variables, "ONED_ROUTE_SECONDS"),
+        is_located="ONED_SERVER_ENDPOINT" in variables,
     )
 
 
@@ -131,16 +133,18 @@ def peer_address(endpoint: str, config: Config) -> str:
     return f"[{host}]:{config.peer.port}" if ":" in host else f"{host}:{config.peer.port}"
 
 
-def _checked(given: Mapping[str, str], variable: str, kind: kinds.Kind, *, default: str) -> str:
-    text = given.get(variable, default)
+def _checked(variables: Mapping[str, str], variable: str, kind: kinds.Kind, *, default: str) -> str:
+    """Return a variable's value or ``default``. Raise ``ConfigError`` if ``kind`` rejects it."""
+    text = variables.get(variable, default)
     try:
         return str(kind.parse(text))
     except ValueError as error:
         raise ConfigError(f'{variable}="{text}": must be {error}') from None
 
 
-def _seconds(given: Mapping[str, str], variable: str) -> float:
-    text = given.get(variable, "0")
+def _seconds(variables: Mapping[str, str], variable: str) -> float:
+    """Parse a variable as 0 to 60 seconds, with 0 as the default, or raise ``ConfigError``."""
+    text = variables.get(variable, "0")
     try:
         seconds = float(text)
     except ValueError:
@@ -150,8 +154,9 @@ def _seconds(given: Mapping[str, str], variable: str) -> float:
     return seconds
 
 
-def _server_name(given: Mapping[str, str], variable: str) -> str:
-    name = given.get(variable, "")
+def _server_name(variables: Mapping[str, str], variable: str) -> str:
+    """Return the server name in a variable, or "" if unset. Raise ``ConfigError`` if invalid."""
+    name = variables.get(variable, "")
     if name and not re.fullmatch(SERVER_NAME, name):
         raise ConfigError(
             f'{variable}="{name}": must be letters, digits, ".", "_" and "-", at most 128'
@@ -160,6 +165,7 @@ def _server_name(given: Mapping[str, str], variable: str) -> str:
 
 
 def _host_name() -> str:
+    """Return this machine's host name. Raise ``ConfigError`` if it is not a valid server name."""
     name = socket.gethostname()
     if not re.fullmatch(SERVER_NAME, name):
         raise ConfigError(f'the host name "{name}" cannot name a server; set ONED_SERVER_NAME')

@@ -38,6 +38,7 @@ def parse(text: str) -> tuple[dict[str, str], list[int]]:
 
 
 def _unquoted(part: re.Match[str]) -> str:
+    """Return the content of a matched quoted string. Escapes count only in double quotes."""
     return part["single"] or re.sub(r'\\\n|\\(["\\`$])', r"\1", part["double"] or "")
 
 

@@ -23,7 +23,7 @@ class Findings:
     notes: list[tuple[int, str]] = field(default_factory=list)
 
     def slip(self, line: int, text: str, *, is_hazard: bool = False) -> None:
-        """Record a mistake."""
+        """Record a slip at ``line`` and, with ``is_hazard``, also a hazard."""
         self.slips.append((line, text))
         if is_hazard:
             self.hazards.append((line, text))
@@ -33,7 +33,9 @@ class Findings:
         self.notes.append((line, text))
 
     def error(self, line: int, label: str, given: str, allowed: str) -> ConfigError:
-        """Build the error for a refused value."""
+        """Return the error for the setting ``label``, which is ``given`` but must be
+        ``allowed``.
+        """
         return ConfigError(f'{self.path}:{line}: {label} = "{given}": must be {allowed}')
 
     def messages(self, found: list[tuple[int, str]]) -> tuple[str, ...]:

@@ -1,7 +1,8 @@
-"""Reads the lists that guard something: restricted and encrypted attributes, and VM operations.
+"""Reads oned.conf's lists of restricted attributes, encrypted attributes and VM operations.
 
-A list replaces its default, so one slip could turn every guard off. Wrong quotes and separators are
-therefore tolerated, and if anything else is wrong the default stays in force as well.
+These are *guards*: settings that protect something. A list replaces its default, so one typo could
+turn every guard off. Wrong quotes and separators are therefore tolerated, and if anything else is
+wrong the default stays in force as well. Warnings about such mistakes are added to ``findings``.
 """
 
 from __future__ import annotations
@@ -52,7 +53,10 @@ def is_guard(label: str) -> bool:
 def read_lists(
     attributes: Template, suffix: str, defaults: Mapping[str, tuple[str, ...]], findings: Findings
 ) -> dict[str, tuple[str, ...]]:
-    """The restricted or encrypted attributes, by resource. An empty value empties a list."""
+    """Return the restricted or encrypted attributes, depending on ``suffix``, by resource.
+
+    An empty value empties a list. Mistakes are added to ``findings``.
+    """
     # The reader reports these lines; their entries are missing from the lists.
     incomplete = {
         names.closest(name, LIST_NAMES)
@@ -84,7 +88,10 @@ def read_lists(
 
 
 def _read_paths(attributes: Template, name: str, findings: Findings) -> dict[str, int]:
-    """The entries of one list, each with its line."""
+    """Return the entries of the list ``name``, such as ``NIC/MAC``, each with its line number.
+
+    Stray quotes and separators are tolerated with a warning. A vector raises ``ConfigError``.
+    """
     lines: dict[str, int] = {}
     for _, value, line in attributes.attributes(name):
         if isinstance(value, Vector):
@@ -103,20 +110,26 @@ def _read_paths(attributes: Template, name: str, findings: Findings) -> dict[str
 
 
 def _problem(path: str, suffix: str, missing: list[str]) -> str | None:
-    """What is wrong with an entry, given the defaults that its list lacks."""
+    """Return why an entry is malformed or seems a misspelling of a ``missing`` default, or None."""
     form, meaning = _PATHS[suffix]
     if not re.fullmatch(form, path):
         return f"must be {meaning}"
     meant = near_miss(path, missing)
     if suffix == ENCRYPTED_SUFFIX:  # A whole vector cannot be encrypted.
-        meant = meant or next((each for each in missing if each.startswith(f"{path}/")), None)
+        meant = meant or next(
+            (default for default in missing if default.startswith(f"{path}/")), None
+        )
     return meant and f"probably meant to be {meant}"
 
 
 def read_operations(
     given: VmOperationSettings, attributes: Template, findings: Findings
 ) -> VmOperationSettings:
-    """The operations by right, as lists that hold only known words."""
+    """Return the lists of VM operations without unknown words, and add mistakes to ``findings``.
+
+    A list that had an unknown word also gets its default operations, and the ADMIN list gets the
+    word that was probably meant.
+    """
     lists: dict[str, str] = {}
     decided_by: dict[str, str] = {}
     for right in ("admin", "manage", "use"):  # The strictest list wins.

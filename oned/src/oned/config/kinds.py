@@ -45,6 +45,7 @@ class ServerNumber:
     """A server id, -1 for solo, or AUTO."""
 
     def parse(self, text: str) -> int | Literal["AUTO"]:
+        """Parse a SERVER_ID: an ID, -1 for a solo server, or AUTO."""
         if text.upper() == AUTO:
             return AUTO
         try:
@@ -63,6 +64,7 @@ class YesNoOrEmpty:
     """A boolean that may be unset: YES, NO or empty."""
 
     def parse(self, text: str) -> str:
+        """Return "YES" or "NO" for any spelling of a boolean, and "" for an empty text."""
         try:
             return text and BOOLEAN.format(BOOLEAN.parse(text))
         except ValueError:
@@ -77,6 +79,7 @@ class Rights:
     """The rights of an access rule, joined by plus signs."""
 
     def parse(self, text: str) -> str:
+        """Validate and normalize rights such as ``USE+MANAGE``. "" and "-" mean none."""
         right = Choice("USE", "MANAGE", "ADMIN", "CREATE")
         try:
             return text if text in {"", "-"} else "+".join(map(right.parse, text.split("+")))
@@ -92,6 +95,7 @@ class PortRanges:
     """Ports and inclusive ranges of ports. OpenNebula's default ends at 65536."""
 
     def parse(self, text: str) -> tuple[range, ...]:
+        """Parse a list of ports and inclusive ranges, such as ``6800, 6810:6820``."""
         ranges = []
         for word in ListOf(Pattern(r"\d{1,5}([:-]\d{1,5})?", "a port or FIRST:LAST")).parse(text):
             bounds = [int(bound) for bound in re.split("[:-]", word)]
@@ -101,13 +105,16 @@ class PortRanges:
         return tuple(ranges)
 
     def format(self, value: tuple[range, ...]) -> str:
-        return ", ".join(f"{it[0]}:{it[-1]}" if len(it) > 1 else str(it[0]) for it in value)
+        return ", ".join(
+            f"{ports[0]}:{ports[-1]}" if len(ports) > 1 else str(ports[0]) for ports in value
+        )
 
 
 class Switch(Integer):
     """1 or 0, also in the other spellings of a boolean."""
 
     def parse(self, text: str) -> int:
+        """Return 1 or 0 for any spelling of a boolean. Parse other text as an integer."""
         value = BOOLEAN.read(text, None)
         return super().parse(text) if value is None else int(value)
 
@@ -124,6 +131,7 @@ class Umask:
     """Permission bits that new objects do not get, in octal."""
 
     def parse(self, text: str) -> int:
+        """Parse an octal umask, such as ``177``."""
         if not re.fullmatch(r"0?[0-7]{1,3}", text):
             raise ValueError("three octal digits (owner, group, other), for example 177")
         return int(text, 8)
@@ -139,6 +147,7 @@ class Text:
     required: bool = False
 
     def parse(self, text: str) -> str:
+        """Return ``text`` unchanged. Raise ValueError if it is required and blank."""
         if self.required and not text.strip():
             raise ValueError("given, and not empty")
         return text
@@ -152,6 +161,9 @@ class Host:
     """An IP address or a host name."""
 
     def parse(self, text: str) -> str:
+        """Validate and return a host name or IP address, without brackets around an IPv6
+        address.
+        """
         if text.startswith("[") and text.endswith("]") and ":" in text:
             text = text[1:-1]
         if not is_host(text):
@@ -175,6 +187,7 @@ class Directory:
     """An absolute path."""
 
     def parse(self, text: str) -> Path:
+        """Parse a path, which must be absolute but need not exist."""
         if not text.startswith("/"):
             raise ValueError("an absolute path")
         return Path(text)
@@ -201,6 +214,7 @@ class Endpoint:
     required: bool = True
 
     def parse(self, text: str) -> str:
+        """Validate and return an HTTP or HTTPS URL. It may be empty unless ``required`` is set."""
         if not text and not self.required:
             return text
         try:
@@ -223,6 +237,7 @@ class HostPort:
     """``host:port``, with an IPv6 address in brackets."""
 
     def parse(self, text: str) -> str:
+        """Validate and return ``host:port``. An IPv6 address must be in brackets."""
         host, _, port = text.rpartition(":")
         bracketed = host.startswith("[") and host.endswith("]")
         try:
@@ -245,6 +260,7 @@ class HostPorts:
     MOST: ClassVar[int] = 16
 
     def parse(self, text: str) -> tuple[str, ...]:
+        """Parse a list of ``host:port``, separated by commas or spaces, and drop duplicates."""
         words = tuple(dict.fromkeys(text.replace(",", " ").split()))
         try:
             if len(words) <= self.MOST:

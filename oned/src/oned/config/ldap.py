@@ -1,4 +1,7 @@
-"""Reads OpenNebula's ldap_auth.conf: YAML whose keys are Ruby symbols."""
+"""Reads OpenNebula's ldap_auth.conf: YAML whose keys are Ruby symbols.
+
+A *directory* is a list of LDAP servers that replicate each other.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +27,7 @@ _Method = Literal["simple_tls", "start_tls"]
 
 
 class _Strict(Struct, frozen=True, forbid_unknown_fields=True):
-    """A misspelt ``:encryption`` or ``:group`` must not go unnoticed."""
+    """Rejects unknown keys, since a misspelt ``:encryption`` or ``:group`` must be noticed."""
 
 
 class TlsOptions(_Strict, frozen=True):
@@ -66,6 +69,7 @@ class Server(_Strict, frozen=True):
     """Unused: those that a login needs are always read."""
 
     def __post_init__(self) -> None:
+        """Raise ValueError if the credentials are inconsistent, or a mapping file is requested."""
         if bool(self.user) != bool(self.password):
             raise ValueError("give both :user and :password, or neither")
         if self.auth_method == "anonymous" and self.user:
@@ -75,6 +79,7 @@ class Server(_Strict, frozen=True):
 
     @property
     def tls(self) -> Encryption | None:
+        """The encryption settings in their long form, or None without TLS."""
         return Encryption(self.encryption) if isinstance(self.encryption, str) else self.encryption
 
 
@@ -85,7 +90,11 @@ class Directories(Struct, frozen=True):
     by_pattern: dict[re.Pattern[str], list[Server]]
 
     def select(self, name: str) -> tuple[str, list[list[Server]]]:
-        """Return the name to search for, and the directories to search."""
+        """Return the user name to search for, and the directories to search, for a login name.
+
+        The first pattern that matches chooses the directory, and its first group, if any, is the
+        user name. Otherwise return ``name`` and ``order``.
+        """
         for pattern, servers in self.by_pattern.items():
             if match := pattern.search(name):
                 return (match[1] if pattern.groups else "") or name, [servers]
@@ -109,10 +118,13 @@ def load(path: Path) -> Directories:
 
 
 def _directories(document: dict[str, Any]) -> Directories:
+    """Build the directories from the parsed file, which needs ``order`` or ``match_user_regex``."""
+
     def servers(names: Any) -> list[Server]:
+        """Return the definitions of the servers in a name, or in nested lists or maps of names."""
         if isinstance(names, (dict, list)):
             members = names.values() if isinstance(names, dict) else names
-            return [server for each in members for server in servers(each)]
+            return [server for member in members for server in servers(member)]
         if names not in document:
             raise ValueError(f"the server {names!r} is not defined")
         return [msgspec.convert(document[names], Server, strict=False)]
@@ -122,14 +134,18 @@ def _directories(document: dict[str, Any]) -> Directories:
     if bool(order) == bool(patterns):
         raise ValueError("give either :order or :match_user_regex")
     return Directories(
-        [servers(each) for each in order],
-        {re.compile(text, re.IGNORECASE): servers(each) for text, each in patterns.items()},
+        [servers(entry) for entry in order],
+        {re.compile(text, re.IGNORECASE): servers(entry) for text, entry in patterns.items()},
     )
 
 
 def _without_symbols(value: Any, key: str = "") -> Any:
+    """Return parsed YAML without the leading colons of Ruby symbols.
+
+    They are removed from keys, and from a value whose ``key`` takes a symbol.
+    """
     if isinstance(value, dict):
-        plain = {str(name).removeprefix(":"): it for name, it in value.items()}
-        return {name: _without_symbols(it, name) for name, it in plain.items()}
+        plain = {str(name).removeprefix(":"): item for name, item in value.items()}
+        return {name: _without_symbols(item, name) for name, item in plain.items()}
     is_symbol = isinstance(value, str) and key in {"auth_method", "encryption", "method"}
     return value.removeprefix(":") if is_symbol else value

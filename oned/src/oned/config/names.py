@@ -36,8 +36,13 @@ WITHOUT_EFFECT = frozenset(
 
 
 def closest(name: str, known: Collection[str]) -> str | None:
-    """The known name that ``name`` probably misspells, or spells out (MAX_CONNECTIONS)."""
+    """Return the known name that ``name`` probably misspells or extends, or None.
+
+    For example, MAX_CONNECTIONS extends MAX_CONN.
+    """
     ordered = sorted(known)
     similar = difflib.get_close_matches(name, ordered, n=1, cutoff=0.8)
-    extended = [each for each in ordered if "_" in each and name.startswith(each)]
+    extended = [
+        candidate for candidate in ordered if "_" in candidate and name.startswith(candidate)
+    ]
     return near_miss(name, ordered) or next(iter(similar + extended), None)

@@ -13,7 +13,7 @@ from oned.config.declarations import lenient, per_server
 
 
 def is_protected(url: str) -> bool:
-    """Whether what is sent to a URL is safe from the network: by HTTPS, or on this machine."""
+    """Return True if a URL uses HTTPS or a loopback host, and has no credentials or fragment."""
     with suppress(ValueError):
         parts = urlsplit(kinds.Endpoint().parse(url))
         if "@" not in parts.netloc and "#" not in url:
@@ -24,6 +24,9 @@ def is_protected(url: str) -> bool:
 
 class _Issuer(kinds.Text):
     def parse(self, text: str) -> str:
+        """Return ``text`` if empty, or an HTTPS or loopback URL without a query; else
+        ValueError.
+        """
         if text and ("?" in text or not is_protected(text)):
             raise ValueError("an https:// URL without a query; http:// only for loopback")
         return text

@@ -29,7 +29,7 @@ _BOOLEANS = frozenset(
 
 
 def fit_to_schema(settings: Template) -> Template:
-    """Return a copy with each value in the schema's spelling, without those that have none."""
+    """Return a copy with integers and booleans as the schema spells them, without invalid ones."""
     fitted = []
     for name, value, _ in settings:
         if isinstance(value, str):
@@ -43,6 +43,9 @@ def fit_to_schema(settings: Template) -> Template:
 
 
 def _fit(path: str, text: str) -> str | None:
+    """Return the value of the setting ``path`` in the schema's spelling, or None if it is
+    invalid.
+    """
     try:
         if path in _INTEGERS:
             return str(_INTEGER.parse(bare(text)))

@@ -26,10 +26,11 @@ class Arguments:
     """The kind of this setting. ``-l`` and ``-t`` are accepted, and have no effect."""
 
     def parse(self, text: str) -> Options:
+        """Parse options such as ``-p 2101 -b 127.0.0.1 --hwm 1000``, or raise ValueError."""
         options = Options()
         try:
-            given, rest = getopt.getopt(text.split(), "p:b:h:l:t:", _LONG)
-            for name, value in given:
+            flags, rest = getopt.getopt(text.split(), "p:b:h:l:t:", _LONG)
+            for name, value in flags:
                 if name in {"-p", "--publisher-port"}:
                     options = options._replace(port=Integer(0, 65535).parse(value))
                 elif name in {"-b", "--bind"}:
@@ -44,4 +45,5 @@ class Arguments:
         return options
 
     def format(self, value: Options) -> str:
+        """Return the command line that ``parse`` reads as ``value``."""
         return f"-p {value.port} -b {value.address} --hwm {value.high_water_mark}"

@@ -1,4 +1,8 @@
-"""Parses oned.conf into a ``Config``. Every value is validated, and errors name file and line."""
+"""Parses oned.conf into a ``Config``. Every value is validated, and errors name file and line.
+
+A *section* is a vector attribute, and a ``label`` names a setting, as in ``RAFT/LIMIT_PURGE``. For
+a *lenient* setting, an invalid value only causes a warning. ``Findings`` collects the warnings.
+"""
 
 from __future__ import annotations
 
@@ -80,7 +84,7 @@ def load_config(path: Path, environ: Mapping[str, str] | None = None) -> Config:
 def parse_config(
     text: str, *, path: Path = Path("oned.conf"), environ: Mapping[str, str] | None = None
 ) -> Config:
-    """Check the text of an oned.conf; ``path`` is only named in messages.
+    """Parse and validate the text of an oned.conf; ``path`` is only named in messages.
 
     Raises:
         ConfigError: as ``load_config``.
@@ -134,7 +138,10 @@ class _Reader:
     """The names of items, each with the first section that has it."""
 
     def read(self, settings: type[Any]) -> dict[str, Any]:
-        """Values for the fields of ``settings`` that the file gives."""
+        """Return the constructor arguments that the file provides for the dataclass ``settings``.
+
+        Warnings are recorded, and the class's attribute names are marked as known.
+        """
         values: dict[str, Any] = {}
         for item in fields(settings):
             match item.metadata.get(METADATA):
@@ -149,6 +156,7 @@ class _Reader:
         return values
 
     def _read_single(self, single: Single, item: Field[Any], values: dict[str, Any]) -> None:
+        """Mark a plain attribute as known and, if the file sets it, parse it into ``values``."""
         self.known.add(single.name)
         if single.name not in self.attributes:
             return
@@ -160,6 +168,10 @@ class _Reader:
         values[item.name] = self._value(item, single.name, attribute.value, attribute.line)
 
     def _read_section(self, section: Section, name: str, values: dict[str, Any]) -> None:
+        """Mark a section as known and, if the file has it, parse it into ``values[name]``.
+
+        Warn about unknown items, and raise ``ConfigError`` if a required one is missing.
+        """
         items = {item.metadata[METADATA].name: item for item in fields(section.settings)}
         self.known.add(section.name)
         self.items = dict.fromkeys(items, section.name) | self.items
@@ -167,27 +179,32 @@ class _Reader:
             return
         self._note_repetition(section.name)
         attribute = self.attributes.attributes(section.name)[0]
-        given = attribute.value
-        if not isinstance(given, Vector):
+        vector = attribute.value
+        if not isinstance(vector, Vector):
             # A section is lenient only if all of its items are.
             strictest = min(items.values(), key=lambda it: it.metadata[METADATA].lenient)
-            self._refuse(strictest, attribute.line, section.name, given, "[ NAME = VALUE, … ]")
+            self._refuse(strictest, attribute.line, section.name, vector, "[ NAME = VALUE, … ]")
             return
         inner: dict[str, Any] = {}
         for key, item in items.items():
             label = f"{section.name}/{key}"
-            if key in given:
-                line = given.line(key) or attribute.line
-                inner[item.name] = self._value(item, label, given[key], line)
+            if key in vector:
+                line = vector.line(key) or attribute.line
+                inner[item.name] = self._value(item, label, vector[key], line)
             elif key in section.required:
                 raise ConfigError(f"{self.findings.path}:{attribute.line}: {label} must be given")
-        for key in given:
+        for key in vector:
             if key not in items:
                 meant = names.closest(key, items) or f"one of {', '.join(items)}"
-                self._report_unknown(given.line(key), f"{section.name}/{key}", meant)
+                self._report_unknown(vector.line(key), f"{section.name}/{key}", meant)
         values[name] = section.settings(**inner)
 
     def _value(self, item: Field[Any], label: str, text: str, line: int) -> Any:
+        """Parse and return a setting's value, and record any warnings.
+
+        For invalid text, return the fallback of its type if there is one. Otherwise return the
+        default of a lenient setting, or raise ``ConfigError``.
+        """
         kind = item.metadata[METADATA].kind
         meant = self._as_meant(item, label, text, line)
         try:
@@ -203,13 +220,18 @@ class _Reader:
         return value
 
     def _refuse(self, item: Field[Any], line: int, label: str, text: str, allowed: str) -> None:
+        """Raise ``ConfigError`` for an invalid value, or only warn if the setting is lenient."""
         if not item.metadata[METADATA].lenient:
             raise self.findings.error(line, label, text, allowed) from None
-        said = f'{label} = "{text}": must be {allowed}; the default applies'
-        self.findings.slip(line, said, is_hazard=guards.is_guard(label))
+        warning = f'{label} = "{text}": must be {allowed}; the default applies'
+        self.findings.slip(line, warning, is_hazard=guards.is_guard(label))
 
     def _as_meant(self, item: Field[Any], label: str, text: str, line: int) -> str:
-        """Strip stray quotes and spaces, except where a working setup may depend on them."""
+        """Return ``text`` without stray quotes and spaces, and warn about likely mistakes.
+
+        They are kept where a working setup may depend on them: in secrets, and in double-quoted
+        paths and free text.
+        """
         kind = item.metadata[METADATA].kind
         stripped = bare(text)
         if stripped == text:
@@ -232,7 +254,7 @@ class _Reader:
         return stripped
 
     def line(self, section: str, name: str) -> int:
-        """Line of an item of a section, or of the section."""
+        """Return the line number of a section's item or, if it is absent, of the section."""
         vector = self.attributes.vector(section)
         return (vector.line(name) if vector else 0) or self.attributes.line(section)
 
@@ -241,14 +263,16 @@ class _Reader:
         return name in (self.attributes.vector(section) or ())
 
     def _note_repetition(self, name: str) -> None:
-        given = self.attributes.attributes(name)
-        if len(given) > 1:
-            lines = ", ".join(str(attribute.line) for attribute in given)
-            differ = any(attribute.value != given[0].value for attribute in given)
+        """Record a warning if the file sets an attribute more than once."""
+        occurrences = self.attributes.attributes(name)
+        if len(occurrences) > 1:
+            lines = ", ".join(str(attribute.line) for attribute in occurrences)
+            differ = any(attribute.value != occurrences[0].value for attribute in occurrences)
             report = self.findings.slip if differ else self.findings.note
-            report(given[1].line, f"{name} is given on lines {lines}; the first counts")
+            report(occurrences[1].line, f"{name} is given on lines {lines}; the first counts")
 
     def _report_unknown(self, line: int, label: str, meant: str | None) -> None:
+        """Warn about an unused setting. Suggest ``meant``, unless it is one of OpenNebula's."""
         text = f"{label} is not used by this server; it is kept"
         if meant is None or label in names.UNUSED:
             self.findings.note(line, text)
@@ -264,6 +288,7 @@ class _Reader:
                 self._report_unknown(self.attributes.line(name), name, self._meant_by(name))
 
     def _meant_by(self, name: str) -> str | None:
+        """Return a "did you mean" suggestion for an unknown attribute, or None."""
         if name in self.items:
             return f"{self.items[name]} = [ {name} = … ]"
         if name.endswith((RESTRICTED_SUFFIX, ENCRYPTED_SUFFIX)):
@@ -272,7 +297,7 @@ class _Reader:
 
 
 def _check(config: Config, reader: _Reader) -> None:
-    """Check the constraints between settings."""
+    """Raise ``ConfigError`` if the Raft timeouts, federation settings or ports conflict."""
     raft = config.raft
     if raft.broadcast_timeout_ms >= raft.election_timeout_ms:
         raise reader.findings.error(
@@ -293,6 +318,7 @@ def _check(config: Config, reader: _Reader) -> None:
 
 
 def _check_ports(config: Config, reader: _Reader) -> None:
+    """Raise ``ConfigError`` if two of the API, peer, admin, federation and shared ports clash."""
     taken = {config.port: "PORT"}
     sections = [("PEER", config.peer.port), ("ADMIN", config.admin.port)]
     if reader.given("FEDERATION", "PORT"):  # A file of 0.3 may use the default for another port.

@@ -21,6 +21,7 @@ _LINK = ("VN_MAD", "PHYDEV", "BRIDGE", *FILTERS)
 
 
 def _items(vector: str, *keys: str) -> list[str]:
+    """Return the path ``VECTOR/KEY`` for each key."""
     return [f"{vector}/{key}" for key in keys]
 
 

@@ -54,6 +54,7 @@ from oned.template import Template, Vector, types
 
 
 def _hook(name: str) -> Any:
+    """Return the field for an optional hook section, such as RAFT_LEADER_HOOK."""
     return optional(name, HookSettings, "COMMAND")
 
 
@@ -419,15 +420,20 @@ class Config:
 
     @property
     def api_scheme(self) -> str:
-        """The scheme of this server's URLs: HTTP while it serves that, as peers may lack its CA."""
+        """The scheme of this server's URLs: "https" only if it serves no plain HTTP.
+
+        With both, HTTP is preferred, because peers may lack its CA.
+        """
         return "http" if self.api_tls is None or self.api_tls.allows_http else "https"
 
     @property
     def ldap_file(self) -> Path:
+        """The path in LDAP_AUTH_CONF, or else ``auth/ldap_auth.conf`` beside oned.conf."""
         return self.ldap_auth_conf or self.path.parent / "auth" / "ldap_auth.conf"
 
     @property
     def creates_ldap_users(self) -> bool:
+        """Whether DEFAULT_AUTH is ldap, so that unknown users get an account by an LDAP login."""
         return self.default_auth.lower() == "ldap"
 
     def uses_ldap(self) -> bool:
@@ -461,8 +467,8 @@ def _write(settings: Any, template: Template) -> None:
             case Single(name, kind):
                 template.set(name, kind.format(value))
             case Section(name) if value is not None:
-                given = template.vector(name) or Vector()
-                template.set(name, Vector({**given, **_section_values(value)}))
+                existing = template.vector(name) or Vector()
+                template.set(name, Vector({**existing, **_section_values(value)}))
             case Group():
                 _write(value, template)
             case _:
@@ -470,6 +476,7 @@ def _write(settings: Any, template: Template) -> None:
 
 
 def _section_values(settings: Any) -> dict[str, str]:
+    """Return the formatted values of a section's items, by their names in oned.conf."""
     values = {}
     for item in fields(settings):
         single: Single = item.metadata[METADATA]

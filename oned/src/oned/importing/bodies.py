@@ -48,12 +48,12 @@ def template(element: Element | None, only: tuple[str, ...] = ()) -> Template:
     if element is None:
         return Template()
     if _TOO_DEEP(element) or (
-        _HAS_CDATA_END(element) and any("]]>" in it for it in element.itertext())
+        _HAS_CDATA_END(element) and any("]]>" in text for text in element.itertext())
     ):
         raise ValueError(f"its {element.tag} has a value with markup")
     return Template.stored(
-        Attribute(str(it.tag), Vector.stored(fields(it)) if len(it) else it.text or "")
-        for it in element.iterchildren(*only)
+        Attribute(str(child.tag), Vector.stored(fields(child)) if len(child) else child.text or "")
+        for child in element.iterchildren(*only)
     )
 
 
@@ -69,7 +69,11 @@ def set_text(element: Element, tag: str, text: str) -> None:
 
 
 def build(model: type[T], element: Element) -> T:
-    """Build an object. Its templates are removed from ``element``."""
+    """Build an instance of ``model`` from its XML.
+
+    ``element`` is changed: its templates and any read-only mark are removed, and its lock and
+    previous states are normalized.
+    """
     templates = {}
     for child in list(element.iterchildren(*_ADAPTED)):
         tag = str(child.tag)
@@ -85,15 +89,15 @@ def build(model: type[T], element: Element) -> T:
                 set_text(child, "LOCKED", str(level))
             else:
                 element.remove(child)
-    found = model.parse(etree.tostring(element, encoding="unicode", with_tail=False))
+    instance = model.parse(etree.tostring(element, encoding="unicode", with_tail=False))
     if "USER_TEMPLATE" in model.KIND.tags:
-        found.spec = templates.pop("TEMPLATE", Template())  # type: ignore[attr-defined]
-    found.template = next(iter(templates.values()), Template())
-    return found
+        instance.spec = templates.pop("TEMPLATE", Template())  # type: ignore[attr-defined]
+    instance.template = next(iter(templates.values()), Template())
+    return instance
 
 
 def replace(target: Template, name: str, vectors: list[dict[str, str]]) -> None:
-    """Replace the vectors with a name."""
+    """Replace all attributes called ``name`` in ``target`` with ``vectors``."""
     target.remove(name)
-    for each in vectors:
-        target.add(name, Vector.stored(each))
+    for items in vectors:
+        target.add(name, Vector.stored(items))

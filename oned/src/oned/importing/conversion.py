@@ -1,4 +1,7 @@
-"""Runs an import, from the source's name to a report and a scratch database."""
+"""Runs an import of an OpenNebula database, and produces a report and a converted database.
+
+The source's rows are first *staged*: copied into a temporary SQLite file.
+"""
 
 from __future__ import annotations
 
@@ -62,7 +65,9 @@ class Result:
 def convert(
     request: Request, scratch: Path, progress: Progress = lambda *_: None
 ) -> Iterator[Result]:
-    """Convert the source in the empty directory ``scratch``, which the caller deletes.
+    """Convert the source, and yield the report and the database, which is closed on exit.
+
+    All files are created in the empty directory ``scratch``, which the caller deletes.
 
     Raises:
         OnedError: the source cannot be read, is incomplete, or has an unsupported version.
@@ -101,7 +106,7 @@ def convert(
 
 
 def _encrypted_paths(attributes: Template) -> dict[str, tuple[str, ...]]:
-    """Return the encrypted attributes as the old daemon saw them, without our defaults."""
+    """Return the attributes that the old oned.conf encrypts, by resource, without our defaults."""
     return {
         name.removesuffix(ENCRYPTED_SUFFIX): tuple(map(str, attributes.values(name)))
         for name in attributes.names()
@@ -110,6 +115,11 @@ def _encrypted_paths(attributes: Template) -> dict[str, tuple[str, ...]]:
 
 
 def _source(request: Request, old: Config | None) -> Server | str:
+    """Return the MySQL server, or the path or URL of the file, to import from.
+
+    If the request names none, use the MySQL settings in ``old``, the old oned.conf. Raise
+    ``SourceError`` if there is no valid source.
+    """
     is_in_mysql = old is not None and old.database.backend == "mysql"
     password = old.database.password if old and is_in_mysql else ""
     password = password if request.password is None else request.password
@@ -125,9 +135,14 @@ def _source(request: Request, old: Config | None) -> Server | str:
 
 
 def _stage(source: Server | str, scratch: Path, stack: ExitStack, progress: Progress) -> Staging:
+    """Copy the source's rows into a staging database in ``scratch``, which ``stack`` closes.
+
+    A remote file is downloaded first.
+    """
     numbers = count()
 
     def new_staging() -> Staging:
+        """Create an empty staging database in ``scratch``, which ``stack`` closes."""
         return stack.enter_context(closing(Staging(scratch / f"rows-{next(numbers)}.db")))
 
     progress("source", 0, 0)
@@ -147,6 +162,10 @@ def _stage(source: Server | str, scratch: Path, stack: ExitStack, progress: Prog
 
 
 def _report(space: Workspace, request: Request, source: str, version: str) -> Report:
+    """Build the report from the workspace's findings and counts.
+
+    Its status is READY if there are only notes, and unsupported objects that the request keeps.
+    """
     findings = sorted(dict.fromkeys([*space.findings, *space.keys.findings()]), key=Finding.order)
     allowed = {Severity.NOTE, *([Severity.UNSUPPORTED] if request.keeps_unsupported else [])}
     is_ready = all(each.severity in allowed for each in findings)

@@ -21,35 +21,43 @@ _REMOTES = ("remotes", "../var/remotes", "../../var/lib/one/remotes")
 
 
 def compare(space: Workspace, old_config: Path) -> Iterator[Finding]:
-    """Yield notes, not errors: the new zone can adopt the settings, and activation checks that."""
+    """Yield a note for each old driver setting or network hook that would no longer apply.
+
+    These are not errors: the new zone can adopt the settings, and its activation checks that. Raise
+    ``SourceError`` if a file cannot be read.
+    """
     etc = old_config.parent
-    remotes = [etc / it for it in _REMOTES]
-    folders = {name: [etc / it] for name, it in old_settings.IN_ETC.items()}
+    remotes = [etc / relative for relative in _REMOTES]
+    folders = {name: [etc / relative] for name, relative in old_settings.IN_ETC.items()}
     folders |= {
-        name: [each / it for each in remotes] for name, it in old_settings.IN_REMOTES.items()
+        name: [remote / relative for remote in remotes]
+        for name, relative in old_settings.IN_REMOTES.items()
     }
     try:
         files = {
             name: text
             for name, places in folders.items()
-            if (text := _read([it / name for it in (*places, etc)])) is not None
+            if (text := _read([folder / name for folder in (*places, etc)])) is not None
         }
     except OSError as error:
         raise SourceError(f"{error.filename}: {error.strerror}") from None
     scripts = (
-        str(path.relative_to(each))
-        for each in remotes
+        str(path.relative_to(remote))
+        for remote in remotes
         for pattern in old_settings.HOOKS
-        for path in each.glob(pattern)
+        for path in remote.glob(pattern)
         if path.is_file() and path.stat().st_mode & 0o111
     )
-    found = [*old_settings.of_files(files, _cloud(space))]
-    found += [("vnm", it) for it in old_settings.of_hooks(scripts)]
-    for name, each in found:
-        yield Finding(Severity.NOTE, "SETTING", None, name, f"{each.problem}.", each.action)
+    differences = [*old_settings.of_files(files, _cloud(space))]
+    differences += [("vnm", hook) for hook in old_settings.of_hooks(scripts)]
+    for name, difference in differences:
+        yield Finding(
+            Severity.NOTE, "SETTING", None, name, f"{difference.problem}.", difference.action
+        )
 
 
 def _read(paths: list[Path]) -> str | None:
+    """Return the text, up to a size limit, of the first of ``paths`` that is a file, or None."""
     for path in filter(Path.is_file, paths):
         with path.open("rb") as file:
             return file.read(old_settings.FILE_BYTES).decode(errors="replace")
@@ -57,6 +65,7 @@ def _read(paths: list[Path]) -> str | None:
 
 
 def _cloud(space: Workspace) -> old_settings.Cloud:
+    """Collect the imported hosts, networks and datastores, to compare the old settings with."""
     clusters = space.held(Cluster)
     hosts = space.held(Host).values()
     return old_settings.Cloud(

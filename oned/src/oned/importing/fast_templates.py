@@ -26,7 +26,7 @@ _OPENING = "<TEMPLATE>"
 _BETWEEN = "</TEMPLATE><USER_TEMPLATE>"
 _CLOSING = "</USER_TEMPLATE>"
 _LENGTH_MAX = 128 << 10
-"""The patterns need memory for each item."""
+"""The longest body that is read here, because the patterns need memory for each item."""
 
 
 class Parts(NamedTuple):
@@ -39,7 +39,10 @@ class Parts(NamedTuple):
 
 
 def split(body: str, only: Container[str] | None = None) -> Parts | None:
-    """Split a body that holds one VM, or return None. ``only`` names the attributes to read."""
+    """Parse a VM's two templates, and return them with the XML before and after them.
+
+    Return None if the body is too long or has another form. ``only`` names the attributes to read.
+    """
     if len(body) > _LENGTH_MAX or body.count(_OPENING) != 1:
         return None
     start = body.index(_OPENING)
@@ -53,17 +56,22 @@ def split(body: str, only: Container[str] | None = None) -> Parts | None:
 
 
 def split_head(head: str) -> tuple[dict[str, str], str] | None:
-    """Return the texts in the head of a history record's VM, and its element MONITORING."""
+    """Return the plain fields and the MONITORING XML of the VM in a history record.
+
+    ``head`` is the record's XML before the templates. Return None if it needs an XML parser.
+    """
     start = markup.find(head, "<VM>")
     end = markup.find(head, "<MONITORING", start) if start >= 0 else -1
-    if end < 0 or "&" in (own := head[start:end]) or "<!" in own:
+    if end < 0 or "&" in (fields := head[start:end]) or "<!" in fields:
         return None
     sample = markup.element_at(head, end)
-    return dict(_FIELD.findall(own)), head[end : sample[1][3] if sample else end]
+    return dict(_FIELD.findall(fields)), head[end : sample[1][3] if sample else end]
 
 
 def record_pattern(tags: Iterable[str], optional: Container[str]) -> re.Pattern[str]:
-    """Match a history record up to its VM, with a named group for each element."""
+    """Return a regex that matches a history record up to its VM, with a named group for each
+    tag.
+    """
     elements = (
         rf"(?:<{tag}>(?P<cdata_{tag}><!\[CDATA\[)?(?P<{tag}>[\w.:-]*)(?(cdata_{tag})\]\]>)</{tag}>)"
         + ("?" if tag in optional else "")
@@ -73,16 +81,23 @@ def record_pattern(tags: Iterable[str], optional: Container[str]) -> re.Pattern[
 
 
 def _template(body: str, position: int, only: Container[str] | None) -> tuple[Template, int]:
+    """Parse consecutive attributes from ``position``, and return them and the offset after them.
+
+    If ``only`` is given, other attributes are skipped.
+    """
     attributes = []
-    while found := _ATTRIBUTE.match(body, position):
-        position = found.end()
-        name = found[1]
+    while match := _ATTRIBUTE.match(body, position):
+        position = match.end()
+        name = match[1]
         if only is None or name in only:
-            attributes.append(Attribute(name, _vector(found[3]) if found[3] else found[2]))
+            attributes.append(Attribute(name, _vector(match[3]) if match[3] else match[2]))
     return Template.stored(attributes), position
 
 
 @lru_cache(maxsize=1024)
 def _vector(items: str) -> Vector:
-    """A VM's history repeats its disks and NICs."""
+    """Parse the XML of a vector's items.
+
+    Cached, since a VM's history repeats its disks and NICs.
+    """
     return Vector.stored(dict(_ITEM.findall(items)))

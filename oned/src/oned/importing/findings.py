@@ -1,4 +1,4 @@
-"""What an import has found, and its report for people and for programs."""
+"""The *findings* of an import, each a problem with its remedy, and the report that lists them."""
 
 from __future__ import annotations
 
@@ -41,10 +41,12 @@ class Finding(NamedTuple):
 
     @property
     def subject(self) -> str:
+        """The object's kind, ID and name for display, such as ``VM 7 (web)``."""
         number = "" if self.id is None else f" {self.id}"
         return f"{self.kind}{number}{f' ({self.name})' if self.name else ''}"
 
     def order(self) -> tuple[int, str, int]:
+        """Return the sort key: the most severe first, then by kind and ID."""
         return list(Severity).index(self.severity), self.kind, -1 if self.id is None else self.id
 
 
@@ -66,6 +68,7 @@ class Report:
     zone_id: int = 0
 
     def counts(self) -> dict[str, int]:
+        """Return the number of findings of each severity."""
         counted = Counter(each.severity for each in self.findings)
         return {severity.value: counted[severity] for severity in Severity}
 
@@ -76,15 +79,20 @@ class Report:
         """Render the report with as many of the worst findings as fit into ``SHORT_BYTES``."""
         shown: list[dict[str, Any]] = []
         source = shorten(self.source)
-        for each in self.findings:
-            texts = {name: shorten(getattr(each, name)) for name in ("name", "problem", "action")}
-            longer = [*shown, each._asdict() | texts]
+        for finding in self.findings:
+            texts = {
+                name: shorten(getattr(finding, name)) for name in ("name", "problem", "action")
+            }
+            longer = [*shown, finding._asdict() | texts]
             if len(self._json(longer, source).encode()) > SHORT_BYTES:
                 break
             shown = longer
         return self._json(shown, source)
 
     def _json(self, findings: list[dict[str, Any]], source: str) -> str:
+        """Render the report with these findings and this source, and the number of omitted
+        findings.
+        """
         content = {
             "status": self.status,
             "digest": self.digest,
@@ -99,6 +107,7 @@ class Report:
 
 
 def shorten(text: str) -> str:
+    """Truncate a text to 240 characters, ending in "..." if it was longer."""
     return text if len(text) <= _SHORT_TEXT else f"{text[: _SHORT_TEXT - 3]}..."
 
 

@@ -49,6 +49,7 @@ class Trials:
     closed: list[Finding] = field(default_factory=list)
 
     def add(self, other: Trials) -> None:
+        """Merge the decryption results of ``other`` into this object."""
         self.has_opened |= other.has_opened
         self.closed += other.closed
 
@@ -64,9 +65,11 @@ class KeyCheck:
         self.trials = Trials()
 
     def fresh(self) -> KeyCheck:
+        """Return a new check with the same key and attributes, and no results yet."""
         return KeyCheck(self._cipher, self._paths)
 
     def examine(self, found: PoolObject) -> None:
+        """Try to decrypt an object's encrypted attributes, and record the results in ``trials``."""
         parts = [found.template, *([found.spec] if isinstance(found, Vm) else [])]
         for path in self._paths.get(found.KIND.setting_prefix, ()):
             for value in (it for part in parts for it in encryption.values(part, [path])):
@@ -82,7 +85,10 @@ class KeyCheck:
                 )
 
     def findings(self) -> Iterator[Finding]:
-        """Yield an error if the key decrypts nothing, else notes: some values may predate it."""
+        """Yield a note for each value that could not be decrypted, or one error if all failed.
+
+        A few failures are tolerated, because those values may predate the key.
+        """
         if self.trials.has_opened or not self.trials.closed:
             yield from self.trials.closed
             return

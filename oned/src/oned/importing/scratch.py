@@ -1,4 +1,7 @@
-"""The database that a conversion writes. Decisions read it like that of a server."""
+"""The temporary SQLite database to which an import writes the converted objects.
+
+It has the interface of a server's database, so the API's own code can read it.
+"""
 
 from __future__ import annotations
 
@@ -22,6 +25,7 @@ class Scratch:
     """Implements ``oned.model.calls.call.Facts``."""
 
     def __init__(self, path: Path, cipher: AttributeCipher | None) -> None:
+        """Create the database at ``path``, with empty tables."""
         self.cipher = cipher
         self.observed = Observed()
         self._connection = sqlite3.connect(path, cached_statements=512)
@@ -33,19 +37,24 @@ class Scratch:
         self._connection.close()
 
     def rows(self, sql: str, parameters: tuple[Value, ...] = ()) -> list[Row]:
+        """Run a query, and return all its rows."""
         return self._connection.execute(sql, parameters).fetchall()
 
     def scan(self, sql: str, parameters: tuple[Value, ...] = ()) -> Generator[Row, None, None]:
+        """Run a query, and yield its rows one by one."""
         yield from self._connection.execute(sql, parameters)
 
     @property
     def rules(self) -> Rules:
+        """The ACL rules that have been imported so far."""
         return Rules.read(self, zone_id=membership.zone_id(self))
 
     def ask(self, _target: Target, _query: Query) -> Result:
+        """Return a failed result for any query, because an import does not contact hosts."""
         return {"outcome": "failed", "message": "an import does not contact hosts"}
 
     def last_id(self, _table: str) -> int | None:
+        """Return None: an import has no allocated IDs besides those in its tables."""
         return None
 
     def execute(self, statements: Iterable[Statement]) -> None:
@@ -62,8 +71,10 @@ class NoRows(Scratch):
     """An empty ``Scratch`` for forked workers, which must not use the parent's connection."""
 
     def __init__(self, of: Scratch) -> None:
+        """Share the cipher and observations of ``of``, without opening a database."""
         self.cipher = of.cipher
         self.observed = of.observed
 
     def rows(self, _sql: str, _parameters: tuple[Value, ...] = ()) -> list[Row]:
+        """Return no rows, whatever the query."""
         return []

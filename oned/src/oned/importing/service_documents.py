@@ -14,7 +14,9 @@ _ASSIGNMENT = re.compile(r"""(\w+)\s*=\s*(\[(?:"[^"]*"|[^\]"])*+\]|"[^"]*"|[^\n,
 
 
 def upgrade(document: Document, version: tuple[int, int]) -> None:
-    """Convert the JSON of a document that an older version has written."""
+    """Convert a document's JSON in place, if its format has changed since OpenNebula
+    ``version``.
+    """
     for types, since, name, change in _CHANGES:
         if document.type in types and version < since and (text := document.template.get(name)):
             content = json.loads(text)
@@ -23,6 +25,7 @@ def upgrade(document: Document, version: tuple[int, int]) -> None:
 
 
 def _service(content: dict[str, Any]) -> None:
+    """Convert a OneFlow service or service template to the format of 7.0, in place."""
     for part in (content, *content["roles"]):
         part.update({new: part.pop(old) for old, new in _RENAMED.items() if old in part})
     for role in content["roles"]:
@@ -32,14 +35,14 @@ def _service(content: dict[str, Any]) -> None:
 
 
 def _contents(text: str) -> dict[str, Any]:
-    """Convert a template's text: a single value stays a string, anything else becomes a list."""
-    found: dict[str, list[Any]] = {}
+    """Parse a template's text into a dict. Vectors and repeated attributes become lists."""
+    attributes: dict[str, list[Any]] = {}
     for name, value in _ASSIGNMENT.findall(text):
-        items = {key: _unquoted(it) for key, it in _ASSIGNMENT.findall(value[1:-1])}
-        found.setdefault(name, []).append(items if value.startswith("[") else _unquoted(value))
+        items = {key: _unquoted(item) for key, item in _ASSIGNMENT.findall(value[1:-1])}
+        attributes.setdefault(name, []).append(items if value.startswith("[") else _unquoted(value))
     return {
         name: values[0] if len(values) == 1 and isinstance(values[0], str) else values
-        for name, values in found.items()
+        for name, values in attributes.items()
     }
 
 
@@ -48,12 +51,14 @@ def _unquoted(text: str) -> str:
 
 
 def _kubernetes_cluster(content: dict[str, Any]) -> None:
+    """Move a OneKS cluster's two networks into a new ``deployment`` key, unless it has one."""
     if "deployment" not in content and {"public_network", "private_network"} <= content.keys():
         networks = {it: {"id": content.pop(f"{it}_network")} for it in ("public", "private")}
         content["deployment"] = {"cluster": {"id": 0}, "networks": networks}
 
 
 def _kubernetes_group(content: dict[str, Any]) -> None:
+    """Set a OneKS group's ``uuid`` to its name, unless it has one."""
     content.setdefault("uuid", content["name"])
 
 

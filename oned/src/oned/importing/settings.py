@@ -58,10 +58,14 @@ class Place(NamedTuple):
 
 
 def place(attributes: Template) -> Place:
-    """Read FEDERATION as OpenNebula does: a zone that stands alone ignores its ZONE_ID."""
-    given = checks.given(attributes.vector("FEDERATION"))
-    mode = given.get("MODE", "").upper()
-    zone_id = given.get("ZONE_ID", "")
+    """Return the old zone's ID, and whether it is a slave, from its FEDERATION setting.
+
+    As in OpenNebula, a standalone zone ignores its ZONE_ID. Raise ``SourceError`` if a federated
+    zone's is invalid.
+    """
+    federation = checks.given(attributes.vector("FEDERATION"))
+    mode = federation.get("MODE", "").upper()
+    zone_id = federation.get("ZONE_ID", "")
     if mode not in ("MASTER", "SLAVE"):
         return Place()
     if mode == "MASTER" and not zone_id:
@@ -72,13 +76,17 @@ def place(attributes: Template) -> Place:
 
 
 def not_given() -> Finding:
+    """Return the note that no settings were compared, because the old oned.conf was not given."""
     problem = "The old oned.conf was not read, so its settings were not compared."
     action = "Give it with --old-config, and put the drivers' settings files beside it."
     return Finding(Severity.NOTE, _KIND, None, "", problem, action)
 
 
 def compare(attributes: Template, old: Config, new: Config) -> Iterator[Finding]:
-    """Yield the settings that would stop applying."""
+    """Yield a note for each setting in the old file's ``attributes`` that would stop applying.
+
+    Yield an error if both configurations name the same MySQL schema.
+    """
     pairs = {name: (before, after) for name, before, after in _pairs(old, new)}
     for name, (before, after) in pairs.items():
         if before != after and name in attributes and name not in _DAEMON_SETTINGS:
@@ -90,9 +98,11 @@ def compare(attributes: Template, old: Config, new: Config) -> Iterator[Finding]
         (RESTRICTED_SUFFIX, new.restricted_attributes, "Users could set"),
         (ENCRYPTED_SUFFIX, new.encrypted_attributes, "These would not be decrypted"),
     ):
-        for name in (it for it in attributes.names() if it.endswith(suffix)):
+        for name in (key for key in attributes.names() if key.endswith(suffix)):
             known = lists.get(name.removesuffix(suffix), ())
-            if lost := [it for it in map(str, attributes.values(name)) if not _covers(known, it)]:
+            if lost := [
+                path for path in map(str, attributes.values(name)) if not _covers(known, path)
+            ]:
                 action = f"Copy all its lines: a {name} in oned.conf replaces the default list."
                 problem = f"{effect}: {', '.join(lost)}."
                 yield Finding(Severity.NOTE, _KIND, None, name, problem, action)
@@ -106,19 +116,21 @@ def compare(attributes: Template, old: Config, new: Config) -> Iterator[Finding]
     ) == (after.server, after.port, after.schema):
         problem = "The new oned.conf names the old daemon's schema, which must stay as it is."
         yield Finding(Severity.ERROR, _KIND, None, "DB", problem, "Give it another DB_NAME.")
-    is_used = (RESTRICTED_SUFFIX, ENCRYPTED_SUFFIX)
+    list_suffixes = (RESTRICTED_SUFFIX, ENCRYPTED_SUFFIX)
     if unused := sorted(
-        it for it in attributes.names() if not (it in pairs or it.endswith(is_used))
+        key for key in attributes.names() if not (key in pairs or key.endswith(list_suffixes))
     ):
         problem = f"These settings have no effect here: {', '.join(unused)}."
         yield Finding(Severity.NOTE, _KIND, None, "", problem, "Check those that you changed.")
 
 
 def _covers(known: tuple[str, ...], path: str) -> bool:
+    """Return True if ``known`` lists the attribute ``path``, by name or as ``VECTOR/*``."""
     return path.upper() in known or f"{path.upper().partition('/')[0]}/*" in known
 
 
 def _pairs(old: Any, new: Any) -> Iterator[tuple[str, object, object]]:
+    """Yield the name, old value and new value of each top-level setting; None for Raft's hooks."""
     for item in fields(old):
         before = getattr(old, item.name)
         after = getattr(new, item.name)
@@ -134,6 +146,7 @@ def _pairs(old: Any, new: Any) -> Iterator[tuple[str, object, object]]:
 
 
 def _zone_findings(attributes: Template) -> Iterator[Finding]:
+    """Yield a note if the old file has Raft hooks, and one if it enables MAC_GLOBAL_SPACE."""
     if any(name in attributes for name in _LEADER_HOOKS):
         problem = "The old servers move an address, or run a command, when their leader changes."
         action = "Give the address to the new zone only after the old servers are stopped."

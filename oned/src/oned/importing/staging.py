@@ -1,4 +1,4 @@
-"""A scratch copy of the source's rows, the same for every kind of source.
+"""A temporary SQLite copy of the rows to import, in the same form for every kind of source.
 
 Names from the source never become SQL: only the tables and columns of ``TABLES`` exist here.
 """
@@ -74,6 +74,7 @@ class Staging:
     """
 
     def __init__(self, path: Path) -> None:
+        """Create the database at ``path``, with an empty table for each of ``TABLES``."""
         self.present: set[str] = set()
         self.others: set[str] = set()
         self._inserts = {}
@@ -104,7 +105,7 @@ class Staging:
             SourceError: a value has the wrong type, or the key is taken.
         """
         shape = TABLES[table]
-        row = [_checked(table, *each) for each in zip(shape.columns, values, strict=True)]
+        row = [_checked(table, *cell) for cell in zip(shape.columns, values, strict=True)]
         try:
             self._connection.execute(self._inserts[table], row)
         except sqlite3.IntegrityError:
@@ -122,8 +123,8 @@ class Staging:
 
     def keys(self, table: str) -> set[int]:
         """Return the values in a table's first column."""
-        found = self._connection.execute(f"SELECT {TABLES[table].columns[0]} FROM {table}")
-        return {key for (key,) in found}
+        rows = self._connection.execute(f"SELECT {TABLES[table].columns[0]} FROM {table}")
+        return {key for (key,) in rows}
 
     def digest(self) -> bytes:
         """Hash all rows. The result does not depend on the kind of source."""
@@ -135,6 +136,7 @@ class Staging:
 
 
 def _checked(table: str, column: str, value: object) -> int | str:
+    """Return a value as its column's type, text or a 64-bit integer, or raise ``SourceError``."""
     if column in _TEXTS:
         if isinstance(value, str) and len(value) <= BODY_BYTES_MAX:
             return value

@@ -1,4 +1,4 @@
-"""Decides whether staged rows are a complete database of a supported version."""
+"""Checks that the rows to import are a complete OpenNebula database of a supported version."""
 
 from __future__ import annotations
 
@@ -47,9 +47,10 @@ def check(staging: Staging) -> str:
 
 def number(version: str) -> tuple[int, int]:
     """Return the major and minor number; zeros if the text is not a version."""
-    found = _VERSION.match(version)
-    return (int(found[1]), int(found[2])) if found else (0, 0)
+    match = _VERSION.match(version)
+    return (int(match[1]), int(match[2])) if match else (0, 0)
 
 
 def _last(staging: Staging, table: str) -> str:
+    """Return the version in the last row of a versioning table, or "" if it is empty."""
     return next((row[1] for row in reversed(list(staging.rows(table)))), "")

@@ -23,7 +23,11 @@ _inherited: list[Callable[[Any], Any]] = []
 
 
 def mapped(function: Callable[[B], R], batches: Iterable[B], *, is_large: bool) -> Iterator[R]:
-    """Yield the results in order. Only a few batches are in memory at a time."""
+    """Yield ``function(batch)`` for each batch, in order.
+
+    Workers are forked only if ``is_large`` and there are several CPUs. Only a few batches are in
+    memory at a time. Raise ``OnedError`` if a worker is killed.
+    """
     count = min(len(os.sched_getaffinity(0)), PROCESSES_MAX)
     if not is_large or count == 1:
         yield from map(function, batches)
@@ -46,6 +50,7 @@ def mapped(function: Callable[[B], R], batches: Iterable[B], *, is_large: bool) 
 
 
 def _initialize_worker(function: Callable[[Any], Any]) -> None:
+    """Set up a worker process: store ``function``, ignore SIGINT, and exit with the parent."""
     _inherited.append(function)
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     signal.signal(signal.SIGTERM, signal.SIG_DFL)
@@ -53,6 +58,7 @@ def _initialize_worker(function: Callable[[Any], Any]) -> None:
 
 
 def _exit_with_parent() -> None:
+    """Block until the parent process ends, and then terminate this process."""
     parent = multiprocessing.parent_process()
     assert parent is not None
     parent.join()
@@ -60,4 +66,5 @@ def _exit_with_parent() -> None:
 
 
 def _call(batch: Any) -> Any:
+    """Apply the worker's stored function to a batch, and return the result."""
     return _inherited[0](batch)

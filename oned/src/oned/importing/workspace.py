@@ -1,4 +1,9 @@
-"""What the steps of a conversion share: the source, the target, and the findings."""
+"""The state that the steps of an import share: the source, the target database and the findings.
+
+A *finding* reports a ``problem``, and the ``action`` that the administrator should take. *Held*
+objects are kept in memory for later steps. A *branch* is a copy of the workspace that collects its
+results instead of writing them, so that it can run in another process.
+"""
 
 from __future__ import annotations
 
@@ -85,19 +90,21 @@ class Workspace:
         self._collected: list[Statement] | None = None
 
     def held(self, model: type[T]) -> dict[int, T]:
-        """Return the objects of a kind that later steps read or change."""
+        """Return the held objects of a class by ID. The dict is not a copy."""
         return self._held[model]
 
     def view(self, model: type[T], oid: int) -> T:
         """Return a held object that another one refers to, or raise ``ValueError``."""
-        if (found := self.held(model).get(oid)) is None:
+        if (held := self.held(model).get(oid)) is None:
             raise ValueError(f"its {model.KIND.word} {oid} does not exist")
-        return found
+        return held
 
     def hold(self, found: PoolObject) -> None:
+        """Keep an object in memory for later steps. This does not write it to the database."""
         self._held[type(found)][found.oid] = found
 
     def draft(self) -> Draft:
+        """Return an empty set of row changes, with the server as its caller, for ``store``."""
         call = Call(
             method="import",
             caller=SERVER,
@@ -134,7 +141,11 @@ class Workspace:
             self.count(kind.root, total)
 
     def checked(self, oid: int, found: T) -> T:
-        """Check the object of a row, and try the key on its encrypted values."""
+        """Return a parsed object, with its owner's and group's names brought up to date.
+
+        Also record whether the key decrypts its encrypted values. Raise ``ValueError`` if its ID is
+        out of range, or differs from ``oid``, that of its row.
+        """
         if found.oid != oid or not 0 <= oid <= OID_MAX:
             raise ValueError(f"its body has the ID {found.oid}")
         found.uname = self.names.get(("USER", found.uid), found.uname)
@@ -143,6 +154,7 @@ class Workspace:
         return found
 
     def count(self, kind: str, total: int) -> None:
+        """Count one more processed object of a kind, and report the progress towards ``total``."""
         self.counts[kind] += 1
         self._progress(kind, self.counts[kind], total)
 
@@ -156,13 +168,16 @@ class Workspace:
         branch.usage = defaultdict(dict)
         branch.keys = self.keys.fresh()
         facts = self.target if reads else NoRows(self.target)
-        branch._collected, branch._facts = [], facts  # noqa: SLF001  # its own class
+        branch._collected = []  # noqa: SLF001  # its own class
+        branch._facts = facts  # noqa: SLF001  # its own class
         return branch
 
     def part(self) -> Part:
+        """Return this branch's statements, findings, quota usage and key checks, for ``merge``."""
         return Part(self._collected or [], self.findings, dict(self.usage), self.keys.trials)
 
     def merge(self, part: Part) -> None:
+        """Add a branch's findings, key checks and quota usage, and write its statements."""
         self.findings += part.findings
         self.keys.trials.add(part.trials)
         for owners, usage in part.usage.items():
@@ -170,6 +185,7 @@ class Workspace:
         self._write(part.statements)
 
     def _write(self, statements: Iterable[Statement]) -> None:
+        """Execute statements on the target database or, in a branch, collect them."""
         if self._collected is None:
             self.target.execute(statements)
         else:
@@ -177,7 +193,7 @@ class Workspace:
 
     @contextmanager
     def reading(self, kind: str, oid: int | None) -> Iterator[None]:
-        """Record a fault of the source inside the block as an error, and continue after it."""
+        """Catch malformed data or a duplicate name in the block, and record an error finding."""
         try:
             yield
         except sqlite3.IntegrityError:
@@ -188,13 +204,16 @@ class Workspace:
     def add(
         self, severity: Severity, kind: str, oid: int | None, problem: str, action: str
     ) -> None:
+        """Record a finding by an object's kind and ID; ``oid`` is None for no particular object."""
         self.findings.append(Finding(severity, kind, oid, "", _sentence(problem), action))
 
     def report(self, severity: Severity, about: PoolObject, problem: str, action: str) -> None:
+        """Record a finding about an object."""
         subject = about.KIND.root, about.oid, about.name
         self.findings.append(Finding(severity, *subject, _sentence(problem), action))
 
     def note(self, about: PoolObject, problem: str, action: str = NO_ACTION) -> None:
+        """Record a note about an object: a finding that does not block the import."""
         self.report(Severity.NOTE, about, problem, action)
 
     def unsupported(self, about: PoolObject, problem: str, action: str) -> None:
@@ -204,22 +223,26 @@ class Workspace:
 
     @contextmanager
     def checking(self, about: PoolObject, action: str) -> Iterator[None]:
-        """Treat a refusal by the API's own validation inside the block as unsupported."""
+        """Catch a validation ``Failure`` in the block, and mark ``about`` unsupported and
+        read-only.
+        """
         try:
             yield
         except Failure as failure:
             self.unsupported(about, failure.text, action)
 
     def depends(self, about: PoolObject, on: PoolObject | None) -> None:
-        """Make an object read-only if it depends on a read-only one."""
+        """If ``on`` is read-only and ``about`` is not, mark ``about`` unsupported and read-only."""
         if on is not None and on.read_only and not about.read_only:
             other = f"{on.KIND.word} {on.oid}"
             self.unsupported(about, f"It needs {other}, which is not supported", f"See {other}.")
 
     def charge(self, owner: PoolObject, usage: Usage) -> None:
+        """Add ``usage`` to the quota totals of the user and group that own the object ``owner``."""
         self._charge((owner.uid, owner.gid), usage)
 
     def _charge(self, owners: tuple[int, int], usage: Usage) -> None:
+        """Add ``usage`` to the quota totals of a (user ID, group ID) pair."""
         totals = self.usage[owners]
         for metric, amount in usage.items():
             totals[metric] = totals.get(metric, 0) + amount
@@ -234,13 +257,17 @@ class Workspace:
         self._write(draft.statements())
 
     def insert(self, table: Layout, rows: Iterable[Row]) -> None:
+        """Insert rows into a table of the target database. A branch only collects them."""
         self._write(map(table.insert, rows))
 
     def ids(self, kind: Kind) -> set[int]:
+        """Return the IDs of all objects of a kind in the source database."""
         return self.staging.keys(kind.table)
 
     def recount(self, owner: PoolObject, name: str, members: Iterable[int]) -> None:
-        """Set a list of IDs that is derived from other objects, with a note if it was wrong."""
+        """Set the ID list ``name`` of ``owner`` to ``members``, and record a note if it
+        differed.
+        """
         stored = getattr(owner, name)
         counted = set(members)
         if wrong := sorted(counted ^ set(stored)):
@@ -250,10 +277,12 @@ class Workspace:
 
 
 def _cause(error: Exception) -> str:
+    """Return a short description of a parsing error, for a finding."""
     if isinstance(error, Failure):
         return error.text
     return f"{error} is missing or unknown" if isinstance(error, KeyError) else str(error)[:200]
 
 
 def _sentence(text: str) -> str:
+    """Return ``text`` with a final period, unless it ends in one or in a question mark."""
     return text if text.endswith((".", "?")) else f"{text}."

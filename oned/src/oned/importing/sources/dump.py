@@ -51,13 +51,18 @@ def read(source: Callable[[int], bytes], new_staging: Callable[[], Staging]) -> 
         raise SourceError(f"the dump is truncated: {error}") from None
     except SourceError as error:
         raise SourceError(f"line {parser.tokens.line}: {error}") from None
-    found = {name: it for name, it in parser.databases.items() if "db_versioning" in it.present}
-    if len(found) > 1:
-        raise SourceError(f"it holds several databases ({', '.join(found)}): dump only one")
-    return next(iter((found or parser.databases).values()), None) or new_staging()
+    candidates = {
+        name: staging
+        for name, staging in parser.databases.items()
+        if "db_versioning" in staging.present
+    }
+    if len(candidates) > 1:
+        raise SourceError(f"it holds several databases ({', '.join(candidates)}): dump only one")
+    return next(iter((candidates or parser.databases).values()), None) or new_staging()
 
 
 def _name(token: bytes) -> str:
+    """Return an identifier without quotes, in lower case. Raise ``SourceError`` if it is none."""
     name = token.strip(b"`\"'").decode(errors="replace").lower()
     if token in (END, b";") or len(name) > 256:  # noqa: PLR2004
         raise unexpected(token, "a name")
@@ -75,6 +80,7 @@ class _Parser:
         self._is_sqlite = False
 
     def run(self) -> None:
+        """Parse all statements into ``databases``. Raise ``Truncated`` if the dump ends early."""
         while (token := self.tokens.next()) != END:
             if token != b";":
                 self._statement(token[:64].decode(errors="replace").lower())
@@ -82,6 +88,9 @@ class _Parser:
             raise Truncated(f"it lacks {ending} at its end")
 
     def _comment(self, text: bytes) -> None:
+        """Record what a comment reveals: the dialect, the character set, or a start or end
+        marker.
+        """
         if _HEADER.match(text) or text.startswith((b"/*!", b"/*M!")):
             self._note_mysql()
         if names := _NAMES.match(text):
@@ -93,9 +102,11 @@ class _Parser:
                 self._awaited.discard(ending)
 
     def _note_mysql(self) -> None:
+        """Enable MySQL's backslash escapes, unless the dump is known to be from SQLite."""
         self.tokens.has_escapes = not self._is_sqlite
 
     def _statement(self, verb: str) -> None:
+        """Process the statement that begins with ``verb``. Raise ``SourceError`` if unsupported."""
         if verb in _OF_SQLITE and not self.tokens.has_escapes:
             self._is_sqlite = True
         if verb in _OF_MYSQL:
@@ -109,12 +120,16 @@ class _Parser:
         elif verb == "delete" and [*map(_name, self._rest())] == ["from", "sqlite_sequence"]:
             pass
         elif verb in _WITHOUT_DATA:
-            self._note(verb, [it for number, it in enumerate(self._rest()) if number < 2])  # noqa: PLR2004
+            self._note(verb, [token for number, token in enumerate(self._rest()) if number < 2])  # noqa: PLR2004
         else:
             shown = verb.upper() if _NAME.fullmatch(verb) else "this"
             raise SourceError(f"{shown} is no statement of a dump by mysqldump or sqlite3")
 
     def _note(self, verb: str, words: list[bytes]) -> None:
+        """Track open transactions and locks, the current database and the character set.
+
+        ``words`` are the first two tokens after the ``verb`` of a statement without data.
+        """
         for opening, closing in (("begin", "commit"), ("lock", "unlock")):
             if verb == opening:
                 self._awaited.add(closing.upper())
@@ -139,6 +154,7 @@ class _Parser:
                 raise unexpected(token, "DELIMITER")
 
     def _staging(self) -> Staging:
+        """Return the staging area for the current database's rows, and create it on first use."""
         if self._database not in self.databases:
             if len(self.databases) >= DATABASES_MAX:
                 raise SourceError(f"the dump has more than {DATABASES_MAX} databases")
@@ -146,6 +162,7 @@ class _Parser:
         return self.databases[self._database]
 
     def _create(self) -> None:
+        """Consume a CREATE statement, and record the definition if it is a table's."""
         rest = self._rest()
         if next(rest, b"").lower() == b"table":
             self._table(rest)
@@ -153,6 +170,7 @@ class _Parser:
             pass
 
     def _table(self, rest: Iterator[bytes]) -> None:
+        """Parse the tokens after CREATE TABLE, and record the table's columns and character set."""
         name = b";"
         columns = list[str]()
         depth = 0
@@ -176,6 +194,9 @@ class _Parser:
         self._staging().declare(_name(name), columns)
 
     def _insert(self) -> None:
+        """Parse an INSERT or REPLACE statement, and store its rows if the import needs the
+        table.
+        """
         table, columns = self._insert_head()
         declared, charset = self._tables.get((self._database, table), ([], ""))
         columns = columns or declared
@@ -214,6 +235,7 @@ class _Parser:
         return _name(table), columns
 
     def _decoded(self, value: values.Literal, charset: str) -> int | str | None:
+        """Decode a byte string from a table with this character set. Return other values as is."""
         if isinstance(value, bytes):
             unknown = charsets.UNKNOWN if self.tokens.has_escapes else ""
             connection = self._connection_charset or unknown

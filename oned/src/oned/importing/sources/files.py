@@ -35,7 +35,11 @@ _FOREIGN = {
 def read(
     path: Path, scratch: Path, new_staging: Callable[[], Staging], progress: Callable[[int], None]
 ) -> Staging:
-    """Stage a file's rows. ``progress`` is told the number of bytes read so far."""
+    """Copy the rows of an SQLite file or SQL dump, which may be compressed, into a new ``Staging``.
+
+    ``scratch`` is a directory for temporary files. For a dump, ``progress`` receives the number of
+    bytes read so far. Raise ``SourceError`` if the file is damaged or has another format.
+    """
     with path.open("rb") as raw, ExitStack() as stack:
         file: Any = raw
         for magic, opened in _COMPRESSED.items():
@@ -64,6 +68,10 @@ class _Text:
     """A dump in UTF-8, without a byte order mark. PowerShell redirects output as UTF-16."""
 
     def __init__(self, head: bytes, file: IO[bytes], progress: Callable[[int], None]) -> None:
+        """Wrap a file whose ``head`` was already read.
+
+        Raise ``SourceError`` if it is not a dump.
+        """
         self._file = file
         self._progress = progress
         self._count = 0
@@ -80,6 +88,10 @@ class _Text:
             raise SourceError(_NO_DATABASE)
 
     def read(self, size: int) -> bytes:
+        """Read ``size`` more bytes, report the progress, and return them as UTF-8.
+
+        The first result also includes the head, so it may be longer.
+        """
         head = self._head
         self._head = b""
         data = self._file.read(size)
@@ -88,4 +100,5 @@ class _Text:
         return head + self._recoded(data)
 
     def _recoded(self, data: bytes) -> bytes:
+        """Convert the next chunk to UTF-8 if the file is UTF-16. An empty chunk marks the end."""
         return self._decoder.decode(data, final=not data).encode() if self._decoder else data

@@ -44,10 +44,14 @@ class Server:
 
     @classmethod
     def parse(cls, url: str, password: str) -> Self:
-        """Read a URL. No error repeats it, since it may hold a password."""
+        """Parse ``mysql://USER@HOST[:PORT]/DATABASE``, or raise ``SourceError``.
+
+        A password in the URL is refused. No error quotes the URL, since it may hold one.
+        """
         try:
             parts = urlsplit(url)
-            port, options = parts.port or 0, parse_qs(parts.query, strict_parsing=True)
+            port = parts.port or 0
+            options = parse_qs(parts.query, strict_parsing=True)
         except ValueError:
             raise SourceError(_FORM) from None
         if parts.password is not None:
@@ -58,12 +62,12 @@ class Server:
             "socket",
         }:
             raise SourceError(_FORM)
-        given = {name: values[-1] for name, values in options.items()}
-        return cls(parts.hostname, port, unquote(parts.username), database, password, **given)
+        paths = {name: values[-1] for name, values in options.items()}
+        return cls(parts.hostname, port, unquote(parts.username), database, password, **paths)
 
     @classmethod
     def of(cls, settings: DatabaseSettings, password: str) -> Self:
-        """Build it from the DB setting of an oned.conf."""
+        """Return the server that the DB section of an oned.conf names."""
         socket = settings.server if settings.server.startswith("/") else ""
         host = "localhost" if socket else settings.server
         return cls(host, settings.port, settings.user, settings.schema, password, socket)
@@ -92,7 +96,10 @@ class Server:
 
 
 def read(server: Server, staging: Staging) -> None:
-    """Stage the rows. The user needs only the right to SELECT."""
+    """Copy the needed tables into ``staging``, or raise ``SourceError``.
+
+    The MySQL user needs only the right to SELECT.
+    """
     try:
         with closing(server.connect()) as connection:
             cursor = connection.cursor()
@@ -111,6 +118,7 @@ def read(server: Server, staging: Staging) -> None:
 
 
 def _read_table(cursor: Any, table: str, charset: str, staging: Staging) -> None:
+    """Copy a table's rows into ``staging``, and decode text by the table's ``charset``."""
     cursor.execute(f"SELECT {', '.join(TABLES[table].columns)} FROM {table}")  # noqa: S608
     for row in cursor:
         staging.add(

@@ -22,7 +22,10 @@ _TABLES = "SELECT name FROM sqlite_master WHERE type = 'table' AND sql NOT LIKE 
 
 
 def copy(original: Path, to: Path) -> None:
-    """Copy a database with its journal, at a moment when nothing writes to it."""
+    """Copy a database with its journal and write-ahead log, and retry if they change meanwhile.
+
+    Raise ``SourceError`` if they keep changing.
+    """
     original = original.resolve()
     for _ in range(_ATTEMPTS):
         before = _stamps(original)
@@ -39,18 +42,22 @@ def copy(original: Path, to: Path) -> None:
 
 
 def _stamps(database: Path) -> dict[str, tuple[int, int]]:
+    """Return the size and modification time of each of a database's files, by suffix."""
     stamps = {}
     for suffix in _SUFFIXES:
         try:
-            found = Path(f"{database}{suffix}").stat()
+            status = Path(f"{database}{suffix}").stat()
         except FileNotFoundError:
             continue
-        stamps[suffix] = found.st_size, found.st_mtime_ns
+        stamps[suffix] = status.st_size, status.st_mtime_ns
     return stamps
 
 
 def read(path: Path, staging: Staging) -> None:
-    """Stage the rows of a copy, and delete it."""
+    """Copy the rows of the SQLite file ``path`` into ``staging``, and delete the file.
+
+    Raise ``SourceError`` if it is damaged.
+    """
     try:
         with closing(sqlite3.connect(path)) as connection:
             connection.execute("PRAGMA trusted_schema = OFF")
@@ -65,6 +72,7 @@ def read(path: Path, staging: Staging) -> None:
 
 
 def _check(path: Path, connection: sqlite3.Connection) -> None:
+    """Raise ``sqlite3.DatabaseError`` if the file is corrupt or truncated."""
     if connection.execute("PRAGMA quick_check(1)").fetchone() != ("ok",):
         raise sqlite3.DatabaseError("its integrity check fails")
     # SQLite reads the missing end of a last page as zeros.
@@ -74,6 +82,7 @@ def _check(path: Path, connection: sqlite3.Connection) -> None:
 
 
 def _read_table(connection: sqlite3.Connection, table: str, staging: Staging) -> None:
+    """Declare a table in ``staging``, and copy its rows if the import needs them."""
     columns = connection.execute("SELECT lower(name) FROM pragma_table_info(?)", (table,))
     if staging.declare(table, [name for (name,) in columns]):
         wanted = ", ".join(TABLES[table].columns)

@@ -63,23 +63,28 @@ class Tokens:
         return self._lines_before + self._buffer.count(b"\n", 0, self._position) + 1
 
     def next(self) -> bytes:
-        """Return the next token that is not a comment."""
+        """Consume and return the next token, or ``END``. Comments go to the callback instead."""
         while True:
-            found = _TOKEN.match(self._buffer, self._position)
-            assert found is not None
-            start, end = found.span(1)
-            if found[1] in _OPENINGS:
+            match = _TOKEN.match(self._buffer, self._position)
+            assert match is not None
+            start, end = match.span(1)
+            if match[1] in _OPENINGS:
                 end = self._end_of_string(end)
             if end == len(self._buffer) and not self._has_ended:
                 self._refill(start)
                 continue
-            self._position, token = end, self._buffer[start:end]
+            self._position = end
+            token = self._buffer[start:end]
             if not token.startswith(_COMMENTS):
                 return token
             self._comment(token)
 
     def _end_of_string(self, position: int) -> int:
-        """Searching for quotes is many times faster than a pattern that reads each byte."""
+        """Return the offset after a string's closing quote, or the buffer's length if it has none.
+
+        ``position`` follows the opening quote. Searching for quotes is many times faster than a
+        pattern that reads each byte.
+        """
         buffer = self._buffer
         while (quote := buffer.find(_QUOTE, position)) >= 0:
             escapes = quote
@@ -94,13 +99,14 @@ class Tokens:
         return len(buffer)
 
     def string(self, token: bytes) -> bytes:
-        """Return the content of a token in single quotes."""
+        """Return the unescaped content of a token in single quotes."""
         content = token[1:-1]
         if self.has_escapes and b"\\" in content:
-            return _ESCAPE.sub(lambda found: _ESCAPED.get(found[1], found[1]), content)
+            return _ESCAPE.sub(lambda match: _ESCAPED.get(match[1], match[1]), content)
         return content.replace(b"''", b"'")
 
     def _refill(self, start: int) -> None:
+        """Drop the buffer before ``start``, and read more. Raise if the token is too long."""
         rest = self._buffer[start:]
         if len(rest) > TOKEN_BYTES_MAX:
             raise SourceError(f"a value is longer than {TOKEN_BYTES_MAX >> 20} MiB")
