@@ -42,7 +42,7 @@ _MARKET = Option("-m", "--marketplace", "id|name", "Its marketplace", of="market
 
 
 def decoded(app: _Element, path: str) -> str:
-    """Return the base64-decoded text of the app's element at ``path``."""
+    """Decode the base64 text at ``path`` in the app's XML; "" if it is missing or invalid."""
     from oned.template import apps  # noqa: PLC0415 (--help needs no XML parser)
 
     return apps.decoded(app, path)

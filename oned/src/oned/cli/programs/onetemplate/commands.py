@@ -1,4 +1,4 @@
-"""``onetemplate instantiate``; the rest is declared."""
+"""Builds ``onetemplate``, and adds ``instantiate``, which creates VMs from a template."""
 
 from __future__ import annotations
 
@@ -59,15 +59,16 @@ def instantiate(session: Session, templateid: str, multiple: int, typed: inputs.
     digits = len(typed.get(_FIRST.name, ""))
     indexes = (str(int(first) + at).zfill(digits) for at in range(multiple))
     if dry_run:
-        called = str(name).replace(_INDEX, next(indexes))
-        found = session.document("one.template.dryrun", oid, called, extra, persistent)
-        if not print_placement(found):
+        vm_name = str(name).replace(_INDEX, next(indexes))
+        placement = session.document("one.template.dryrun", oid, vm_name, extra, persistent)
+        if not print_placement(placement):
             raise CommandError("No host fits, so the VM would stay pending.")
         return
 
     def create(template: int) -> None:
-        called = str(name).replace(_INDEX, next(indexes))
-        vm = session.call("one.template.instantiate", template, called, hold, extra, persistent)
+        """Create the next VM from the template, and print its ID."""
+        vm_name = str(name).replace(_INDEX, next(indexes))
+        vm = session.call("one.template.instantiate", template, vm_name, hold, extra, persistent)
         echo(f"VM ID: {vm}")
 
     for _ in range(multiple):
@@ -75,24 +76,34 @@ def instantiate(session: Session, templateid: str, multiple: int, typed: inputs.
 
 
 def extra_attributes(session: Session, oid: int, typed: inputs.Words) -> str:
+    """Return the template text that overrides the VM template ``oid`` for a new VM.
+
+    It comes from a file, a pipe or the options. On a terminal, the user is prompted for the
+    USER_INPUTS that are still unset.
+
+    Raises:
+        CommandError: an input is missing, or would set an attribute that the template's owner may
+            not set.
+    """
     from oned.template import Template  # noqa: PLC0415 (help needs no XML parser)
 
-    found = session.document("one.template.info", oid)
+    source = session.document("one.template.info", oid)
 
     def vector(name: str) -> dict[str, str]:
-        return {str(each.tag): each.text or "" for each in found.iterfind(f"TEMPLATE/{name}/*")}
+        """Return the items of one of the template's vector attributes, such as CONTEXT."""
+        return {str(item.tag): item.text or "" for item in source.iterfind(f"TEMPLATE/{name}/*")}
 
     # A vector is replaced as a whole, so --ssh alone would drop the rest of the context.
     compose = functools.partial(vm_options.compose, context=vector("CONTEXT"))
     declared = TemplateFile(vm_options.OPTIONS, compose)
     extra = Template.parse(inputs.template(session, declared, typed, required=False))
-    open_inputs = {name: each for name, each in vector("USER_INPUTS").items() if name not in extra}
-    privileged = privileged_attributes(session, found) if open_inputs else []
+    open_inputs = {name: spec for name, spec in vector("USER_INPUTS").items() if name not in extra}
+    privileged = privileged_attributes(session, source) if open_inputs else []
     for name, definition in open_inputs.items():
         if value := answer(name, definition):
             if name in privileged:
                 raise CommandError(
-                    f"A user input of this template of {found.findtext('UNAME')} would set {name}"
+                    f"A user input of this template of {source.findtext('UNAME')} would set {name}"
                     f" with your rights. If you want that, add: --user-inputs {name}=VALUE"
                 )
             extra.add(name, value)
@@ -100,8 +111,12 @@ def extra_attributes(session: Session, oid: int, typed: inputs.Words) -> str:
 
 
 def privileged_attributes(session: Session, owned: _Element) -> list[str]:
-    """Return what the owner of a template or app must not set through another user's call."""
+    """Return the VM attributes that the owner of a template or app may not set.
+
+    They must not be set through another user's call either. The list is empty if ``owned`` belongs
+    to the oneadmin user or group.
+    """
     if _ONEADMIN in {owned.findtext("UID"), owned.findtext("GID")}:
         return []
     restricted = session.document("one.system.config").iterfind("VM_RESTRICTED_ATTR")
-    return ["AS_UID", "AS_GID", *((each.text or "").upper() for each in restricted)]
+    return ["AS_UID", "AS_GID", *((setting.text or "").upper() for setting in restricted)]

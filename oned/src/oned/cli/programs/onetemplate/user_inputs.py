@@ -11,7 +11,7 @@ from oned.printable import one_line
 
 
 def answer(name: str, definition: str) -> str:
-    """The value of one input: asked for on a terminal, and otherwise its default.
+    """Return the value of one user input: prompt for it on a terminal, or else use its default.
 
     Raises:
         CommandError: it is mandatory, has no default, and there is no terminal.
@@ -23,6 +23,7 @@ def answer(name: str, definition: str) -> str:
     is_mandatory, kind, description, choices, default = question
 
     def checked(word: str) -> str:
+        """Validate the user's reply and return it, with a boolean in its canonical form."""
         if kind == "boolean":
             word = BOOLEAN.canonical(word)
         if not question.accepts(word):

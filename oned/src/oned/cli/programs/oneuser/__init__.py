@@ -1,4 +1,8 @@
-"""``oneuser``; what has to do with passwords and tokens is in ``commands``."""
+"""Declares ``oneuser``, which manages user accounts.
+
+``commands`` adds the commands about passwords, and ``tokens`` those about login tokens. A token may
+be restricted to one of its user's groups, the *effective group* (EGID).
+"""
 
 from __future__ import annotations
 
@@ -28,7 +32,8 @@ _GROUP = (Argument("groupid", of="group"),)
 
 
 def _groups(user: _Element) -> str | None:
-    groups = [each.text or "" for each in user.iterfind("GROUPS/ID")]
+    """Return the user's group IDs, comma-separated, or None unless there are several."""
+    groups = [group.text or "" for group in user.iterfind("GROUPS/ID")]
     return ",".join(groups) if len(groups) > 1 else None
 
 
@@ -40,11 +45,13 @@ def _group_of(token: _Element) -> tuple[str, str]:
 
 
 def _egid(token: _Element) -> str:
+    """Return the ID of the token's group, or if unrestricted ``*`` and the user's primary group."""
     restricted, own = _group_of(token)
     return restricted or f"*{own}"
 
 
 def _egroup(token: _Element) -> str:
+    """Return the name of the token's group, or else the user's primary group; "-" if unknown."""
     restricted, own = _group_of(token)
     for group in token.getroottree().getroot().iterfind("GROUP_POOL/GROUP"):
         if group.findtext("ID") == (restricted or own):
@@ -53,6 +60,7 @@ def _egroup(token: _Element) -> str:
 
 
 def _expires(token: _Element) -> str:
+    """Format the token's expiry: a local time, "forever" or "expired"."""
     seconds = int(token.findtext("EXPIRATION_TIME") or 0)
     if seconds == _NEVER:
         return "forever"

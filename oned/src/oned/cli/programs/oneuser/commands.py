@@ -1,4 +1,7 @@
-"""``oneuser``: the commands about passwords; tokens are in ``tokens``, the rest is declared."""
+"""Builds ``oneuser``, and adds the commands about passwords, keys and the umask.
+
+Those about login tokens are in ``tokens``.
+"""
 
 from __future__ import annotations
 
@@ -30,6 +33,7 @@ for _command in tokens.COMMANDS:
 
 
 def _password_options(function: Callable[..., Any]) -> Callable[..., Any]:
+    """Add the options ``--sha256``, ``--driver`` and ``--read-file`` to a command."""
     for option in (
         click.option("--sha256", is_flag=True, help="Hash the password with SHA-256 first"),
         click.option("--driver", metavar="driver", help="Driver that authenticates this user"),
@@ -112,8 +116,8 @@ def chauth(
     name = driver or auth
     if not name:
         raise CommandError("An Auth driver should be specified")
-    given = password is not None
-    secret = _password(password, read_file=read_file, sha256=sha256) if given else ""
+    has_password = password is not None
+    secret = _password(password, read_file=read_file, sha256=sha256) if has_password else ""
     session.act(
         USER,
         session.identify(USER, userid),
@@ -134,14 +138,15 @@ def umask(session: Session, identities: str, mask: str | None) -> None:
     """
 
     def change(user: int) -> None:
+        """Set UMASK in the user's template, or remove it if no mask was given."""
         if mask:
             session.call("one.user.update", user, template_text(("UMASK", mask)), 1)
             return
         # Imported late: help needs no XML parser.
         from oned.cli.toolkit.documents import shown_as_template  # noqa: PLC0415
 
-        found = session.document("one.user.info", user)
-        session.call("one.user.update", user, shown_as_template(found, "TEMPLATE", ["UMASK"]), 0)
+        account = session.document("one.user.info", user)
+        session.call("one.user.update", user, shown_as_template(account, "TEMPLATE", ["UMASK"]), 0)
 
     session.act(USER, session.identify_all(USER, identities), "umask changed", change)
 
@@ -156,6 +161,7 @@ def encode(_session: Session, username: str, password: str | None) -> None:
 
 
 def _escape(words: Iterable[str]) -> list[str]:
+    """Percent-encode the special characters in each word."""
     return [quote(word, safe="-_.!~*'();/?:@&=+$,[]") for word in words]
 
 
@@ -211,7 +217,10 @@ def passwdsearch(
 
 
 def _password(given: str | None, *, read_file: bool, sha256: bool) -> str:
-    """The password from the argument, from the file that it names, or from the user."""
+    """Return the password ``given``, or with ``read_file`` the one in the file of that name.
+
+    If ``given`` is None, prompt for it or read a pipe. With ``sha256``, return its hash instead.
+    """
     if given is None and not has_terminal() and (piped := _lines(read_stdin())):
         # Scripts that answer the prompt send the password twice.
         if len(set(piped)) > 1:
@@ -239,4 +248,5 @@ def _password(given: str | None, *, read_file: bool, sha256: bool) -> str:
 
 
 def _lines(text: str) -> list[str]:
+    """Return the non-blank lines of ``text``."""
     return [line for line in text.split("\n") if line.strip()]

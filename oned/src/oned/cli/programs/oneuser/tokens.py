@@ -1,4 +1,8 @@
-"""The login tokens of ``oneuser``, which replace a password, and which commands read from files."""
+"""The ``oneuser`` commands that create, select and delete login tokens.
+
+A token is used in place of a password. It is saved in a file such as one_auth, from which the other
+commands read it.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +32,9 @@ TOKEN_SECONDS = 36_000
 
 
 def _as(session: Session, username: str | None, *, from_pipe: bool) -> Session:
-    """Return the session of the tokens' user, which is the caller if there is no name.
+    """Return a session as ``username``, or ``session`` itself if there is no name.
+
+    The user's password is prompted for, or with ``from_pipe`` read from standard input.
 
     Raises:
         CommandError: an ID was given instead of a name.
@@ -41,6 +47,7 @@ def _as(session: Session, username: str | None, *, from_pipe: bool) -> Session:
 
 
 def _own(session: Session) -> _Element:
+    """Fetch the XML of the session's own user."""
     return session.document("one.user.info", SELF)
 
 
@@ -49,7 +56,7 @@ _stdin_password = click.option(
 )
 
 
-def _create(
+def _create_and_save_token(
     session: Session,
     username: str | None,
     *,
@@ -74,12 +81,13 @@ def _create(
 
 
 def _may_overwrite(path: Path) -> bool:
+    """Ask the user whether to overwrite ``path``. Return False if there is no terminal."""
     return sys.stdin.isatty() and click.confirm(f"Do you want to overwrite the file {path}?")
 
 
 def _creating(name: str) -> ResourceCommand:
-    """``token-create``, and ``login``, its other name."""
-    function: Any = _create
+    """Build the command that creates a token, under the name ``token-create`` or ``login``."""
+    function: Any = _create_and_save_token
     decorators: tuple[Any, ...] = (
         connected,
         _stdin_password,
@@ -137,16 +145,16 @@ def token_set(
     caller = _as(session, username, from_pipe=from_pipe)
     user = _own(caller)
     egid = None if token else NO_EGID if is_global else caller.identify(GROUP, group or "")
-    found = [
-        each
-        for each in _tokens(user, token or "")
-        if not _has_expired(each) and egid in {None, int(each.findtext("EGID") or NO_EGID)}
+    matches = [
+        entry
+        for entry in _tokens(user, token or "")
+        if not _has_expired(entry) and egid in {None, int(entry.findtext("EGID") or NO_EGID)}
     ]
-    if not found:
+    if not matches:
         raise CommandError("No valid tokens found.")
-    if token and len(found) > 1:
+    if token and len(matches) > 1:
         raise CommandError(f"More than one token starting with '{token}' found.")
-    chosen = max(found, key=_expiration)
+    chosen = max(matches, key=_expiration)
     path, content = _file_of(user, chosen)
     _write(path, content)
     echo(f"export ONE_AUTH={shlex.quote(str(path))}; export ONE_EGID={chosen.findtext('EGID')}")
@@ -164,14 +172,16 @@ def token_delete(
     username, hint = (username_or_token, token) if token else (None, username_or_token)
     caller = _as(session, username, from_pipe=from_pipe)
     user = _own(caller)
-    found = _tokens(user, hint)
-    if not found:
+    matches = _tokens(user, hint)
+    if not matches:
         raise CommandError("No tokens found.")
-    if len(found) > 1:
+    if len(matches) > 1:
         raise CommandError(f"More than one token starting with '{hint}' found.")
-    caller.call("one.user.login", user.findtext("NAME") or "", found[0].findtext("TOKEN") or "", 0)
+    caller.call(
+        "one.user.login", user.findtext("NAME") or "", matches[0].findtext("TOKEN") or "", 0
+    )
     echo("Token removed.")
-    path, _ = _file_of(user, found[0])
+    path, _ = _file_of(user, matches[0])
     if path.exists():
         path.unlink()
         echo(f"Removing {path}")
@@ -193,14 +203,16 @@ def token_delete_all(session: Session, username: str) -> None:
 
 
 def _tokens(user: _Element, hint: str) -> list[_Element]:
+    """Return the user's LOGIN_TOKEN elements whose token starts with ``hint``."""
     return [
-        each
-        for each in user.iterfind("LOGIN_TOKEN")
-        if (each.findtext("TOKEN") or "").startswith(hint)
+        token
+        for token in user.iterfind("LOGIN_TOKEN")
+        if (token.findtext("TOKEN") or "").startswith(hint)
     ]
 
 
 def _expiration(token: _Element) -> float:
+    """Return the token's expiry in Unix seconds, or infinity if it never expires."""
     seconds = int(token.findtext("EXPIRATION_TIME") or 0)
     return float("inf") if seconds == NEVER else seconds
 
@@ -219,6 +231,9 @@ def _file_of(user: _Element, token: _Element) -> tuple[Path, str]:
 
 
 def _write(path: Path, content: str) -> None:
+    """Write one line to a file with mode 0600, creating its directory, or raise
+    ``CommandError``.
+    """
     try:
         path.parent.mkdir(mode=0o700, exist_ok=True)
         path.touch(mode=0o600)

@@ -1,4 +1,9 @@
-"""``onevm``. Each topic declares its ``COMMANDS`` in a module; ``log`` is in ``commands``."""
+"""Declares ``onevm``, which manages virtual machines.
+
+Each topic has a module, which declares ``COMMANDS`` that map to one API method, or implements
+``CLICK_COMMANDS`` that need more. Begin with ``lifecycle``. ``sections`` declares the output of
+``show``, and ``commands`` builds the program.
+"""
 
 from __future__ import annotations
 

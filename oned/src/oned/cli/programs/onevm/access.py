@@ -118,16 +118,22 @@ def ssh(
     if any(word.startswith("-p") for word in options):
         raise CommandError("Give the guest's port with --port, not in --ssh-options.")
     vm = session.identify(_VM, vmid)
-    found = session.document("one.vm.info", vm)
+    info = session.document("one.vm.info", vm)
     # Addresses and IDs recur, so the host key is remembered under the VM's UUID.
-    options += [f"-oHostKeyAlias=one-{found.findtext('TEMPLATE/OS/UUID')}", "-l", login or "root"]
-    options += ["--", _address(found, nic_id) if direct else f"one-{vm}", *filter(None, [cmd])]
+    options += [f"-oHostKeyAlias=one-{info.findtext('TEMPLATE/OS/UUID')}", "-l", login or "root"]
+    options += ["--", _address(info, nic_id) if direct else f"one-{vm}", *filter(None, [cmd])]
     if direct:
         raise click.exceptions.Exit(connections.run("ssh", f"-p{port}", *options))
     raise click.exceptions.Exit(connections.ssh(session.client, _tcp(vm, port, nic_id), options))
 
 
 def _address(vm: _Element, nic_id: int | None) -> str:
+    """Return the IPv4 address of NIC ``nic_id``, or by default of the NIC with SSH=YES or the
+    first.
+
+    Raises:
+        CommandError: no such NIC has an IPv4 address.
+    """
     nics = vm.findall("TEMPLATE/NIC[IP]" + ("" if nic_id is None else f"[NIC_ID='{nic_id}']"))
     if not nics:
         raise CommandError("The VM has no such NIC with an IPv4 address.")
@@ -136,10 +142,14 @@ def _address(vm: _Element, nic_id: int | None) -> str:
 
 
 def _tcp(vm: int, port: int, nic_id: int | None) -> str:
+    """Return the tunnel's URL path for a TCP port of a guest."""
     return f"{vm}/tcp/{port}" + ("" if nic_id is None else f"?nic={nic_id}")
 
 
 def _words(option: str, text: str) -> list[str]:
+    """Split an option's value as a shell would, or raise a ``CommandError`` that names
+    ``option``.
+    """
     try:
         return shlex.split(text)
     except ValueError as error:

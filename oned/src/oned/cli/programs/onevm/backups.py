@@ -28,6 +28,7 @@ SECTIONS = (
 
 
 def _mode(word: str) -> str:
+    """Return the BACKUP_CONFIG text for the mode FULL or INCREMENT, or raise ``ValueError``."""
     if word.upper() not in ("FULL", "INCREMENT"):
         raise ValueError(f"Invalid backup mode: {word}. Valid backup modes are: FULL,INCREMENT")
     return template_text(("BACKUP_CONFIG", {"MODE": word.upper()}))

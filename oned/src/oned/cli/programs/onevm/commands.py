@@ -1,4 +1,4 @@
-"""``onevm log`` and ``why``; the rest is declared."""
+"""Builds ``onevm``, and adds ``log``, ``why`` and the other modules' click commands."""
 
 from __future__ import annotations
 
@@ -24,13 +24,13 @@ if TYPE_CHECKING:
     from oned.cli.toolkit.session import Session
 
 onevm = build(PROGRAM)
-for _each in (
+for _command in (
     *snapshot_commands.CLICK_COMMANDS,
     *access.CLICK_COMMANDS,
     *guest_exec.CLICK_COMMANDS,
     *schedule_commands.CLICK_COMMANDS,
 ):
-    onevm.add_command(_each)
+    onevm.add_command(_command)
 
 
 @onevm.command("log")
@@ -62,8 +62,8 @@ def why(session: Session, vmid: str, form: str | None) -> None:
     """Show where the scheduler would put a VM, and what excludes each other host."""
     from oned.cli.toolkit.documents import print_document  # noqa: PLC0415
 
-    found = session.document("one.vm.why", session.identify(Resource("vm"), vmid))
+    placement = session.document("one.vm.why", session.identify(Resource("vm"), vmid))
     if form:
-        print_document(found, form, lists=["HOST", "NIC", "NOTE"])
+        print_document(placement, form, lists=["HOST", "NIC", "NOTE"])
     else:
-        print_placement(found)
+        print_placement(placement)

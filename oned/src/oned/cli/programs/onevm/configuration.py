@@ -10,6 +10,7 @@ _VECTORS = ("OS", "FEATURES", "INPUT", "GRAPHICS", "VIDEO", "RAW", "CPU_MODEL", 
 
 
 def _size(given: Given) -> str:
+    """Return template text with the CPU, VCPU and MEMORY that the options set."""
     return template_text(*attributes(given, CPU="--cpu", VCPU="--vcpu", MEMORY="--memory").items())
 
 

@@ -1,4 +1,8 @@
-"""Runs the commands of ``access``. It is imported late, since it loads an HTTP library."""
+"""Connects a terminal, a local port or ssh to a guest, through the API's WebSocket tunnel.
+
+``path`` names the tunnel's target, such as ``7/vnc``. The commands in ``access`` import this module
+late, since it loads an HTTP library.
+"""
 
 from __future__ import annotations
 
@@ -22,12 +26,16 @@ _ESCAPE = b"\x1d"
 
 
 def _blocking(function: Callable[P, Coroutine[Any, Any, T]]) -> Callable[P, T]:
+    """Wrap a coroutine function in a plain function that runs it with ``asyncio.run``."""
     return lambda *args, **kwargs: asyncio.run(function(*args, **kwargs))
 
 
 @_blocking
 async def check(client: Client, path: str) -> None:
-    """Raise the server's refusal, which a viewer would only show as a lost connection."""
+    """Open and close the tunnel once, to raise ``ClientError`` if the server refuses it.
+
+    A viewer would show the refusal only as a lost connection.
+    """
     async with tunnel.connect(client, path):
         pass
 
@@ -49,13 +57,17 @@ async def console(client: Client, vm: int) -> None:
 
 @_blocking
 async def pipe(client: Client, path: str) -> None:
+    """Connect standard input and output to the tunnel, until it closes."""
     async with tunnel.connect(client, path) as socket:
         await tunnel.relay_stdio(socket)
 
 
 @_blocking
 async def forward(client: Client, path: str, local_port: int, viewer: list[str]) -> int:
-    """Listen until the viewer ends, and return its status. Without one, until an interrupt."""
+    """Forward a local port to the tunnel, run the command ``viewer``, and return its exit code.
+
+    Without a viewer, print the port and listen until interrupted. Port 0 picks a free one.
+    """
     async with tunnel.listen(client, path, local_port) as port:
         if not viewer:
             echo(f"Listening on {tunnel.LOOPBACK}:{port}. Press Ctrl+C to stop.")
@@ -73,10 +85,11 @@ async def ssh(client: Client, path: str, arguments: list[str]) -> int:
             "ProxyCommand=none",
             "CheckHostIP=no",
         )
-        return await _run("ssh", *[f"-o{each}" for each in route], *arguments)
+        return await _run("ssh", *[f"-o{option}" for option in route], *arguments)
 
 
 async def _run(*command: str) -> int:
+    """Run a program and return its exit code. Raise ``CommandError`` if it cannot start."""
     try:
         process = await asyncio.create_subprocess_exec(*command)
     except OSError as error:

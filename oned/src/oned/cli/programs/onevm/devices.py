@@ -39,6 +39,7 @@ _NIC_OPTIONS = (
 
 
 def _disk(given: Given) -> str:
+    """Return the DISK template text for the options. Raise ``ValueError`` without ``--image``."""
     if "--image" not in given:
         raise ValueError("Provide a template or an image: --file or --image.")
     disk = attributes(given, IMAGE_ID="--image", TARGET="--target", DEV_PREFIX="--prefix")
@@ -46,6 +47,7 @@ def _disk(given: Given) -> str:
 
 
 def _nic(given: Given) -> str:
+    """Return the NIC, NIC_ALIAS or PCI template text for the options, which need ``--network``."""
     if "--network" not in given:
         raise ValueError("Provide a network or a template: --network or --file.")
     nic = attributes(given, NETWORK_ID="--network", IP="--ip", NAME="--nic_name", PARENT="--alias")
@@ -55,11 +57,13 @@ def _nic(given: Given) -> str:
 
 
 def _selectors(given: Given) -> dict[str, str]:
+    """Return the attributes with which the ``--pci*`` options select a PCI device."""
     ids = attributes(given, VENDOR="--pci_vendor", DEVICE="--pci_device", CLASS="--pci_class")
     return ids | attributes(given, SHORT_ADDRESS="--pci")
 
 
 def _pci(given: Given) -> str:
+    """Return the PCI template text for the options. Raise ``ValueError`` if they select nothing."""
     if not (selectors := _selectors(given)):
         raise ValueError("Provide --file, --pci, --pci_vendor, --pci_device or --pci_class.")
     return template_text(("PCI", selectors))

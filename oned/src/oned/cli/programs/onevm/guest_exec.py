@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 _VM = Resource("vm")
 _POLL_SECONDS = 0.5
 _FAILED_POLLS_MAX = 60
-"""In a row: enough to outlast a failover."""
+"""How many polls in a row may fail: enough to outlast a failover."""
 
 _vms = argument("vmids", metavar="range|vmid_list")
 _wait = click.option("--wait", is_flag=True, help="Print the output, and exit with its status")
@@ -56,9 +56,14 @@ def cancel(session: Session, vmids: str) -> None:
 
 
 def _start(session: Session, vmids: str, method: str, *parameters: str, wait: bool) -> None:
+    """Call ``method`` for each VM to run a command in its guest, and then exit.
+
+    With ``wait``, print each command's output, and exit with the highest of their exit codes.
+    """
     statuses = [0]
 
     def run(vm: int) -> None:
+        """Start the command in one guest. With ``wait``, print its output and record its code."""
         session.call(method, vm, *parameters)
         if wait:
             statuses.append(_report(vm, _result(session, vm)))
@@ -68,6 +73,7 @@ def _start(session: Session, vmids: str, method: str, *parameters: str, wait: bo
 
 
 def _result(session: Session, vm: int) -> dict[str, str]:
+    """Poll the VM until its guest command has ended, and return the QEMU_GA_EXEC attributes."""
     from oned.cli.client import ClientError  # noqa: PLC0415 (--help needs no client)
     from oned.cli.toolkit.outages import is_outage  # noqa: PLC0415 (as above)
 
@@ -79,14 +85,15 @@ def _result(session: Session, vm: int) -> dict[str, str]:
             if not is_outage(error) or (failures := failures + 1) > _FAILED_POLLS_MAX:
                 raise
         else:
-            found = {str(each.tag): each.text or "" for each in items}
+            result = {str(item.tag): item.text or "" for item in items}
             failures = 0
-            if found.get("STATUS", "EXECUTING") != "EXECUTING":
-                return found
+            if result.get("STATUS", "EXECUTING") != "EXECUTING":
+                return result
         time.sleep(_POLL_SECONDS)
 
 
 def _report(vm: int, result: dict[str, str]) -> int:
+    """Print a guest command's output, and return its exit code; 255 if it did not complete."""
     stdout, stderr = (
         b64decode(result.get(name, "")).decode(errors="replace") for name in ("STDOUT", "STDERR")
     )

@@ -1,4 +1,7 @@
-"""Saves a VM as a template with new images: the server builds it, and this copies the disks."""
+"""Saves a VM as a template with new images.
+
+The server builds the template, and this module has each disk copied to an image.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +28,11 @@ _IMAGE_ERROR = 5
 
 
 def save(session: Session, oid: int, name: str, *, persistent: bool) -> int:
-    """Return the new template's ID. After an error, delete what was created."""
+    """Save the powered-off VM ``oid`` as a template with copies of its disks, and return its ID.
+
+    This waits for the copies. ``persistent`` makes the new images persistent. After an error, the
+    new template and images are deleted.
+    """
     vm = session.document("one.vm.info", oid)
     if number(vm, "STATE") != State.POWEROFF.value[0]:
         raise CommandError(f"VM must be POWEROFF. Run: onevm poweroff {oid}")
@@ -51,6 +58,7 @@ def save(session: Session, oid: int, name: str, *, persistent: bool) -> int:
 
 
 def _wait_until_saved(session: Session, oid: int) -> None:
+    """Poll an image until it is no longer locked. Raise ``CommandError`` if the copy failed."""
     read = partial(session.document, "one.image.info", oid)
     while number(image := through_outages(read), "STATE") in _IMAGE_LOCKED:
         time.sleep(POLL_SECONDS)
@@ -59,6 +67,7 @@ def _wait_until_saved(session: Session, oid: int) -> None:
 
 
 def _delete(session: Session, noun: str, oids: Iterable[int]) -> None:
+    """Delete the objects of the kind ``noun``, and report those that cannot be deleted."""
     for oid in oids:
         try:
             session.call(f"one.{noun}.delete", oid)
@@ -67,13 +76,19 @@ def _delete(session: Session, noun: str, oids: Iterable[int]) -> None:
 
 
 def _disks(template: _Element, vm: _Element, images: dict[str, int]) -> str:
-    """Give the template's disks, which are in the order of the VM's, their new images."""
-    found = template.findall("TEMPLATE/DISK")
+    """Return the template's DISK attributes as text, changed to use the new images.
+
+    ``images`` maps disk IDs to image IDs. The template's disks are in the order of the VM's.
+
+    Raises:
+        CommandError: the template's disks no longer match the VM's.
+    """
+    saved = template.findall("TEMPLATE/DISK")
     originals = vm.findall("TEMPLATE/DISK")
-    if [it.findtext("IMAGE_ID") for it in found] != [it.findtext("IMAGE_ID") for it in originals]:
+    if [it.findtext("IMAGE_ID") for it in saved] != [it.findtext("IMAGE_ID") for it in originals]:
         raise CommandError("The VM's disks have changed meanwhile. Try again.")
     disks = []
-    for disk, original in zip(found, originals, strict=True):
+    for disk, original in zip(saved, originals, strict=True):
         items = {str(it.tag): it.text or "" for it in disk}
         if (image := images.get(original.findtext("DISK_ID", ""))) is not None:
             items.pop("SIZE", None)

@@ -26,7 +26,10 @@ _READ_ONLY = ("ID", "PARENT_ID", "TYPE", "DONE", "MESSAGE")
 
 
 def update_command(name: str, owner: Resource = _VM, called: str = "vmid") -> click.Command:
-    """Build the command for a VM or a backup job, whose argument is ``called``."""
+    """Build a command that edits a scheduled action of a VM or a backup job (``owner``).
+
+    ``called`` is the name of the argument that identifies the owner.
+    """
 
     @click.command(name, ResourceCommand)
     @argument(called)
@@ -42,13 +45,13 @@ def update_command(name: str, owner: Resource = _VM, called: str = "vmid") -> cl
 
         (sched_id,) = inputs.values(session, [SCHED_ID], typed)
         oid = session.identify(owner, named[called])
-        found = session.document(f"{owner.prefix}.info", oid).find(f"{PATH}[ID='{sched_id}']")
-        if found is None:
+        action = session.document(f"{owner.prefix}.info", oid).find(f"{PATH}[ID='{sched_id}']")
+        if action is None:
             raise CommandError(f"{owner.noun.upper()} {oid} has no scheduled action {sched_id}.")
-        items = [(str(it.tag), it.text or "") for it in found if it.tag not in _READ_ONLY]
+        items = [(str(item.tag), item.text or "") for item in action if item.tag not in _READ_ONLY]
         text = edited(file, lambda: template_text(*items))
-        if _NAME not in (given := Template.parse(text)):
-            text = template_text((_NAME, {key: given.get(key) for key in given.names()}))
+        if _NAME not in (parsed := Template.parse(text)):
+            text = template_text((_NAME, {key: parsed.get(key) for key in parsed.names()}))
         session.act(
             owner,
             oid,
@@ -86,7 +89,7 @@ def create_chart(session: Session, vmid: str) -> None:
 
 
 def _read_charter(content: dict[str, object]) -> list[tuple[str, int, int]]:
-    """Return each action, its seconds after the previous one, and its seconds of notice."""
+    """Parse ``:charters:`` into (action, seconds after the previous action, seconds of notice)."""
     charter = []
     for action, value in content.items():
         entry = layouts.mapping(value, action)

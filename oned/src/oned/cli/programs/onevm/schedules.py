@@ -18,21 +18,27 @@ SCHED_ID = Argument("sched_id", convert=integer)
 
 
 def _date(action: _Element, tag: str = "TIME") -> str:
+    """Format the action's timestamp ``tag`` as a local date and time."""
     return time.strftime("%Y-%m-%d %H:%M", time.localtime(number(action, tag)))
 
 
 def _id(action: _Element) -> str:
+    """Return the action's ID, prefixed with ``*`` if it has not run and its warning time is
+    past.
+    """
     is_imminent = number(action, "DONE") <= 0 < number(action, "WARNING") < time.time()
     return ("*" if is_imminent else "") + text("ID")(action)
 
 
 def _repeat(action: _Element) -> str:
+    """Describe how the action repeats, such as "Weekly 1,5", or return "-"."""
     if not (days := action.findtext("DAYS")):
         return "-"
     return f"{scheduling.REPEATS[number(action, 'REPEAT')].name.strip('-').title()} {days}"
 
 
 def _end(action: _Element) -> str:
+    """Describe when the action stops repeating, such as "After 3 times", or return "-"."""
     if action.findtext("END_TYPE") == scheduling.END_AT_DATE:
         return f"On {_date(action, 'END_VALUE')}"
     if action.findtext("END_TYPE") == scheduling.END_AFTER_COUNT:
@@ -41,6 +47,7 @@ def _end(action: _Element) -> str:
 
 
 def _status(action: _Element) -> str:
+    """Return the action's error, else the time of its last run, else "Waiting"."""
     if message := action.findtext("MESSAGE"):
         return f"Error! {message}"
     return f"Done on {_date(action, 'DONE')}" if number(action, "DONE") > 0 else "Waiting"

@@ -17,25 +17,27 @@ if TYPE_CHECKING:
 
 
 def _cell(tag: str, width: int) -> Column:
+    """Return a left-aligned column for the element ``tag``, with ``-`` if that is missing."""
     return Column(tag, "", width, text(tag, missing="-"), left=True)
 
 
 def addresses(*nics: _Element) -> str:
     """Join the IPv4 and IPv6 addresses of NICs, except for link-local ones."""
-    found = (nic.findtext(tag) for nic in nics for tag in ("IP", "IP6", "IP6_GLOBAL", "IP6_ULA"))
-    return ",".join(filter(None, found)) or "-"
+    ips = (nic.findtext(tag) for nic in nics for tag in ("IP", "IP6", "IP6_GLOBAL", "IP6_ULA"))
+    return ",".join(filter(None, ips)) or "-"
 
 
 _IP = Column("IP", "", 15, addresses, left=True, adjusts=True)
 
 
 def _step(operation: _Element) -> str:
+    """Return the name of the operation's current step, with a hint if the step has failed."""
     has_failed = operation.findtext("FAILED") == "1"
     return text("STEP")(operation) + (" (failed: see onevm recover --help)" if has_failed else "")
 
 
 def _progress(operation: _Element) -> str | None:
-    """The latest line from each host that works on it."""
+    """Return the latest output line of each host that works on the operation, or None."""
     return "\n".join(line.text for line in operation.iterfind("ORDER/OUTPUT") if line.text) or None
 
 

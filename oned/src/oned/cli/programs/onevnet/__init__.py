@@ -1,4 +1,8 @@
-"""``onevnet``; ``updatear`` is in ``commands``."""
+"""Declares ``onevnet``, which manages virtual networks. ``updatear`` is in ``commands``.
+
+A network has *address ranges* (AR). A *lease* is an address that is in use or on hold, and a
+*reservation* is a network made of another network's addresses.
+"""
 
 from __future__ import annotations
 
@@ -56,17 +60,19 @@ _RESERVATION: dict[str, Argument | Option] = {
 
 
 def _reservation(given: Given) -> str:
-    found = attributes(given, **{key: each.name for key, each in _RESERVATION.items()})
-    if "SIZE" not in found:
+    """Return the template text for ``onevnet reserve``, or raise ``ValueError`` for bad options."""
+    items = attributes(given, **{key: part.name for key, part in _RESERVATION.items()})
+    if "SIZE" not in items:
         raise ValueError("A reservation needs a --size.")
-    if ("NAME" in found) == ("NETWORK_ID" in found):
+    if ("NAME" in items) == ("NETWORK_ID" in items):
         raise ValueError("Give either a --name or an existing reservation.")
-    if "IP6" in found:
-        found["IP6"] = found["IP6"].partition("/")[0]
-    return template_text(*found.items())
+    if "IP6" in items:
+        items["IP6"] = items["IP6"].partition("/")[0]
+    return template_text(*items.items())
 
 
 def _lease(given: Given) -> str:
+    """Return the LEASES template text for the IPv4, IPv6 or MAC address to hold or release."""
     address = given["ip"]
     is_mac = re.fullmatch(r"(\w\w:){5}\w\w", address)
     kind = "MAC" if is_mac else "IP6" if ":" in address else "IP"
@@ -76,26 +82,33 @@ def _lease(given: Given) -> str:
 _LEASE = Composed((Argument("ip"), _IN_RANGE), _lease)
 
 
-def _first_addresses(found: _Element) -> list[_Element]:
-    return [first for kind in _ADDRESSES for first in found.iterfind(kind)]
+def _first_addresses(address_range: _Element) -> list[_Element]:
+    """Return the elements that hold a range's first MAC, IPv4 and IPv6 addresses."""
+    return [first for kind in _ADDRESSES for first in address_range.iterfind(kind)]
 
 
 def _last_address(first: _Element) -> str:
+    """Return the range's last address of the same kind as the element ``first``."""
     return str(first.xpath(f"string(../{first.tag!s}_END)"))
 
 
 def _ports(lease: _Element) -> str:
+    """Format a lease's forwarded ports as ``[external]:[internal]``, or return "-"."""
     outer, inner = (lease.findtext(f"{side}_PORT_RANGE", "") for side in ("EXTERNAL", "INTERNAL"))
     return f"[{outer}]:[{inner.partition('/')[0]}]" if outer else "-"
 
 
 def _ip6(lease: _Element) -> str:
+    """Return the lease's static, else global, else unique local IPv6 address, or "-"."""
     return next(filter(None, map(lease.findtext, ("IP6", "IP6_GLOBAL", "IP6_ULA"))), "-")
 
 
 def _owner(lease: _Element) -> str:
+    """Format the lease's holder: ``V:id`` for a VM, ``N:id`` for a network, ``R:id`` for a
+    router.
+    """
     kinds = {"VM": "V", "VNET": "N", "VROUTER": "R"}
-    return "".join(f"{kinds[str(each.tag)]}:{each.text}" for each in lease if each.tag in kinds)
+    return "".join(f"{kinds[str(child.tag)]}:{child.text}" for child in lease if child.tag in kinds)
 
 
 PROGRAM = Program(

@@ -1,4 +1,4 @@
-"""``onevnet updatear``; the rest is declared."""
+"""Builds ``onevnet``, and adds ``updatear``, which edits an address range."""
 
 from __future__ import annotations
 
@@ -39,12 +39,12 @@ def updatear(
 
     oid = session.identify(_VNET, vnetid)
     [range_id] = map(str, inputs.values(session, [RANGE_ID], typed))
-    found = session.document("one.vn.info", oid).find(f"AR_POOL/AR[AR_ID='{range_id}']")
-    if found is None:
+    stored = session.document("one.vn.info", oid).find(f"AR_POOL/AR[AR_ID='{range_id}']")
+    if stored is None:
         raise CommandError(f"There is no address range {range_id}. See: onevnet show {oid}")
-    old = {str(each.tag): each.text or "" for each in found if each.tag not in COMPUTED_IN_RANGE}
+    old = {str(item.tag): item.text or "" for item in stored if item.tag not in COMPUTED_IN_RANGE}
     new = Template.parse(edited(file, lambda: template_text(("AR", old)))).vectors("AR")
     if len(new) != 1 or new[0].get("AR_ID", range_id) != range_id:
         raise CommandError(f"Expected one AR = [ AR_ID = {range_id}, ... ].")
     text = template_text(("AR", {**(old if append else {}), **new[0], "AR_ID": range_id}))
-    session.act(_VNET, oid, "AR updated", lambda each: session.call("one.vn.update_ar", each, text))
+    session.act(_VNET, oid, "AR updated", lambda vnet: session.call("one.vn.update_ar", vnet, text))

@@ -1,4 +1,7 @@
-"""``onevntemplate``; ``instantiate`` is in ``commands``."""
+"""Declares ``onevntemplate``, which manages templates of virtual networks.
+
+``instantiate`` is in ``commands``.
+"""
 
 from __future__ import annotations
 

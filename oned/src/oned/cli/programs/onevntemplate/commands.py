@@ -1,4 +1,4 @@
-"""``onevntemplate instantiate``; the rest is declared."""
+"""Builds ``onevntemplate``, and adds ``instantiate``, which creates networks from a template."""
 
 from __future__ import annotations
 
@@ -45,6 +45,7 @@ def instantiate(session: Session, templateid: str, multiple: int, typed: inputs.
     names = (name.replace("%i", str(index)) for index in range(multiple))
 
     def create(template: int) -> None:
+        """Create the next network from the template, and print its ID."""
         echo(f"VN ID: {session.call('one.vntemplate.instantiate', template, next(names), extra)}")
 
     for _ in range(multiple):

@@ -1,4 +1,4 @@
-"""``onevrouter``."""
+"""Declares ``onevrouter``, which manages virtual routers. ``instantiate`` is in ``commands``."""
 
 from __future__ import annotations
 
@@ -46,6 +46,7 @@ _NIC_COLUMNS = tuple(
 
 
 def _nic(given: Given) -> str:
+    """Return the NIC template text for the options. Raise ``ValueError`` without ``--network``."""
     if "--network" not in given:
         raise ValueError("Provide a network or a template: --network or --file.")
     floating = {"FLOATING_IP": "YES"} if "--float" in given else {}

@@ -1,4 +1,4 @@
-"""``onevrouter instantiate``; the rest is declared."""
+"""Builds ``onevrouter``, and adds ``instantiate``, which creates a router's VMs."""
 
 from __future__ import annotations
 
@@ -45,6 +45,7 @@ def instantiate(
     extra = extra_attributes(session, source, typed)
 
     def create(oid: int) -> None:
+        """Create all requested VMs for the router ``oid``."""
         session.call("one.vrouter.instantiate", oid, multiple, source, name, hold, extra)
 
     session.act(_ROUTER, router, "instantiated", create)

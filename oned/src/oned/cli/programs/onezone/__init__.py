@@ -1,4 +1,12 @@
-"""``onezone``; what has to do with the zone's servers is in ``commands``."""
+"""Declares ``onezone``, which manages zones, their servers and their federation.
+
+A *zone* is one control plane: servers that replicate a database with Raft. In a *federation*, slave
+zones copy the users and groups of a master zone. An *impairment* is a fault that makes a server
+less fit to lead.
+
+Continue with ``commands``, which has the commands about servers, and adds those of the other
+modules. ``survey`` asks the servers for their status.
+"""
 
 from __future__ import annotations
 
@@ -35,10 +43,12 @@ _SERVERS = "SERVER_POOL/SERVER"
 
 
 def _troubled(zone: _Element) -> list[_Element]:
+    """Return the zone's SERVER elements that have a TROUBLE message."""
     return [server for server in zone.iterfind(_SERVERS) if server.findtext("TROUBLE")]
 
 
 def _trouble(server: _Element) -> str:
+    """Return the server's name, followed by its TROUBLE message."""
     return f"{server.findtext('NAME')} {server.findtext('TROUBLE')}"
 
 

@@ -1,4 +1,7 @@
-"""``onezone activate``."""
+"""``onezone activate``: lets an imported or restored zone begin to manage its hosts.
+
+An imported zone then *adopts*, or takes over, the existing VMs and images.
+"""
 
 from __future__ import annotations
 
@@ -61,6 +64,7 @@ def activate(
         options.set("FORCE", "YES")
 
     def ask(*, check_only: bool) -> _Element:
+        """Call ``one.zone.activate``, retrying during outages, and return its answer."""
         return outages.through_outages(
             lambda: session.document("one.zone.activate", zone, check_only, options.to_text())
         )
@@ -81,15 +85,17 @@ def activate(
 
 
 def _progress(answer: _Element) -> str:
+    """Return a line about the activation's progress, or "" if nothing is in progress."""
     if answer.findtext("PHASE") == "activating":
         return "Activating"
-    vms, images = (int(answer.findtext(it, "0")) for it in ("OPEN_VMS", "OPEN_IMAGES"))
+    vms, images = (int(answer.findtext(tag, "0")) for tag in ("OPEN_VMS", "OPEN_IMAGES"))
     return f"Still to adopt: VMs {vms}, images {images}" if vms or images else ""
 
 
 def _conclude(answer: _Element, zone: int) -> None:
+    """Print the activation's outcome, or raise ``CommandError`` with the answer's problems."""
     is_inactive = answer.findtext("PHASE") == "inactive"
-    if lines := "".join(f"\n  {it.text}" for it in answer.iterfind("PROBLEM")):
+    if lines := "".join(f"\n  {problem.text}" for problem in answer.iterfind("PROBLEM")):
         if is_inactive:
             raise CommandError(f"Zone {zone} cannot be activated yet:{lines}")
         raise CommandError(f"Not adopted. To try again, run 'onezone activate {zone}':{lines}")

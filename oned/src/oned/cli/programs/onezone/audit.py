@@ -1,4 +1,4 @@
-"""``onezone audit``."""
+"""``onezone audit``: prints the zone's audit records."""
 
 from __future__ import annotations
 
@@ -18,6 +18,7 @@ _OBJECT = re.compile(r"([a-z]+)(?::([0-9]{1,9}))?")
 
 
 def _seconds(_context: click.Context, _option: click.Parameter, text: str | None) -> str:
+    """Convert an option's ISO time, or an age such as 2h, to Unix seconds; "" if not given."""
     if text is None:
         return ""
     try:
@@ -31,11 +32,12 @@ def _seconds(_context: click.Context, _option: click.Parameter, text: str | None
 
 
 def _object(_context: click.Context, _option: click.Parameter, text: str | None) -> tuple[str, int]:
+    """Parse ``TYPE[:ID]`` into the type and the ID, with "" and -1 for missing parts."""
     if text is None:
         return "", -1
-    if not (found := _OBJECT.fullmatch(text.lower())):
+    if not (match := _OBJECT.fullmatch(text.lower())):
         raise click.BadParameter("give a type, or a type and an ID: vm, or vm:42")
-    return found[1], int(found[2] or -1)
+    return match[1], int(match[2] or -1)
 
 
 @click.command("audit")

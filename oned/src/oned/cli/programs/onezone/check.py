@@ -1,4 +1,8 @@
-"""``onezone check``."""
+"""``onezone check``: collects the problems that a zone's servers report, and prints them.
+
+A *concern* is one finding with its remedy: a problem, or a mere notice. A server's *fitness* is its
+ability to lead the zone.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +31,7 @@ _LISTS = ("SERVERS/SERVER", "FINDING", "SKIPPED/TEXT")
 
 @dataclass(frozen=True, slots=True)
 class _Result:
-    """``skipped`` says what could not be checked."""
+    """The servers' states, the findings, and in ``skipped`` what could not be checked."""
 
     zone: Overview
     concerns: list[Concern]
@@ -35,10 +39,11 @@ class _Result:
 
     @property
     def problems(self) -> int:
-        return sum(it.severity != outlook.NOTICE for it in self.concerns)
+        """The number of concerns that are more severe than a notice."""
+        return sum(concern.severity != outlook.NOTICE for concern in self.concerns)
 
     def of_failover(self) -> _Result:
-        """Return the part that concerns a failover."""
+        """Return a copy with only the concerns that affect a failover."""
         return replace(self, concerns=[concern for concern in self.concerns if concern.failover])
 
 
@@ -86,7 +91,13 @@ def check(
 
 
 def _enter(session: Session, zoneid: str | None) -> tuple[Session, int]:
-    """Return a session with the zone itself, which alone knows its servers, and the zone's ID."""
+    """Return a session with the zone ``zoneid`` (default: the current one), and that zone's ID.
+
+    Only the zone itself has its list of servers.
+
+    Raises:
+        CommandError: another zone answers at the zone's endpoint.
+    """
     wanted = None if zoneid is None else session.identify(ZONE, zoneid)
     own = _zone_id(session)
     if wanted is None or wanted == own:
@@ -94,12 +105,13 @@ def _enter(session: Session, zoneid: str | None) -> tuple[Session, int]:
     endpoint = session.zone_endpoint(str(wanted))
     client = session.client.at(endpoint, timeout_seconds=session.client.timeout_seconds)
     other = Session(lambda: client)
-    if (found := _zone_id(other)) != wanted:
-        raise CommandError(f"The ENDPOINT of zone {wanted}, {endpoint}, belongs to zone {found}.")
+    if (reached := _zone_id(other)) != wanted:
+        raise CommandError(f"The ENDPOINT of zone {wanted}, {endpoint}, belongs to zone {reached}.")
     return other, wanted
 
 
 def _zone_id(session: Session) -> int:
+    """Fetch the ID of the session's zone, adding advice to a permission or database error."""
     try:
         return session.zone_id()
     except ApiError as error:
@@ -116,10 +128,11 @@ def _zone_id(session: Session) -> int:
 
 
 def _examine(session: Session, zone: etree._Element) -> _Result:
+    """Query all of the zone's servers, and merge their reports. Raise if none answers."""
     members = zone.findall("SERVER_POOL/SERVER")
-    endpoints = [session.client.endpoint, *(it.findtext("ENDPOINT", "") for it in members)]
+    endpoints = [session.client.endpoint, *(member.findtext("ENDPOINT", "") for member in members)]
     first, *rest = survey.ask_all(session.client, endpoints)
-    if first.error and not any(it.status for it in rest):
+    if first.error and not any(answer.status for answer in rest):
         raise first.error
     answers = {
         (int(member.findtext("ID", "-1")), member.findtext("NAME", "")): answer
@@ -147,33 +160,40 @@ def _examine(session: Session, zone: etree._Element) -> _Result:
 
 
 def _without_fitness(answers: dict[tuple[int, str], survey.Answer]) -> Overview:
-    """Describe a zone of release 0.4 or earlier, which does not tell its learners apart."""
+    """Build an overview from the Raft status alone, for a zone of release 0.4 or earlier.
+
+    ``answers`` is keyed by server ID and name. Every server counts as a voter, because such a zone
+    does not report which are learners.
+    """
     servers = (
-        Server(oid, name, True, it.leads, State.UNKNOWN if it.status else State.UNREACHABLE)
-        for (oid, name), it in answers.items()
+        Server(oid, name, True, answer.leads, State.UNKNOWN if answer.status else State.UNREACHABLE)
+        for (oid, name), answer in answers.items()
     )
     return Overview("", tuple(servers))
 
 
 def _print(result: _Result) -> None:
+    """Print each server's state and concerns, then the zone's concerns and the skipped checks."""
     leader = outlook.leader_of(result.zone)
     for server in result.zone.servers:
         state = "fitness unknown" if server.state is State.UNKNOWN else server.state
         echo(f"{server.name}{' (leader)' if server is leader else ''}: {state}")
         _print_concerns(result, server.name, indent="  ")
     _print_concerns(result, "", indent="")
-    for each in result.skipped:
-        echo(f"Not checked: {each}", err=True)
+    for skipped in result.skipped:
+        echo(f"Not checked: {skipped}", err=True)
 
 
 def _print_concerns(result: _Result, server: str, *, indent: str) -> None:
-    for each in result.concerns:
-        if each.server == server:
-            echo(f"{indent}{each.severity}: {each.text} [{each.name}]")
-            echo(f"{indent}  {each.remedy}")
+    """Print the concerns about ``server``, or for "" about the zone, with their remedies."""
+    for concern in result.concerns:
+        if concern.server == server:
+            echo(f"{indent}{concern.severity}: {concern.text} [{concern.name}]")
+            echo(f"{indent}  {concern.remedy}")
 
 
 def _summary(result: _Result) -> str:
+    """Return a line such as "2 problems found, 1 notice"."""
     problems = result.problems
     notices = len(result.concerns) - result.problems
     text = f"{problems or 'no'} {'problem' if problems == 1 else 'problems'} found"
@@ -183,6 +203,7 @@ def _summary(result: _Result) -> str:
 
 
 def _document(zone: etree._Element, result: _Result) -> etree._Element:
+    """Return the result as a ZONE_CHECK element, for XML, JSON or YAML output."""
     root = etree.Element("ZONE_CHECK")
     _fill(root, id=zone.findtext("ID"), name=zone.findtext("NAME"), problems=result.problems)
     _fill(root, failover_problems=result.of_failover().problems)
@@ -190,9 +211,15 @@ def _document(zone: etree._Element, result: _Result) -> etree._Element:
         etree.SubElement(root, tag) for tag in ("SERVERS", "FINDINGS", "SKIPPED")
     )
     leader = outlook.leader_of(result.zone)
-    for it in result.zone.servers:
-        roles = {"voter": int(it.voter), "leads": int(it is leader)}
-        _fill(etree.SubElement(servers, "SERVER"), id=it.id, name=it.name, state=it.state, **roles)
+    for server in result.zone.servers:
+        roles = {"voter": int(server.voter), "leads": int(server is leader)}
+        _fill(
+            etree.SubElement(servers, "SERVER"),
+            id=server.id,
+            name=server.name,
+            state=server.state,
+            **roles,
+        )
     for concern in result.concerns:
         _fill(
             etree.SubElement(findings, "FINDING"),
@@ -204,5 +231,6 @@ def _document(zone: etree._Element, result: _Result) -> etree._Element:
 
 
 def _fill(element: etree._Element, **fields: object) -> None:
+    """Append a child to ``element`` for each keyword, with the upper-case keyword as its tag."""
     for name, value in fields.items():
         etree.SubElement(element, name.upper()).text = str(value)

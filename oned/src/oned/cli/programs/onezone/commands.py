@@ -1,4 +1,7 @@
-"""``onezone``: the commands about a zone's servers; the rest is declared."""
+"""Builds ``onezone``, and adds the commands about a zone's servers.
+
+For ``list`` and ``show``, it also adds the live status of zones and servers to their XML.
+"""
 
 from __future__ import annotations
 
@@ -71,18 +74,22 @@ _STATUS_FIELDS = ("STATE", "TERM", "VOTEDFOR", "COMMIT", "LOG_INDEX", "FEDLOG_IN
 
 
 def _add_zone_status(session: Session, listed: Sequence[_Element]) -> None:
-    """Add to each zone the federation index that it reports, and whether it is the current one.
+    """Add FEDLOG_INDEX, and CURRENT for the zone that commands go to, to each zone's XML.
 
-    In a federation, only a zone itself knows whether it is disabled.
+    The STATE of other zones is replaced with what they report, because in a federation only a zone
+    itself records whether it is disabled.
     """
     own = None
     if len(listed) > 1:
         with suppress(ClientError):
             own = zones.answering(session.within(STATUS_TIMEOUT_SECONDS))
-    found = [zones.Listed.of(zone) for zone in listed]
-    endpoints = [session.client.endpoint if it.oid == own else it.endpoint for it in found]
+    entries = [zones.Listed.of(zone) for zone in listed]
+    endpoints = [
+        session.client.endpoint if entry.oid == own else entry.endpoint for entry in entries
+    ]
 
     def ask(zone: zones.Listed, endpoint: str) -> tuple[str, str | None]:
+        """Fetch a zone's federation log index, and its STATE or None to keep the listed one."""
         if own not in (None, zone.oid) and zone.has_endpoint:
             if (state := _state_of(session, zone)) == SILENT:
                 return UNKNOWN, state
@@ -91,9 +98,9 @@ def _add_zone_status(session: Session, listed: Sequence[_Element]) -> None:
         return raft_status(session.client, endpoint).get("FEDLOG_INDEX", UNKNOWN), state
 
     with ThreadPoolExecutor(survey.STATUS_CALLS_AT_ONCE) as pool:
-        answers = list(pool.map(ask, found, endpoints))
-    for zone, each, (index, state) in zip(listed, found, answers, strict=True):
-        is_current = each.endpoint == session.client.endpoint if own is None else each.oid == own
+        answers = list(pool.map(ask, entries, endpoints))
+    for zone, entry, (index, state) in zip(listed, entries, answers, strict=True):
+        is_current = entry.endpoint == session.client.endpoint if own is None else entry.oid == own
         _add(zone, "FEDLOG_INDEX", index)
         _add(zone, "CURRENT", "*" if is_current else "")
         if state is not None and (element := zone.find("STATE")) is not None:
@@ -101,7 +108,7 @@ def _add_zone_status(session: Session, listed: Sequence[_Element]) -> None:
 
 
 def _state_of(session: Session, zone: zones.Listed) -> str:
-    """Return the STATE that a zone reports of itself, to any user."""
+    """Ask a zone for its own STATE, which any user may do. Return ``SILENT`` if that fails."""
     client = session.client.at(zone.endpoint, timeout_seconds=STATUS_TIMEOUT_SECONDS)
     there = Session(lambda: client)
     with suppress(ClientError):
@@ -111,7 +118,7 @@ def _state_of(session: Session, zone: zones.Listed) -> str:
 
 
 def _add_server_status(session: Session, shown: Sequence[_Element]) -> None:
-    """Add to each zone the status of its servers."""
+    """Query each zone's servers, and add their status and the zone's own to the zone's XML."""
     for zone in shown:
         first = survey.ask(session.client, session.client.endpoint)
         status = first.status
@@ -136,11 +143,14 @@ def _add_server_status(session: Session, shown: Sequence[_Element]) -> None:
 
 
 def _add_fitness(zone: _Element, fitness: Overview) -> None:
-    """Add the impairments, and what keeps the leader. A healthy zone gets nothing."""
+    """Add the servers' impairments, and notes on why the leader stays, to the zone's XML.
+
+    Nothing is added for a healthy zone.
+    """
     for server in fitness.servers:
-        for each in server.impairments:
+        for impairment in server.impairments:
             element = _add(zone, "IMPAIRMENT")
-            for name, text in {"server_name": server.name, **asdict(each)}.items():
+            for name, text in {"server_name": server.name, **asdict(impairment)}.items():
                 _add(element, name.upper(), text)
     for concern in outlook.of_leadership(fitness, ()):
         if concern.server:
@@ -148,6 +158,7 @@ def _add_fitness(zone: _Element, fitness: Overview) -> None:
 
 
 def _add(element: _Element, name: str, text: str | None = None) -> _Element:
+    """Append a child with the tag ``name`` and this text to ``element``, and return the child."""
     child = element.makeelement(name)
     child.text = text
     element.append(child)
@@ -307,12 +318,15 @@ def server_promote(
 
 
 def _require_keeping(session: Session, zone: int) -> None:
-    """A leader of an earlier release would ignore ``despite``, and report success."""
+    """Raise ``CommandError`` if the zone's level (its feature version) is too low for --despite.
+
+    A leader of an earlier release would ignore the option, and report success.
+    """
     from oned.model.tables.levels import Level  # noqa: PLC0415 (of use here alone)
 
-    if (found := session.call("one.zone.level")) < Level.FITNESS:
+    if (level := session.call("one.zone.level")) < Level.FITNESS:
         raise CommandError(
-            f"--despite needs zone level {Level.FITNESS:d}, and the zone has level {found}. Upgrade"
+            f"--despite needs zone level {Level.FITNESS:d}, and the zone has level {level}. Upgrade"
             f" all servers; if the level is held, run: onezone level {zone} --release"
         )
 
@@ -359,8 +373,8 @@ def level(session: Session, zoneid: str, held: bool | None) -> None:
 def migrations(session: Session, zoneid: str) -> None:
     """Show the progress of the data migrations that follow an upgrade."""
     unfinished = session.document("one.zone.migrations", session.identify(ZONE, zoneid))
-    for each in unfinished:
-        echo(f"{each.findtext('NAME')}: {each.findtext('DONE')} of {each.findtext('TOTAL')} rows")
+    for job in unfinished:
+        echo(f"{job.findtext('NAME')}: {job.findtext('DONE')} of {job.findtext('TOTAL')} rows")
     if not len(unfinished):
         echo("No data migration is in progress")
 
@@ -413,6 +427,7 @@ def configure(
 
 
 def _check(option: str, text: str, kind: kinds.Kind) -> None:
+    """Raise a ``CommandError`` that names ``option`` unless ``text`` parses as ``kind``."""
     try:
         kind.parse(text)
     except ValueError as error:
@@ -420,7 +435,7 @@ def _check(option: str, text: str, kind: kinds.Kind) -> None:
 
 
 def _server_id(session: Session, zone: int, text: str) -> int:
-    """Id of a server, given as id or by its name in the zone."""
+    """Return the ID of the zone's server whose ID or name is ``text``. Refuse an unknown name."""
     if re.fullmatch(r"[0-9]{1,9}", text):
         return int(text)
     document = session.document("one.zone.info", zone)
@@ -431,21 +446,25 @@ def _server_id(session: Session, zone: int, text: str) -> int:
 
 
 def raft_status(client: Client, endpoint: str) -> dict[str, str]:
-    """Elements of ``one.zone.raftstatus`` at one server; empty when it does not answer."""
+    """Fetch the fields of ``one.zone.raftstatus`` from one server; empty if the call fails."""
     return survey.ask(client, endpoint, fitness=False).status
 
 
 def _fetch_servers(client: Client, zone: _Element) -> survey.Answer:
-    """Fill in another zone's servers and state, which only it knows. Return its answer."""
+    """Replace STATE and SERVER_POOL in another zone's XML with what that zone reports.
+
+    Returns the status of the server at that zone's endpoint. If the zone cannot be asked, a warning
+    is printed and the answer is empty.
+    """
     listed = zones.Listed.of(zone)
     try:
         other = zones.enter(Session(lambda: client), listed).within(STATUS_TIMEOUT_SECONDS)
-        found = other.document("one.zone.info", listed.oid)
+        reported = other.document("one.zone.info", listed.oid)
     except (ClientError, CommandError) as error:
         echo(f"Its servers and state are unknown: {error}", err=True)
         return survey.Answer()
     for name in ("STATE", "SERVER_POOL"):
-        if (old := zone.find(name)) is not None and (new := found.find(name)) is not None:
+        if (old := zone.find(name)) is not None and (new := reported.find(name)) is not None:
             zone.replace(old, new)
     return survey.ask(client, listed.endpoint)
 
@@ -460,6 +479,7 @@ def add_status(client: Client, servers: Sequence[_Element]) -> None:
 
 
 def _add_answers(servers: Sequence[_Element], answers: Sequence[survey.Answer]) -> None:
+    """Copy the Raft status in each answer into the corresponding SERVER element."""
     for server, status in zip(servers, (it.status for it in answers), strict=True):
         for name in _STATUS_FIELDS:
             missing = "error" if name == "STATE" else UNKNOWN

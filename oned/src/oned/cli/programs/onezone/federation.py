@@ -1,4 +1,7 @@
-"""``onezone federation``: invite, join, inspect, leave, expel and promote zones."""
+"""``onezone federation``: invite, join, inspect, leave, expel and promote zones.
+
+In a federation, *slave* zones copy the shared objects, such as users, from the *master* zone.
+"""
 
 from __future__ import annotations
 
@@ -132,13 +135,13 @@ def join(
     before = session.client.session
     password = _read_password(master_auth) if master_auth else before.partition(":")[2]
     try:
-        zone = _Admin(session, password).do(lambda it: _join(it, token, password, choices))
+        zone = _Admin(session, password).do(lambda caller: _join(caller, token, password, choices))
     except ApiError as error:
         is_password = error.attribute == "password" or error.code == Code.AUTHENTICATION
         if master_auth or not is_password or not has_terminal():
             raise
         password = click.prompt("oneadmin's password in the master", hide_input=True, err=True)
-        zone = _Admin(session, password).do(lambda it: _join(it, token, password, choices))
+        zone = _Admin(session, password).do(lambda caller: _join(caller, token, password, choices))
     echo(f"The master has admitted this zone with the ID {zone}.")
     admin = _Admin(session, password)
     if not _follow(lambda: admin.do(_status), _copying, wait):
@@ -151,13 +154,17 @@ def join(
 
 
 class _Admin:
-    """oneadmin during a join: their password changes at some point of it."""
+    """Makes calls during a join, in which oneadmin's password changes to the master's."""
 
     def __init__(self, session: Session, password: str) -> None:
         self._session = session
         self._joined = session.of("oneadmin", password)
 
     def do(self, step: Callable[[Session], T]) -> T:
+        """Return ``step(session)``. If the login fails, retry with the master's password.
+
+        Later steps then keep using that password.
+        """
         try:
             return step(self._session)
         except ApiError as error:
@@ -169,12 +176,17 @@ class _Admin:
 
 
 def _join(session: Session, token: str, password: str, choices: dict[str, bool]) -> int:
+    """Call ``one.federation.join``, and return the ID that the master gives this zone."""
     flags = [choices[name] for name in ("keep_accounts", "replace_accounts", "new_id")]
     # Servers of earlier releases refuse further parameters.
-    return int(session.call("one.federation.join", token, password, *flags * any(flags)))
+    return int(session.call("one.federation.join", token, password, *(flags if any(flags) else [])))
 
 
 def _read_token(given: str | None) -> str:
+    """Return the invitation token: ``given`` itself, or the content of the file that it names.
+
+    For None or "-", prompt for the token or read it from standard input.
+    """
     if given is not None and given.startswith(FEDERATION_TOKEN_PREFIX):
         return given
     if given is None or given == "-":
@@ -188,6 +200,7 @@ def _read_token(given: str | None) -> str:
 
 
 def _read_password(path: Path) -> str:
+    """Return the password in a one_auth file. Raise ``CommandError`` unless it is oneadmin's."""
     user, _, password = credentials.find_session({"ONE_AUTH": str(path)}).partition(":")
     if user != "oneadmin":
         raise CommandError(f"{path} must hold oneadmin:PASSWORD")
@@ -195,6 +208,7 @@ def _read_password(path: Path) -> str:
 
 
 def _replace_credentials(before: str, after: str) -> None:
+    """Write the login ``after`` to each one_auth file that holds ``before``, and report it."""
     from oned.net.pki import files  # noqa: PLC0415 (slow to load)
 
     for path in credentials.files_with(os.environ, before):
@@ -207,6 +221,11 @@ def _replace_credentials(before: str, after: str) -> None:
 
 
 def _copying(status: _Element) -> str:
+    """Return a progress line while the zone copies the shared objects, and otherwise "".
+
+    Raises:
+        CommandError: the zone has left the federation.
+    """
     if status.findtext("ROLE") == "standalone":
         raise CommandError("The zone has left the federation meanwhile.")
     return (
@@ -217,15 +236,20 @@ def _copying(status: _Element) -> str:
 
 
 def _with_error(progress: str, status: _Element) -> str:
+    """Return ``progress``, followed by the status's ERROR if there is one."""
     return f"{progress}: {error}" if (error := status.findtext("ERROR")) else progress
 
 
 def _status(session: Session) -> _Element:
+    """Fetch the zone's federation status."""
     return session.document("one.federation.status")
 
 
 def _follow(read: Callable[[], _Element], progress: Callable[[_Element], str], wait: float) -> bool:
-    """Print the progress until there is none. Return False if ``wait`` seconds pass first."""
+    """Poll ``read``, and print each new line from ``progress``, until that returns "".
+
+    Returns True then, or False if ``wait`` seconds pass first.
+    """
     deadline = time.monotonic() + wait
     shown = ""
     while line := progress(outages.through_outages(read)):
@@ -283,6 +307,7 @@ def show_status(session: Session, xml: bool) -> None:
 
 
 def _ago(seconds: str | None) -> str:
+    """Format an age as "5 s ago", or return "-" if there is none."""
     return f"{seconds} s ago" if seconds else "-"
 
 
@@ -321,6 +346,7 @@ def promote(session: Session, force: bool, yes: bool) -> None:
     zone = session.call("one.federation.promote", force)
 
     def progress(status: _Element) -> str:
+        """Return a progress line, or "" once this zone is the master. Raise if that failed."""
         if status.findtext("ROLE") == "master":
             return ""
         if status.findtext("PROMOTING") == "0":
@@ -338,12 +364,12 @@ def promote(session: Session, force: bool, yes: bool) -> None:
 @connected
 def report(session: Session, dismiss: bool) -> None:
     """List the changes that a forced promotion lost, and objects whose owner is gone."""
-    found = session.document("one.federation.report")
+    answer = session.document("one.federation.report")
     for tag, title, table in (
         ("LOST_WRITE", "Changes that only this zone had", _LOST_WRITES),
         ("ORPHAN", "Objects whose owner or group was deleted", _ORPHANS),
     ):
-        rows = found.findall(tag)
+        rows = answer.findall(tag)
         echo(f"{title}:\n{table.render(rows)}" if rows else f"{title}: none")
     if dismiss:
         session.call("one.federation.dismiss")

@@ -73,7 +73,7 @@ def add_itself(session: Session, zone: int, server: Mapping[str, str]) -> bool:
 
 
 def _leads_alone(session: Session, zone: int, status: Mapping[str, Any]) -> bool:
-    """Whether the server with this ``/status`` is the only one of the zone that is addressed."""
+    """Return True if the server whose ``/status`` is ``status`` is the only member of ``zone``."""
     members = status.get("members", [])
     if [member["id"] for member in members] != [status.get("server_id")]:
         return False
@@ -84,7 +84,10 @@ def _leads_alone(session: Session, zone: int, status: Mapping[str, Any]) -> bool
 
 
 def _is_own_endpoint(session: Session, endpoint: str, config: Config) -> bool:
-    """Whether the URL leads to this machine's server, which may not listen on all its addresses."""
+    """Return True if the URL has this machine's address and API port, and a server answers there.
+
+    The call is needed because the server may not listen on all of the machine's addresses.
+    """
     url = urlsplit(endpoint)
     if url.port != config.port or not is_own(url.hostname or ""):
         return False

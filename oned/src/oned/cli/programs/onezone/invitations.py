@@ -1,4 +1,8 @@
-"""What ``onezone server-add`` and ``server-invite`` print for the new server's machine."""
+"""Creates the invitations that ``onezone server-add`` and ``server-invite`` print.
+
+An *invitation* is a one-time token with which ``oned join`` on a new machine gets its certificate
+and settings from the server that has the zone's CA.
+"""
 
 from __future__ import annotations
 
@@ -34,7 +38,10 @@ On the machine of {server}, as root, within an hour:
 
 
 def offer(read_zone: Callable[[], etree._Element], server: str) -> None:
-    """Print how to join a newly added server's machine, if this machine is in the zone."""
+    """Print how to join a newly added server's machine, creating an invitation if possible.
+
+    Nothing is printed if this machine has no oned.conf, or belongs to another zone.
+    """
     path = default_path()
     if not path.exists():
         return
@@ -54,7 +61,7 @@ def offer(read_zone: Callable[[], etree._Element], server: str) -> None:
 
 
 def invite(zone: etree._Element, server: str) -> str:
-    """Create an invitation for one join within an hour, and return the command to type there.
+    """Store a one-hour invitation for ``server``, and return the instructions for its machine.
 
     Raises:
         OnedError: this machine has no CA of that zone, or the server is not a member.
@@ -77,7 +84,9 @@ def invite(zone: etree._Element, server: str) -> str:
             f" 'onezone show {zone.findtext('ID')}' and restart it first"
         )
     servers = _servers(zone)
-    server = next((name for name, it in servers.items() if it.findtext("ID") == server), server)
+    server = next(
+        (name for name, entry in servers.items() if entry.findtext("ID") == server), server
+    )
     if server not in servers or environment.server_name not in servers:
         missing = server if server not in servers else environment.server_name
         raise CommandError(f"Server {missing} not found in zone {zone.findtext('ID')}.")
@@ -90,20 +99,24 @@ def invite(zone: etree._Element, server: str) -> str:
             expires=int(time.time()) + VALID_SECONDS,
         )
     )
-    own = _host(servers[environment.server_name])
-    return _INVITATION.format(server=server, token=token, host=own)
+    own_host = _host(servers[environment.server_name])
+    return _INVITATION.format(server=server, token=token, host=own_host)
 
 
 def _is_foreign(zone: etree._Element, config: Config) -> bool:
-    """Whether this machine belongs to another zone, whose servers may have the same names."""
+    """Return True if this machine's database belongs to a zone other than ``zone``.
+
+    Server names cannot decide this, since two zones may use the same ones.
+    """
     own = own_zone.stored_zone(load_environment(config, server_variables(config.path)))
     return own is not None and str(own) != zone.findtext("ID")
 
 
 def _servers(zone: etree._Element) -> dict[str, etree._Element]:
-    """The zone's servers by name."""
-    return {each.findtext("NAME") or "": each for each in zone.iterfind("SERVER_POOL/SERVER")}
+    """Return the zone's SERVER elements by name."""
+    return {server.findtext("NAME") or "": server for server in zone.iterfind("SERVER_POOL/SERVER")}
 
 
 def _host(server: etree._Element) -> str:
+    """Return the host name in the server's ENDPOINT, or ""."""
     return urlsplit(server.findtext("ENDPOINT") or "").hostname or ""

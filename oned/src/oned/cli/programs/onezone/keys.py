@@ -70,5 +70,6 @@ def replace_key(session: Session, *, wait: int) -> None:
 
 
 def _unaware(session: Session) -> str:
+    """Fetch the zones that have not confirmed this zone's new key, as text; "" if all have."""
     status = outages.through_outages(lambda: session.document("one.federation.status"))
     return status.findtext("UNAWARE_OF_KEY") or ""

@@ -1,4 +1,8 @@
-"""``onezone reclaim``."""
+"""``onezone reclaim``: updates a restored database from the VMs and backups that really exist.
+
+After a restore, the zone compares its database with its hosts and datastores, the *sources*. To
+*reclaim* a VM is to bring the database in line with what they report about it.
+"""
 
 from __future__ import annotations
 
@@ -64,6 +68,7 @@ def reclaim(
     zone = outages.through_outages(session.zone_id)
 
     def ask(vm_id: int, *, check_only: bool) -> _Element:
+        """Reclaim one VM, or with ``check_only`` preview that, and return the server's answer."""
         call = partial(session.document, "one.zone.reclaim", zone, vm_id, check_only, mode)
         return outages.through_outages(call)
 
@@ -105,7 +110,7 @@ def _give_up(session: Session, zone: int, names: tuple[str, ...], *, confirm: bo
 
 
 def _is_confirmed(*, confirm: bool) -> bool:
-    """Ask on a terminal, unless --confirm was given. Say so if nothing is to change."""
+    """Return True if --confirm was given or the user agrees. Otherwise print how to confirm."""
     if confirm or (sys.stdin.isatty() and click.confirm("Go on?", err=True)):
         return True
     echo("This was a preview. To carry it out, add --confirm.")
@@ -115,19 +120,22 @@ def _is_confirmed(*, confirm: bool) -> bool:
 def _wait_for_comparison(session: Session, zone: int, seconds: int) -> _Element:
     """Return the list of differences once every host has answered or failed, or the time is up."""
     deadline = time.monotonic() + seconds
-    has_said = False
+    has_announced = False
     while True:
         listing = outages.through_outages(partial(session.document, "one.zone.differences", zone))
         if listing.findtext("STATE") != "COMPARING" or time.monotonic() >= deadline:
             return listing
-        if not has_said:
+        if not has_announced:
             echo("The zone is comparing its database with its hosts.", err=True)
-            has_said = True
+            has_announced = True
         time.sleep(outages.POLL_SECONDS)
 
 
 def _show(answer: _Element) -> str:
-    """Print what differs about a VM and what follows, and return the answer's RESULT."""
+    """Print a VM's differences, and the effects of reclaiming it or the obstacles to that.
+
+    Returns the answer's RESULT, such as "ready", "blocked" or "none".
+    """
     if reasons := "; ".join(reason.text or "" for reason in answer.iterfind("REASON")):
         echo(f"VM {answer.findtext('VM_ID')} ({answer.findtext('NAME')}): {reasons}")
     for tag, label in (("EFFECT", ""), ("OBSTACLE", "To do: ")):
@@ -137,7 +145,7 @@ def _show(answer: _Element) -> str:
 
 
 def _show_sources(listing: _Element) -> bool:
-    """Print what is not compared, and return whether the zone waits for none of it."""
+    """Print the sources that are not compared. Return True if the zone waits for none of them."""
     for source in listing.iterfind("SOURCE"):
         kind, name, status, error = map(source.findtext, ("KIND", "NAME", "STATUS", "ERROR"))
         echo(f"Not compared: {kind} {name} ({status}){f': {error}' if error else ''}")

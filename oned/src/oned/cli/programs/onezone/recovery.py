@@ -1,4 +1,7 @@
-"""``onezone federation resume``: decide for a restored master that waits."""
+"""``onezone federation resume``: lets a federation's master continue after a restore.
+
+The master either takes the newer accounts from another zone, or rolls all zones back to the backup.
+"""
 
 from __future__ import annotations
 
@@ -33,11 +36,11 @@ def resume(session: Session, roll_back: bool, yes: bool) -> None:
 
     The command first shows what will change, and asks. Expelled zones stay out in any case.
     """
-    found = outages.through_outages(lambda: session.document("one.federation.differences"))
-    echo("\n".join(_preview(found, roll_back=roll_back)))
+    differences = outages.through_outages(lambda: session.document("one.federation.differences"))
+    echo("\n".join(_preview(differences, roll_back=roll_back)))
     if not (yes or (sys.stdin.isatty() and click.confirm("Go on?", err=True))):
         raise CommandError("Nothing was changed. Confirm on a terminal, or add --yes.")
-    session.call("one.federation.resume", roll_back, found.findtext("MARK", ""))
+    session.call("one.federation.resume", roll_back, differences.findtext("MARK", ""))
     deadline = time.monotonic() + outages.OUTAGE_SECONDS
     while True:
         status = outages.through_outages(lambda: session.document("one.federation.status"))
@@ -50,10 +53,11 @@ def resume(session: Session, roll_back: bool, yes: bool) -> None:
     echo(f"Zone {status.findtext('MASTER_ID')} is the master, and takes shared changes again.")
 
 
-def _preview(found: _Element, *, roll_back: bool) -> Iterator[str]:
-    rows = found.findall("DIFFERENCE")
-    source = found.findtext("SOURCE_ID")
-    if (master := found.findtext("MASTER_ID")) != found.findtext("ZONE_ID"):
+def _preview(answer: _Element, *, roll_back: bool) -> Iterator[str]:
+    """Yield the text that says what resuming will change, from ``one.federation.differences``."""
+    rows = answer.findall("DIFFERENCE")
+    source = answer.findtext("SOURCE_ID")
+    if (master := answer.findtext("MASTER_ID")) != answer.findtext("ZONE_ID"):
         yield f"Zone {master} was promoted after the backup. This zone will become its slave."
     elif not rows:
         yield "No zone that answers has newer shared objects."
@@ -77,25 +81,26 @@ def _preview(found: _Element, *, roll_back: bool) -> Iterator[str]:
         if not roll_back:
             columns.append(Column("GRANTS RIGHTS", "", 16, _grants, left=True))
         yield Table(columns).render(rows)
-        if more := int(found.findtext("COUNT") or 0) - len(rows):
+        if more := int(answer.findtext("COUNT") or 0) - len(rows):
             yield f"There are {more} more."
-        if int(found.findtext("NEW_ACCOUNTS") or 0) and not roll_back:
+        if int(answer.findtext("NEW_ACCOUNTS") or 0) and not roll_back:
             yield (
                 "The created users and groups get the default quotas, since no other zone has this"
                 " zone's. Set theirs again with 'oneuser quota' and 'onegroup quota'."
             )
-    for zone in found.findall("MISSING"):
+    for zone in answer.findall("MISSING"):
         yield (
             f"Zone {zone.findtext('ZONE_ID')} is left out: {zone.findtext('REASON')}. When it"
             " returns, it loses the changes that only it has, such as a disabled user."
         )
-    if found.findtext("HELD") == "1" and not roll_back:
+    if answer.findtext("HELD") == "1" and not roll_back:
         yield "This gives up the rollback that the restore asked for. To do it, add --roll-back."
-    if found.findtext("PARTIAL") == "1":
+    if answer.findtext("PARTIAL") == "1":
         yield "The shared objects are incomplete. Afterwards, run: onedb fsck"
 
 
 def _grants(row: _Element) -> str:
+    """Return "no", "yes" or "yes, unconfirmed" for whether a change grants rights."""
     if row.findtext("GRANTS") != "1":
         return "no"
     return "yes, unconfirmed" if row.findtext("ALONE") == "1" else "yes"

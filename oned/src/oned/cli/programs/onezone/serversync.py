@@ -101,24 +101,24 @@ def serversync(session: Session, server: str, *, db: bool, keep_ha: bool, dry_ru
             f" 'oned config > {directory / ONED_CONF}'"
         )
     remote = fetch(server)
-    found = changes(read(directory, remote), remote, keep=(*OWN, *OWN_HA) if keep_ha else OWN)
-    for change in found:
+    planned = changes(read(directory, remote), remote, keep=(*OWN, *OWN_HA) if keep_ha else OWN)
+    for change in planned:
         if change.path == ONED_CONF:
             parse_config(configuration(change.new), path=Path(f"{server}:/etc/one", ONED_CONF))
-    differing = len(found) + _sync_ssh_files(server, dry_run=dry_run)
+    differing = len(planned) + _sync_ssh_files(server, dry_run=dry_run)
     keys = _sync_service_keys(server, dry_run=dry_run)
     differing += len(keys) + _sync_scripts(server, keep_ha=keep_ha, dry_run=dry_run)
     if dry_run:
-        for change in found:
+        for change in planned:
             echo("\n".join(change.difference()))
         echo(f"Files that differ: {differing}. Nothing was changed." if differing else _SAME)
         return
-    if found:
-        kept = write(directory, found)
-        echo("\n".join(f"{change.path} replaced" for change in found))
+    if planned:
+        kept = write(directory, planned)
+        echo("\n".join(f"{change.path} replaced" for change in planned))
         if kept.exists():
             echo(f"The files that were there are in {kept}.")
-    restart(services([*found, *keys]))
+    restart(services([*planned, *keys]))
     if not differing:
         echo(_SAME)
     if db:
@@ -129,7 +129,7 @@ _SAME = "The configuration is the same on both servers."
 
 
 def _sync_ssh_files(server: str, *, dry_run: bool) -> int:
-    """Copy the other server's SSH files for hosts, and return how many differed."""
+    """Copy the other server's SSH files for logins to hosts, and return how many differed."""
     from oned.config import Config, load_environment  # noqa: PLC0415 (as above)
     from oned.net.pki import ssh  # noqa: PLC0415
 
@@ -156,7 +156,11 @@ def _sync_service_keys(server: str, *, dry_run: bool) -> list[Change]:
 
 
 def _sync_scripts(server: str, *, keep_ha: bool, dry_run: bool) -> int:
-    """Copy the other server's hook scripts, and return how many differed; 1 if it is unknown."""
+    """Copy the other server's hook scripts, and return how many differed.
+
+    If they cannot be fetched, print a warning and return 1. ``keep_ha`` keeps the local scripts of
+    the leader and follower hooks.
+    """
     from oned.config import Config, load_environment  # noqa: PLC0415 (as above)
     from oned.server.enrolment import hook_scripts  # noqa: PLC0415
 
@@ -164,14 +168,14 @@ def _sync_scripts(server: str, *, keep_ha: bool, dry_run: bool) -> int:
     folder = hook_scripts.folder(var)
     command = FETCH_SCRIPTS.format(directory=shlex.quote(str(folder)))
     try:
-        found = {
+        entries = {
             path: hook_scripts.Entry(mode, content)
             for path, mode, content in _members(server, _download(server, str(folder), command))
         }
     except CommandError as error:  # The settings are still worth copying.
         echo(f"Hook scripts that were not copied: all: {error}", err=True)
         return 1
-    scripts = hook_scripts.checked(found)
+    scripts = hook_scripts.checked(entries)
     keep = _raft_scripts(folder) if keep_ha else ()
     changed, _ = hook_scripts.install(
         var, scripts, backup_suffix=f".{_backup_name()}", keep=keep, dry_run=dry_run
@@ -184,7 +188,7 @@ def _sync_scripts(server: str, *, keep_ha: bool, dry_run: bool) -> int:
 
 
 def _raft_scripts(folder: Path) -> list[str]:
-    """The scripts of this server's leader and follower hooks, by their path in ``folder``."""
+    """Return the paths of this server's leader and follower hooks, relative to ``folder``."""
     from oned.cli.settings import default_path, settings  # noqa: PLC0415 (as above)
 
     with suppress(OnedError):  # A broken oned.conf is about to be replaced.
@@ -195,32 +199,41 @@ def _raft_scripts(folder: Path) -> list[str]:
 
 
 def install_keys(directory: Path, keys: Mapping[str, bytes], *, dry_run: bool) -> list[Change]:
-    """Write keys that only the owner of the state directory can read, and return the changes."""
+    """Write ``keys`` into ``directory``, readable only by the owner of its parent directory.
+
+    Each file that differs is reported. Returns the changes of content, which need a restart. With
+    ``dry_run`` nothing is written, and changes of only the mode or owner are returned too.
+    """
     owner = directory.parent.stat()
     old = read(directory, keys)
-    found = [
+    planned = [
         Change(name, old.get(name), File(content, KEY_MODE))
         for name, content in keys.items()
         if old.get(name) != File(content, KEY_MODE)
         or (directory / name).stat().st_uid != owner.st_uid
     ]
-    if found and not dry_run:
+    if planned and not dry_run:
         if not directory.exists():
             directory.mkdir(mode=0o700)
             os.chown(directory, owner.st_uid, owner.st_gid)
-        write(directory, found, owner=owner)
-    for change in found:
+        write(directory, planned, owner=owner)
+    for change in planned:
         echo(f"{directory / change.path} {'differs' if dry_run else 'written'}")
     # A service need not restart for another mode or owner.
-    return [it for it in found if dry_run or it.old is None or it.old.content != it.new.content]
+    return [
+        change
+        for change in planned
+        if dry_run or change.old is None or change.old.content != change.new.content
+    ]
 
 
 def _backup_name() -> str:
+    """Return ``backup-`` followed by the current date and time."""
     return f"backup-{time.strftime('%Y%m%d-%H%M%S')}"
 
 
 def fetch(server: str) -> dict[str, File]:
-    """The shared files of another front-end.
+    """Download another front-end's shared configuration files, keyed by path below /etc/one.
 
     Raises:
         CommandError: it cannot be reached, or has none.
@@ -232,7 +245,10 @@ def fetch(server: str) -> dict[str, File]:
 
 
 def _fetch(server: str, directory: str, command: str) -> dict[str, File]:
-    """The files of the archive that ``command`` writes on another front-end."""
+    """Run a tar ``command`` on ``server``, and return the archive's regular files by path.
+
+    Absolute paths, and paths with ``..``, are dropped. ``directory`` is for error messages.
+    """
     return {
         path: File(content, mode & 0o777)
         for path, mode, content in _members(server, _download(server, directory, command))
@@ -241,27 +257,37 @@ def _fetch(server: str, directory: str, command: str) -> dict[str, File]:
 
 
 def _download(server: str, directory: str, command: str) -> bytes:
+    """Run ``command`` on ``server`` over SSH, trying each possible login, and return its output.
+
+    ``directory`` is for error messages.
+
+    Raises:
+        CommandError: no login works, or the command fails.
+    """
     users = [""] if "@" in server else [f"{user}@" for user in USERS]
     logins = [["--", f"{user}{server}"] for user in users]
     # Try these keys in a separate login: with -i, ssh no longer offers the caller's own keys.
     if keys := [f"-i{key}" for key in sorted(KEYS.glob("id_*")) if ".pub" not in key.suffixes]:
         logins.append([*keys, *logins[-1]])
-    said = ""
+    error = ""
     for login in logins:
-        code, content, said = _run([*SSH, *login, command])
+        code, content, error = _run([*SSH, *login, command])
         if code == SSH_FAILED:
             continue
         if code:
-            raise CommandError(f"{server} does not give its files in {directory}: {said}")
+            raise CommandError(f"{server} does not give its files in {directory}: {error}")
         return content
     raise CommandError(
-        f"{server} cannot be reached by ssh without a password ({said}). See what it says to: ssh"
+        f"{server} cannot be reached by ssh without a password ({error}). See what it says to: ssh"
         f" {users[-1]}{server}"
     )
 
 
 def _run(command: Sequence[str]) -> tuple[int, bytes, str]:
-    """Exit code, output and last line of standard error of a program."""
+    """Run a program, and return its exit code, its output and its last line of standard error.
+
+    Output beyond ``FETCHED_BYTES`` raises ``CommandError``.
+    """
     with tempfile.TemporaryFile() as errors:
         with subprocess.Popen(  # noqa: S603 (a fixed command; the host stands behind --)
             command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=errors
@@ -277,7 +303,7 @@ def _run(command: Sequence[str]) -> tuple[int, bytes, str]:
 
 
 def _members(server: str, content: bytes) -> Iterator[tuple[str, int, bytes]]:
-    """Yield the path, ``st_mode`` and content or link target of what an archive holds."""
+    """Yield the path, ``st_mode``, and content or link target of each entry of a tar archive."""
     if not content:
         return
     try:
@@ -298,13 +324,13 @@ def _members(server: str, content: bytes) -> Iterator[tuple[str, int, bytes]]:
 
 
 def read(directory: Path, paths: Iterable[str]) -> dict[str, File]:
-    """Read those of the files that exist."""
-    found = {}
+    """Return the content and mode of each of ``paths`` that exists below ``directory``."""
+    files = {}
     for path in paths:
         with suppress(FileNotFoundError):
             file = directory / path
-            found[path] = File(file.read_bytes(), file.stat().st_mode & 0o777)
-    return found
+            files[path] = File(file.read_bytes(), file.stat().st_mode & 0o777)
+    return files
 
 
 def write(directory: Path, found: Iterable[Change], *, owner: os.stat_result | None = None) -> Path:
@@ -350,11 +376,11 @@ def restart(names: Iterable[str]) -> None:
             done = subprocess.run(  # noqa: S603 (names from a table)
                 command, capture_output=True, text=True, timeout=RESTART_SECONDS, check=False
             )
-            said = done.stderr.strip() if done.returncode else ""
+            failure = done.stderr.strip() if done.returncode else ""
         except (OSError, subprocess.TimeoutExpired) as error:
-            said = str(error)
-        if said:
-            echo(f"Restart {name} yourself: {said}", err=True)
+            failure = str(error)
+        if failure:
+            echo(f"Restart {name} yourself: {failure}", err=True)
         else:
             echo(f"{name} restarted, if it was running")
 

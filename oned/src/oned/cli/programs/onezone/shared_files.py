@@ -101,7 +101,7 @@ class Change:
 
 
 def configuration(file: File) -> str:
-    """The text of an oned.conf; raises ConfigError if it is not text."""
+    """Decode an oned.conf, or raise ``ConfigError`` if it is not text."""
     try:
         return textfiles.decode(file.content)
     except textfiles.NotText as error:
@@ -109,7 +109,9 @@ def configuration(file: File) -> str:
 
 
 def service(path: str) -> str | None:
-    """The service that reads a file below /etc/one; None if the servers do not share it."""
+    """Return the service that reads a file below /etc/one; None if servers do not share the
+    file.
+    """
     folder = PurePosixPath(path).parts[:1]
     return FILES.get(path) or (FOLDERS.get(folder[0]) if folder and path != folder[0] else None)
 
@@ -129,7 +131,7 @@ def changes(
     Raises:
         TemplateError: an oned.conf does not parse.
     """
-    found = []
+    planned = []
     for path, file in sorted(remote.items()):
         if service(path) is None:
             continue
@@ -139,8 +141,8 @@ def changes(
             text = with_attributes(configuration(file), configuration(old), keep)
             new = File(text.encode(), file.mode)
         if old is None or old.content != new.content:
-            found.append(Change(path, old, new))
-    return found
+            planned.append(Change(path, old, new))
+    return planned
 
 
 def services(found: Iterable[Change]) -> list[str]:

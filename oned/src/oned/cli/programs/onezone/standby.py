@@ -1,4 +1,7 @@
-"""``onezone handover`` and ``onezone promote``."""
+"""``onezone handover`` and ``onezone promote``: switch from a primary zone to its standby.
+
+A *standby* is a read-only zone that follows the archived log of another, its *primary*.
+"""
 
 from __future__ import annotations
 
@@ -58,6 +61,6 @@ def promote(session: Session, *, zoneid: str, **flags: bool) -> None:
     answer = outages.through_outages(lambda: session.document("one.zone.promote", zone, mode))
     for note in answer.iterfind("NOTE"):
         echo(f"{note.text}.")
-    if lines := "".join(f"\n  {it.text}" for it in answer.iterfind("PROBLEM")):
+    if lines := "".join(f"\n  {problem.text}" for problem in answer.iterfind("PROBLEM")):
         raise CommandError(f"Zone {zone} is not ready to take over:{lines}")
     echo(f"Zone {zone} is {'ready to take over' if mode == 'drill' else 'active'}.")

@@ -24,12 +24,13 @@ _LEADING = ("0", "3")
 
 @dataclass(frozen=True, slots=True)
 class Answer:
-    """What one server says.
+    """One server's reply to the status calls.
 
     Attributes:
         status: the elements of ``one.zone.raftstatus``; empty if it does not answer.
-        view: None if its release has none, or with an error.
-        error: why something is missing.
+        view: its report on all servers' fitness. None if that was not requested, if its release has
+            none, or after an error.
+        error: why a call failed.
     """
 
     status: dict[str, str] = field(default_factory=dict)
@@ -38,16 +39,22 @@ class Answer:
 
     @property
     def leads(self) -> bool:
+        """Whether the server is the leader, or runs solo."""
         return self.status.get("STATE") in _LEADING
 
 
 def ask(client: Client, endpoint: str, *, fitness: bool = True) -> Answer:
-    """Ask one server, and do not wait long."""
+    """Fetch one server's Raft status, and with ``fitness`` its view, using a short timeout.
+
+    A failure is returned in the answer instead of being raised.
+    """
     caller = client.at(endpoint, timeout_seconds=STATUS_TIMEOUT_SECONDS)
     session = Session(lambda: caller)
     status = {}
     try:
-        status = {str(it.tag): it.text or "" for it in session.document("one.zone.raftstatus")}
+        status = {
+            str(item.tag): item.text or "" for item in session.document("one.zone.raftstatus")
+        }
         if not fitness:
             return Answer(status)
         zone = int(status.get("ZONE_ID", "0"))
@@ -61,7 +68,7 @@ def ask(client: Client, endpoint: str, *, fitness: bool = True) -> Answer:
 
 
 def ask_all(client: Client, endpoints: Sequence[str], *, fitness: bool = True) -> list[Answer]:
-    """Ask several servers at the same time."""
+    """Call ``ask`` for all endpoints concurrently, and return the answers in the same order."""
     if not endpoints:
         return []
     with ThreadPoolExecutor(min(len(endpoints), STATUS_CALLS_AT_ONCE)) as pool:
@@ -70,45 +77,48 @@ def ask_all(client: Client, endpoints: Sequence[str], *, fitness: bool = True) -
 
 def views(answers: Iterable[Answer]) -> list[Overview]:
     """Return the servers' views, the best informed first: usually the leader's."""
-    found = [(it, it.view) for it in answers if it.view is not None]
-    found.sort(
-        key=lambda it: (
-            -int(it[0].status.get("TERM") or 0),
-            not it[0].leads,
-            -sum(server.state is not State.UNREACHABLE for server in it[1].servers),
+    pairs = [(answer, answer.view) for answer in answers if answer.view is not None]
+    pairs.sort(
+        key=lambda pair: (
+            -int(pair[0].status.get("TERM") or 0),
+            not pair[0].leads,
+            -sum(server.state is not State.UNREACHABLE for server in pair[1].servers),
         )
     )
-    return [view for _, view in found]
+    return [view for _, view in pairs]
 
 
-def _overview(found: _Element) -> Overview:
+def _overview(answer: _Element) -> Overview:
+    """Parse the answer of ``one.zone.fitness``."""
     return Overview(
-        server=found.findtext("SERVER", ""),
-        servers=tuple(map(_server, found.iterfind("SERVER_POOL/SERVER"))),
-        auto_transfer=found.findtext("AUTO_TRANSFER") != "0",
-        leader_stays=found.findtext("LEADER_STAYS", ""),
+        server=answer.findtext("SERVER", ""),
+        servers=tuple(map(_server, answer.iterfind("SERVER_POOL/SERVER"))),
+        auto_transfer=answer.findtext("AUTO_TRANSFER") != "0",
+        leader_stays=answer.findtext("LEADER_STAYS", ""),
     )
 
 
-def _server(found: _Element) -> Server:
+def _server(element: _Element) -> Server:
+    """Parse one SERVER element of ``one.zone.fitness``."""
     fields = ("NAME", "SEVERITY", "DETAIL", "REMEDY")
     return Server(
-        id=int(found.findtext("ID", "")),
-        name=found.findtext("NAME", ""),
-        voter=found.findtext("VOTER") == "1",
-        leads=found.findtext("LEADS") == "1",
-        state=State(found.findtext("STATE", "")),
+        id=int(element.findtext("ID", "")),
+        name=element.findtext("NAME", ""),
+        voter=element.findtext("VOTER") == "1",
+        leads=element.findtext("LEADS") == "1",
+        state=State(element.findtext("STATE", "")),
         impairments=tuple(
-            Shown(*(each.findtext(name, "") for name in fields))
-            for each in found.iterfind("IMPAIRMENT")
+            Shown(*(impairment.findtext(name, "") for name in fields))
+            for impairment in element.iterfind("IMPAIRMENT")
         ),
-        despite=tuple(filter(None, found.findtext("DESPITE", "").split(","))),
-        problems=tuple(map(_concern, found.iterfind("PROBLEM"))),
-        auto_transfer=found.findtext("AUTO_TRANSFER") != "0",
+        despite=tuple(filter(None, element.findtext("DESPITE", "").split(","))),
+        problems=tuple(map(_concern, element.iterfind("PROBLEM"))),
+        auto_transfer=element.findtext("AUTO_TRANSFER") != "0",
     )
 
 
 def _concern(problem: _Element) -> Concern:
+    """Parse one PROBLEM element of ``one.zone.fitness``."""
     fields = ("server", "name", "severity", "text", "remedy")
     texts = {name: problem.findtext(name.upper(), "") for name in fields}
     return Concern(**texts, failover=problem.findtext("FAILOVER") == "1")

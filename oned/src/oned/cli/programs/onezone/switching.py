@@ -1,4 +1,4 @@
-"""``onezone set``."""
+"""``onezone set``: chooses the zone that the user's further commands go to."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ def set_endpoint(session: Session, zoneid: str, keep: bool) -> None:
 
 
 def _require_effect(session: Session, zone: zones.Listed, typed: str) -> None:
-    """Refuse if ONE_XMLRPC would keep the commands in another zone."""
+    """Raise ``CommandError`` if ONE_XMLRPC would keep sending commands elsewhere than ``zone``."""
     exported = os.environ.get("ONE_XMLRPC")
     if not exported or exported == zone.endpoint:
         return

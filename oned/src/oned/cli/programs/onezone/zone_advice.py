@@ -10,11 +10,11 @@ if TYPE_CHECKING:
 
 
 def after_adding(servers: Sequence[etree._Element], name: str) -> Iterator[str]:
-    """Warnings about a zone to which server ``name`` was added.
+    """Yield a warning if other servers do not answer, and one if the number of servers is even.
 
     Args:
         servers: SERVER elements of the zone, each with the STATE that it reports.
-        name: of the new one, which need not answer yet.
+        name: of the server that was added, which need not answer yet.
     """
     silent = [
         server.findtext("NAME") or ""
