@@ -84,6 +84,11 @@ class CachedKube:
         self._warnings: dict[str, tuple[float, list[Manifest]]] = {}
 
     async def get(self, kind: str, namespace: str, name: str) -> Manifest:
+        """Return an object from the cache, or from the API server after a miss.
+
+        Raises ``NotFound``, which is cached briefly for watched kinds, or ``Unavailable`` if the
+        cache is stale.
+        """
         if kind == "PersistentVolume" and self._cluster is not None:
             return await self._cluster.get_volume(name)
         if not self._store.watches(kind, namespace):
@@ -94,10 +99,10 @@ class CachedKube:
         except NotWatched as error:
             error.last = self._store.get(kind, namespace, name)
             raise
-        found = self._store.get(kind, namespace, name)
-        if found is not None:
+        cached = self._store.get(kind, namespace, name)
+        if cached is not None:
             self._absent.pop(key, None)
-            return found
+            return cached
         if kind == naming.KIND:
             # All OneZones are watched, so a miss is final.
             raise NotFound(f"{kind} {name}")
@@ -124,6 +129,7 @@ class CachedKube:
         return self._store.of_zone(kind, namespace, zone)
 
     async def apply(self, manifest: Manifest, *, manager: str) -> Manifest:
+        """Apply a manifest server-side, and return the result. Later reads reflect this write."""
         metadata = manifest["metadata"]
         key = (manifest["kind"], metadata["namespace"], metadata["name"])
         self._may_write()
@@ -133,6 +139,7 @@ class CachedKube:
         return written
 
     async def create(self, manifest: Manifest, *, manager: str) -> Manifest:
+        """Create an object, and return it as stored. Later reads reflect this write."""
         metadata = manifest["metadata"]
         key = (manifest["kind"], metadata["namespace"], metadata["name"])
         self._may_write()
@@ -142,9 +149,11 @@ class CachedKube:
         return written
 
     async def try_create(self, manifest: Manifest) -> None:
+        """Create an object as a dry run: raise what ``create`` would, and store nothing."""
         await self._api.try_create(manifest)
 
     async def list_warnings(self, namespace: str, *, uid: str) -> list[Manifest]:
+        """Return the Warning Events of the object with this uid, cached for a few seconds."""
         oldest = self._clock() - WARNINGS_SECONDS
         self._warnings = {key: entry for key, entry in self._warnings.items() if entry[0] > oldest}
         if uid not in self._warnings:
@@ -162,6 +171,7 @@ class CachedKube:
         manager: str,
         subresource: str | None = None,
     ) -> Manifest:
+        """Send a JSON merge patch, and return the result. Later reads reflect this write."""
         self._may_write()
         written = await self._api.patch(
             kind, namespace, name, change, manager=manager, subresource=subresource
@@ -180,6 +190,10 @@ class CachedKube:
         orphans: bool = False,
         force: bool = False,
     ) -> None:
+        """Delete an object if its uid and any version match. Later reads reflect this write.
+
+        With ``orphans``, its dependents are kept. With ``force``, a pod gets no grace period.
+        """
         self._may_write()
         await self._api.delete(
             kind, namespace, name, uid=uid, version=version, orphans=orphans, force=force
@@ -188,6 +202,7 @@ class CachedKube:
             return
 
         def is_known() -> bool:
+            """Return True once the store shows the object as gone, replaced or being deleted."""
             live = self._store.get(kind, namespace, name)
             metadata = live["metadata"] if live is not None else {}
             if force:
@@ -197,6 +212,10 @@ class CachedKube:
         self._awaited[kind, namespace, name] = is_known
 
     def _await_version(self, key: Key, written: Manifest) -> None:
+        """Make later reads of ``key`` wait until the store has the version just ``written``.
+
+        This call itself does not wait. Objects that no watch reports are skipped.
+        """
         kind, namespace, _ = key
         version = version_of(written)
         self._prune()
@@ -206,7 +225,10 @@ class CachedKube:
             self._awaited[key] = lambda: self._store.version(kind, namespace) >= version
 
     async def _catch_up(self, key: Key) -> None:
-        """Wait until the store has seen this process's last write of an object."""
+        """Wait until the store has seen this process's last write of an object.
+
+        After ``CATCH_UP_SECONDS``, request a restart of the watches, and raise ``Unavailable``.
+        """
         kind, namespace, name = key
         self._check(kind, namespace)
         condition = self._awaited.get(key)
@@ -220,7 +242,7 @@ class CachedKube:
         self._awaited.pop(key, None)
 
     def _prune(self) -> None:
-        """Prune obsolete entries, such as those of deleted zones."""
+        """Drop confirmed writes and expired misses, once there are over ``REMEMBERED_MAX``."""
         if len(self._awaited) + len(self._absent) <= REMEMBERED_MAX:
             return
         oldest = self._clock() - ABSENT_SECONDS
@@ -228,6 +250,7 @@ class CachedKube:
         self._absent = {key: since for key, since in self._absent.items() if since > oldest}
 
     def _check(self, kind: str, namespace: str) -> None:
+        """Raise ``Unavailable`` if the store is too stale to answer for a kind in a namespace."""
         self._check_watch(kind, namespace)
         if not self._is_fresh():
             raise Unavailable("the watches of the API server have been silent for too long")

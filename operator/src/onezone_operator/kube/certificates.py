@@ -46,17 +46,17 @@ def parse_peers(values: Mapping[str, bytes]) -> ObservedPeers:
     """Parse the Secret with the servers' certificates."""
     suffixes = (".crt", ".key")
     files = [name for name in values if name.endswith(suffixes) and name != naming.AUTHORITY_KEY]
-    found = {
+    by_server = {
         name.removesuffix(".crt"): _first(values[name]) for name in files if name.endswith(".crt")
     }
     return ObservedPeers(
         trusted=fingerprints(values.get(naming.AUTHORITY_KEY)),
-        fingerprints={server: each for server, each in found.items() if each is not None},
+        fingerprints={server: digest for server, digest in by_server.items() if digest is not None},
         servers=frozenset(name[: -len(".crt")] for name in files),
         has_one_key=naming.ONE_KEY in values,
         homes={
             server: home
-            for server in found
+            for server in by_server
             if (certificate := _certificate(values[f"{server}.crt"]))
             for home in filter(None, map(home_of, _names(certificate)))
         },
@@ -92,6 +92,7 @@ def parse_api_certificate(
 
 
 def _certificate(pem: bytes | None) -> x509.Certificate | None:
+    """Parse the first certificate in PEM data. Return None if it is missing or invalid."""
     try:
         return x509.load_pem_x509_certificate(pem or b"")
     except ValueError:
@@ -99,10 +100,12 @@ def _certificate(pem: bytes | None) -> x509.Certificate | None:
 
 
 def _first(pem: bytes | None) -> str | None:
+    """Return the SHA-256 fingerprint of the first certificate in PEM data, or None."""
     return next(iter(fingerprints(pem)), None)
 
 
 def _fits(certificate: x509.Certificate, key: bytes) -> bool:
+    """Return True if ``key`` is the certificate's private key, as unencrypted PEM."""
     try:
         private = serialization.load_pem_private_key(key, password=None)
     except (ValueError, TypeError, UnsupportedAlgorithm):
@@ -111,6 +114,7 @@ def _fits(certificate: x509.Certificate, key: bytes) -> bool:
 
 
 def _is_issued_by(certificate: x509.Certificate, authority: bytes | None) -> bool:
+    """Return True if the CA whose PEM certificate is ``authority`` signed this certificate."""
     parent = _certificate(authority)
     if parent is None:
         return False
@@ -122,6 +126,7 @@ def _is_issued_by(certificate: x509.Certificate, authority: bytes | None) -> boo
 
 
 def _names(certificate: x509.Certificate) -> frozenset[str]:
+    """Return the DNS names and IP addresses among a certificate's subject alternative names."""
     try:
         names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     except (x509.ExtensionNotFound, ValueError):
@@ -131,6 +136,7 @@ def _names(certificate: x509.Certificate) -> frozenset[str]:
 
 
 def _moment(text: str | None) -> datetime | None:
+    """Parse an ISO 8601 time, by default in UTC. Return None if it is missing or invalid."""
     try:
         moment = datetime.fromisoformat(text or "")
     except ValueError:

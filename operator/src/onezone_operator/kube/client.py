@@ -52,7 +52,7 @@ _NAME = re.compile(r"[A-Za-z0-9][-A-Za-z0-9.:_]*")
 _LIST_LIMIT = 500
 """One zone never has this many objects, so more of them mean a wrong selector."""
 _PAGE = 100
-"""Objects in one page of a whole kind. At the start, a page of each kind is in memory at once."""
+"""Objects per page when a whole kind is listed. At startup, one page of each kind is in memory."""
 _OK = 200
 _GONE = 410
 _WATCH_GRACE_SECONDS = 10.0
@@ -63,7 +63,7 @@ _EVENT_MAX = 4 * 1024 * 1024
 """Largest watch event, in bytes. etcd limits objects to 1.5 MiB."""
 
 READS_MAX = 16
-"""Objects that are read at once. Each read needs a TLS connection, which takes half a megabyte."""
+"""The most concurrent reads. Each needs a TLS connection, which takes half a megabyte."""
 
 
 class KubeClient:
@@ -101,6 +101,7 @@ class KubeClient:
         return client.configuration.host, open_session(client)
 
     async def _log_in(self, configuration: Configuration) -> None:
+        """Fill ``configuration`` from the pod's service account, or else from the kubeconfig."""
         if _SERVICE_ACCOUNT.exists():  # noqa: ASYNC240 - once, at start
             config.load_incluster_config(  # type: ignore[no-untyped-call]
                 client_configuration=configuration
@@ -115,6 +116,7 @@ class KubeClient:
             await self._client.close()  # type: ignore[no-untyped-call]
 
     async def get(self, kind: str, namespace: str, name: str) -> Manifest:
+        """Read an object, or raise ``NotFound``. Concurrent reads are limited, except of Leases."""
         if not _NAME.fullmatch(name):
             # Users choose this name, and one with /../ would lead to another namespace.
             raise NotFound(f"{name[:253]!a} cannot be the name of a {kind}")
@@ -132,6 +134,7 @@ class KubeClient:
             self._reads.release()
 
     async def list_objects(self, kind: str, namespace: str, *, selector: str) -> list[Manifest]:
+        """List objects by label selector. Raise ``Unavailable`` if over ``_LIST_LIMIT`` match."""
         answer = await self._call(
             "GET",
             KINDS[kind].path(namespace),
@@ -211,6 +214,7 @@ class KubeClient:
             raise Unavailable(f"watch {path}: {type(error).__name__} {error}".rstrip()) from error
 
     async def apply(self, manifest: Manifest, *, manager: str) -> Manifest:
+        """Apply a manifest server-side, taking over conflicting fields, and return the result."""
         metadata = manifest["metadata"]
         return await self._call(
             "PATCH",
@@ -221,6 +225,7 @@ class KubeClient:
         )
 
     async def create(self, manifest: Manifest, *, manager: str) -> Manifest:
+        """Create an object, and return it as stored. Raise ``Conflict`` if the name is taken."""
         # An older CRD would drop a field such as keepVolume, and the task would do something else.
         strict = [("fieldValidation", "Strict")] if manifest["kind"] == TASK_KIND else []
         return await self._call(
@@ -231,10 +236,12 @@ class KubeClient:
         )
 
     async def try_create(self, manifest: Manifest) -> None:
+        """Create an object as a dry run: raise what ``create`` would, and store nothing."""
         path = KINDS[manifest["kind"]].path(manifest["metadata"]["namespace"])
         await self._call("POST", path, body=manifest, query=[("dryRun", "All")])
 
     async def list_warnings(self, namespace: str, *, uid: str) -> list[Manifest]:
+        """List the Warning Events of the object with this uid."""
         fields = f"involvedObject.uid={uid},type=Warning"
         query = [("fieldSelector", fields), ("limit", str(_LIST_LIMIT))]
         answer = await self._call("GET", KINDS["Event"].path(namespace), query=query)
@@ -250,6 +257,7 @@ class KubeClient:
         manager: str,
         subresource: str | None = None,
     ) -> Manifest:
+        """Send a JSON merge patch as the field manager ``manager``, and return the result."""
         return await self._call(
             "PATCH",
             KINDS[kind].path(namespace, name, subresource),
@@ -269,6 +277,10 @@ class KubeClient:
         orphans: bool = False,
         force: bool = False,
     ) -> None:
+        """Delete an object, or raise ``Conflict`` if its uid or version differs.
+
+        With ``orphans``, its dependents are kept. With ``force``, a pod gets no grace period.
+        """
         conditions = {"uid": uid} | ({} if version is None else {"resourceVersion": version})
         options: Manifest = {
             "apiVersion": "v1",
@@ -282,6 +294,7 @@ class KubeClient:
         await self._call("DELETE", KINDS[kind].path(namespace, name), body=options)
 
     def _require(self) -> ApiClient:
+        """Return the underlying client, or raise ``RuntimeError`` before the login."""
         if self._client is None:
             raise RuntimeError("KubeClient is used outside of its context")
         return self._client
@@ -295,6 +308,10 @@ class KubeClient:
         query: list[tuple[str, str]] | None = None,
         content_type: str = "application/json",
     ) -> Manifest:
+        """Send one request, report it to ``note_call``, and return the JSON reply.
+
+        Raises the ``KubeError`` for the HTTP status, or ``Unavailable`` without a usable reply.
+        """
         client = self._require()
         request = await client.param_serialize(
             verb,
@@ -340,7 +357,10 @@ def _keep_alive(response: aiohttp.ClientResponse) -> None:
 
 
 async def _lines(content: aiohttp.StreamReader) -> AsyncIterator[bytes]:
-    """Yield lines. The events of Secrets and ConfigMaps can exceed aiohttp's line limit."""
+    """Yield the non-empty lines of a watch stream, which may exceed aiohttp's line limit.
+
+    Raises ``Unavailable`` if an unfinished line grows beyond ``_EVENT_MAX``.
+    """
     pending = bytearray()
     async for chunk in content.iter_any():
         pending += chunk
@@ -356,6 +376,7 @@ async def _lines(content: aiohttp.StreamReader) -> AsyncIterator[bytes]:
 
 
 def _event(line: bytes, path: str) -> Manifest:
+    """Parse one watch event. For an ERROR event, raise ``Gone`` (410) or ``Unavailable``."""
     event = decode(line)
     if event.get("type") == "ERROR":
         status = event.get("object") or {}
@@ -365,7 +386,7 @@ def _event(line: bytes, path: str) -> Manifest:
 
 
 def _resource(path: str) -> str:
-    """The plural in ``/api/v1/…`` or ``/apis/<group>/<version>/…``, with a namespace or without."""
+    """Return the resource's plural in an API path, such as "pods", as a label for metrics."""
     parts = path.strip("/").split("/")
     parts = parts[2:] if parts[0] == "api" else parts[3:]
     if parts[:1] == ["namespaces"] and len(parts) > 2:  # noqa: PLR2004 - and a name
@@ -374,6 +395,7 @@ def _resource(path: str) -> str:
 
 
 def decode(data: bytes | None) -> Manifest:
+    """Parse a JSON object. Return {} for anything else, including invalid JSON."""
     try:
         answer = json.loads(data or b"{}")
     except ValueError:

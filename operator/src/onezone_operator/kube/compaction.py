@@ -11,7 +11,10 @@ _SHARED_LENGTH = 64
 
 
 def compacted(live: Manifest) -> Manifest:
-    """Copy an object, sharing its keys and short values with others: most have the same ones."""
+    """Return a deep copy of an object, with its keys and short strings interned.
+
+    ``managedFields`` is removed, also from ``live``. A Node loses most of its status.
+    """
     # This is half of an object's size, and is never read.
     live["metadata"].pop("managedFields", None)
     if "nodeInfo" in (live.get("status") or {}):  # List items do not name their kind.
@@ -20,13 +23,14 @@ def compacted(live: Manifest) -> Manifest:
 
 
 def _trim_node(node: Manifest) -> Manifest:
-    """Drop a Node's annotations, and all of its status except readiness, such as its images."""
+    """Return a Node without annotations, and with only the Ready condition as its status."""
     ready = [state for state in node["status"].get("conditions") or () if state["type"] == "Ready"]
     metadata = {**node["metadata"], "annotations": {}}
     return {**node, "metadata": metadata, "status": {"conditions": ready}}
 
 
 def _copy(value: Any) -> Any:
+    """Deep-copy a JSON value, interning its short strings."""
     if isinstance(value, dict):
         return {_copy(key): _copy(each) for key, each in value.items()}
     if isinstance(value, list):
@@ -36,4 +40,5 @@ def _copy(value: Any) -> Any:
 
 @lru_cache(maxsize=4096)  # Unlike sys.intern on Python 3.12, it forgets.
 def _shared(text: str) -> str:
+    """Intern a string: return an equal one from the cache, so that both share their memory."""
     return text

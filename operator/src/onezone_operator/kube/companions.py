@@ -1,4 +1,7 @@
-"""Reads the objects of FireEdge and OneFlow, and keeps the Secret with their keys."""
+"""Reads the objects of the *companions*, FireEdge and OneFlow, and writes their keys' Secret.
+
+The keys are derived from serveradmin's password. A ``ZoneAnswer`` has that password or its hash.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,10 @@ FIREEDGE_KEY_LENGTH = 32
 
 
 async def read_companion_objects(kube: KubeApi, zone: OneZone) -> dict[ObjectKey, Manifest]:
-    """Return what has the name of a wanted object, and the zone's own leftovers."""
+    """Return the companions' existing Kubernetes objects, by kind and name.
+
+    This includes the zone's objects that are no longer wanted, and foreign ones with a wanted name.
+    """
     if not zone.spec.has_companions and zone.status.companions is None:
         return {}
     secret = ("Secret", naming.companion_keys_name(zone.name))
@@ -29,20 +35,20 @@ async def read_companion_objects(kube: KubeApi, zone: OneZone) -> dict[ObjectKey
         for key in companion.object_keys(zone):
             is_off = key[0] == "NetworkPolicy" and not zone.spec.network_policy.enabled
             is_wanted[key] = companion.spec(zone) is not None and not is_off
-    found = {}
+    objects = {}
     # The cache answers a list, while getting a missing object costs a request.
     for kind in sorted({kind for kind, _ in is_wanted}):
         selector = naming.zone_selector(zone.name)
         for live in await kube.list_objects(kind, zone.namespace, selector=selector):
             key = (kind, live["metadata"]["name"])
             if key in is_wanted and not is_foreign(zone, live):
-                found[key] = {"kind": kind, **live}
-    for kind, name in (key for key, wanted in is_wanted.items() if wanted and key not in found):
+                objects[key] = {"kind": kind, **live}
+    for kind, name in (key for key, wanted in is_wanted.items() if wanted and key not in objects):
         try:
-            found[kind, name] = {"kind": kind, **await kube.get(kind, zone.namespace, name)}
+            objects[kind, name] = {"kind": kind, **await kube.get(kind, zone.namespace, name)}
         except NotFound:
             continue
-    return found
+    return objects
 
 
 async def list_companion_pods(kube: KubeApi, zone: OneZone, companion: str) -> list[Manifest]:
@@ -53,7 +59,7 @@ async def list_companion_pods(kube: KubeApi, zone: OneZone, companion: str) -> l
 
 
 async def observe_access(kube: KubeApi, zone: OneZone, answer: ZoneAnswer) -> ObservedAccess:
-    """Compare the Secret with the keys that the zone accepts now."""
+    """Return the keys' version and whether the Secret has them, or why the password is unknown."""
     try:
         version, values = await _resolve(kube, zone, answer)
     except BadConfig as error:
@@ -83,7 +89,10 @@ async def write_keys(kube: KubeApi, zone: OneZone, answer: ZoneAnswer, version: 
 async def _resolve(
     kube: KubeApi, zone: OneZone, answer: ZoneAnswer
 ) -> tuple[str, dict[str, bytes]]:
-    """Return the version and the content of the Secret."""
+    """Return (a digest that versions the keys, the data that their Secret should have).
+
+    Raises ``BadConfig`` if serveradmin's password is unknown.
+    """
     password = answer.password or await _given_password(kube, zone, answer)
     credentials = f"{USER}:{password}\n".encode()
     # The same key as the servers write, so that it also fits a FireEdge outside the cluster.

@@ -1,6 +1,7 @@
-"""Reads the Secrets that ``spec.config`` refers to, and writes the oned.conf with their values.
+"""Reads the Secrets that ``spec.config`` refers to, and writes an oned.conf with their values.
 
-Pods mount this checked copy, so a user's Secret that is broken or deleted stops no server.
+That file is stored in a Secret of the operator, the *copy*. Pods mount this validated copy, so a
+user's Secret that is broken or deleted stops no server.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ from onezone_operator.resources.metadata import digest, is_foreign
 
 
 async def observe_config(kube: KubeApi, zone: OneZone) -> ObservedConfig:
-    """The state of the referenced Secrets and of the copy, without their values."""
+    """Return the desired version of the copy and whether it is written, or a problem."""
     try:
         version, values = await _resolve(kube, zone)
         live = await _read_copy(kube, zone, is_needed=bool(version))
@@ -52,12 +53,18 @@ async def write_config_secret(kube: KubeApi, zone: OneZone, version: str) -> Non
 
 
 async def _read_copy(kube: KubeApi, zone: OneZone, *, is_needed: bool) -> Manifest | None:
+    """Return the Secret that holds the copy, or None if it does not exist.
+
+    A foreign Secret of that name raises ``BadConfig`` if ``is_needed``, and is otherwise ignored.
+    """
     name = naming.config_secret_name(zone.name)
     if not is_needed:
         # The cache answers a list, while a missing object costs a request each time.
         selector = naming.zone_selector(zone.name)
-        found = await kube.list_objects("Secret", zone.namespace, selector=selector)
-        own = {each["metadata"]["name"]: each for each in found if not is_foreign(zone, each)}
+        secrets = await kube.list_objects("Secret", zone.namespace, selector=selector)
+        own = {
+            secret["metadata"]["name"]: secret for secret in secrets if not is_foreign(zone, secret)
+        }
         return own.get(name)
     live = await read_secret(kube, zone, name)
     if live is not None and is_foreign(zone, live):
@@ -66,7 +73,10 @@ async def _read_copy(kube: KubeApi, zone: OneZone, *, is_needed: bool) -> Manife
 
 
 async def _resolve(kube: KubeApi, zone: OneZone) -> tuple[str, dict[str, bytes]]:
-    """Version and content of the copy; both are empty if no Secret is referenced."""
+    """Read the referenced Secrets, and return (version digest, data) of the desired copy.
+
+    Both are empty if no Secret is referenced. Raises ``BadConfig`` for a missing or invalid value.
+    """
     settings = parse_settings(zone.spec.config)
     secrets = {name: await read_secret(kube, zone, name) for name in secret_names(settings)}
     if not secrets:
@@ -80,6 +90,10 @@ async def _resolve(kube: KubeApi, zone: OneZone) -> tuple[str, dict[str, bytes]]
 
 
 def _filled(setting: Setting, secrets: Mapping[str, Manifest | None]) -> Setting:
+    """Return the setting with any Secret reference replaced by its value.
+
+    Raises ``BadConfig`` if that value is missing or invalid.
+    """
     if isinstance(setting.value, str):
         return setting
     name = setting.value.name

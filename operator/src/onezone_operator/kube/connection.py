@@ -33,7 +33,10 @@ async def connect(log_in: Callable[[Configuration], Awaitable[None]]) -> ApiClie
 
 
 def _verify_like_kubectl(context: ssl.SSLContext) -> None:
-    """Apply Go's rules. Signatures, dates and the server's name are still verified."""
+    """Relax ``context`` to accept the certificates that kubectl accepts.
+
+    Signatures, dates and the server's name are still verified.
+    """
     # From 3.13, Python refuses certificates without key usage or key identifiers.
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     # Before 3.13, it refuses an intermediate CA as the trust anchor.
@@ -47,6 +50,7 @@ def open_session(client: ApiClient) -> aiohttp.ClientSession:
     async def prepare(
         request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType
     ) -> aiohttp.ClientResponse:
+        """Send a request with the kubeconfig's TLS server name, as an aiohttp middleware."""
         request.server_hostname = configuration.tls_server_name or None
         return await send(request)
 

@@ -1,4 +1,4 @@
-"""Reads and writes fixtures, and reads the Secrets that they need."""
+"""Reads and writes *fixtures* (resources such as OneHost), and reads their Secrets."""
 
 from __future__ import annotations
 
@@ -20,9 +20,9 @@ F = TypeVar("F", bound=AnyFixture)
 async def list_fixtures(kube: KubeApi, namespace: str, zone: str) -> list[tuple[str, Manifest]]:
     """List a zone's fixtures in its own namespace, each with its kind."""
     return [
-        (kind, each)
-        for kind, each in await list_all_fixtures(kube, namespace)
-        if (reference := each["spec"]["zoneRef"])["name"] == zone
+        (kind, live)
+        for kind, live in await list_all_fixtures(kube, namespace)
+        if (reference := live["spec"]["zoneRef"])["name"] == zone
         and reference.get("namespace", namespace) == namespace
     ]
 
@@ -31,17 +31,18 @@ async def list_all_fixtures(
     kube: KubeApi, namespace: str, kinds: Iterable[str] = FIXTURES
 ) -> list[tuple[str, Manifest]]:
     """List a namespace's fixtures, each with its kind."""
-    found = []
+    fixtures = []
     for kind in kinds:
         try:
             items = await kube.list_objects(kind, namespace, selector="")
         except NotFound:
             continue  # The CRD is not installed.
-        found += [(kind, each) for each in items]
-    return found
+        fixtures += [(kind, each) for each in items]
+    return fixtures
 
 
 async def read_secret_data(kube: KubeApi, namespace: str, name: str) -> dict[str, bytes] | None:
+    """Return a Secret's decoded values, or None if it does not exist."""
     try:
         return secret_data(await kube.get("Secret", namespace, name))
     except NotFound:
@@ -49,19 +50,22 @@ async def read_secret_data(kube: KubeApi, namespace: str, name: str) -> dict[str
 
 
 async def read_digest_key(kube: KubeApi, namespace: str, zone: str) -> bytes | None:
-    """Derive a key from the zone's ``one_key``, which a restored zone needs anyway."""
+    """Return the HMAC key for fixtures' digests, or None if the zone has no ``one_key`` yet.
+
+    It is derived from ``one_key``, because a restored zone has that key too.
+    """
     data = await read_secret_data(kube, namespace, naming.peers_secret_name(zone))
     one_key = (data or {}).get(naming.ONE_KEY, b"").strip()
     return hmac.digest(one_key, b"fixtures", "sha256") if one_key else None
 
 
 async def list_zone_secrets(kube: KubeApi, namespace: str) -> frozenset[str]:
-    """Name the Secrets that the zones of a namespace use."""
+    """Return the names of the Secrets that a namespace's zones own or refer to."""
     cached = await kube.list_objects("Secret", namespace, selector="")
     names = {
-        each["metadata"]["name"]
-        for each in cached
-        if naming.ZONE_LABEL in (each["metadata"].get("labels") or {})
+        secret["metadata"]["name"]
+        for secret in cached
+        if naming.ZONE_LABEL in (secret["metadata"].get("labels") or {})
     }
     for zone in await kube.list_objects(naming.KIND, namespace, selector=""):
         names.add(naming.ssh_secret_name(zone["metadata"]["name"]))
@@ -73,23 +77,28 @@ async def list_passwords(
     kube: KubeApi, namespace: str, kinds: Iterable[str] = ("OneUser", *LOGIN_KINDS)
 ) -> frozenset[tuple[str, str, str]]:
     """List the namespace, Secret and key of the passwords that any zone's fixtures name."""
-    found = set()
-    for _, each in await list_all_fixtures(kube, namespace, kinds):
-        if named := each["spec"].get("passwordSecretRef") or each["spec"].get("loginSecretRef"):
-            found.add((namespace, named["name"], named.get("key", "password")))
-    return frozenset(found)
+    passwords = set()
+    for _, live in await list_all_fixtures(kube, namespace, kinds):
+        if named := live["spec"].get("passwordSecretRef") or live["spec"].get("loginSecretRef"):
+            passwords.add((namespace, named["name"], named.get("key", "password")))
+    return frozenset(passwords)
 
 
 def _named_secrets(field: str, value: Any) -> Iterator[str]:
+    """Recursively yield the Secret names in ``value``, the content of a spec's ``field``.
+
+    A reference is a dict with a ``name`` or ``secretName``, in a field whose name contains
+    "secret".
+    """
     if isinstance(value, list):
-        for each in value:
-            yield from _named_secrets(field, each)
+        for child in value:
+            yield from _named_secrets(field, child)
     elif isinstance(value, dict):
         name = value.get("name") or value.get("secretName")
         if "secret" in field.lower() and isinstance(name, str):
             yield name
-        for key, each in value.items():
-            yield from _named_secrets(key, each)
+        for key, child in value.items():
+            yield from _named_secrets(key, child)
 
 
 async def write_fixture_status(kube: KubeApi, fixture: F, status: FixtureStatus) -> F:
@@ -104,13 +113,20 @@ async def write_fixture_status(kube: KubeApi, fixture: F, status: FixtureStatus)
 
 
 async def set_finalizer(kube: KubeApi, fixture: F, *, is_wanted: bool) -> F:
-    """Add or remove the operator's finalizer. Raises ``Conflict`` likewise."""
+    """Add or remove the operator's finalizer, and return the updated fixture.
+
+    Raises ``Conflict`` if the fixture has changed since it was read.
+    """
     others = [each for each in fixture.metadata.finalizers if each != naming.FIXTURE_FINALIZER]
     finalizers = [*others, naming.FIXTURE_FINALIZER] if is_wanted else others
     return await _patch(kube, fixture, {"finalizers": finalizers or None}, {})
 
 
 async def _patch(kube: KubeApi, fixture: F, metadata: Manifest, status: Manifest) -> F:
+    """Patch a fixture's status if ``status`` is given, or else its metadata. Return the result.
+
+    Raises ``Conflict`` if the fixture has changed since it was read.
+    """
     written = await kube.patch(
         fixture.kind,
         fixture.metadata.namespace,

@@ -1,4 +1,4 @@
-"""Checks the Secrets of an import. Their values stay here."""
+"""Checks and reads the Secrets that the import of an OpenNebula database needs."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from onezone_operator.resources.importing import secret_keys
 
 
 async def find_secret_problem(kube: KubeApi, zone: OneZone) -> str:
-    """Why a pending import cannot use its Secrets; empty if it can, or if there is none."""
+    """Return why a pending import cannot use its Secrets, or "" if it can or none is pending."""
     if (source := zone.pending_import) is None:
         return ""
     for field, name, key in secret_keys(source):
@@ -43,4 +43,5 @@ async def read_imported_key(kube: KubeApi, zone: OneZone) -> bytes | None:
 
 
 async def _value(kube: KubeApi, zone: OneZone, name: str, key: str) -> bytes:
+    """Read one key of a Secret, without surrounding white space. Return b"" if it is missing."""
     return secret_data(await read_secret(kube, zone, name)).get(key, b"").strip()

@@ -1,5 +1,7 @@
 """Keeps a ``Store`` up to date, with one list and one watch for each kind.
 
+A ``Place`` is a kind in a namespace. A ``Gap`` is a place whose watch keeps failing.
+
 Whenever a watch cannot resume, the kind is listed again, so that no deletion is missed. Each kind
 in each namespace fails and recovers by itself. ``check`` says whether the store may answer for it.
 """
@@ -53,7 +55,7 @@ WATCHED: Mapping[str, list[tuple[str, str]]] = {
 """The watched kinds and their selectors. A new kind also needs a rule in ``naming.RBAC_RULES``."""
 
 WATCH_SECONDS = 90.0
-"""A watch ends after this time, which shows that it lived: a quiet kind gets no bookmarks."""
+"""The length of a watch. Its end proves that it was alive: a quiet kind gets no bookmarks."""
 
 SILENCE_SECONDS = 120.0
 """After this long without an event or the end of a watch, the store is stale."""
@@ -101,19 +103,23 @@ class Gap:
 
     @property
     def is_blocking(self) -> bool:
-        """Whether it stops the zones of its namespace."""
+        """Whether this gap prevents the reconciliation of the zones in its namespace."""
         is_optional = self.kind != naming.KIND and self.counts_as_empty
         return not is_optional and self.kind not in naming.FIXTURE_PLURALS
 
     @property
     def counts_as_empty(self) -> bool:
-        """Whether to go on without the kind: `helm upgrade` updates no CRD and no custom role."""
+        """Whether the kind is treated as having no objects, instead of causing errors.
+
+        That applies to a missing CRD, and to a forbidden kind such as OneHost, because `helm
+        upgrade` updates no CRD and no custom role.
+        """
         is_refused_fixture = self.cause is Cause.FORBIDDEN and self.kind in naming.FIXTURE_PLURALS
         return is_refused_fixture or self.cause is Cause.NOT_INSTALLED
 
 
 def describe(gaps: Iterable[Gap]) -> list[str]:
-    """Return one sentence for each namespace and cause."""
+    """Return messages that explain the gaps, one for each namespace and cause."""
     kinds: dict[tuple[str, Cause], list[str]] = {}
     for gap in gaps:
         where = f"namespace {gap.namespace}" if gap.namespace else "any namespace"
@@ -203,11 +209,11 @@ class Informers:
             raise Unavailable(f"the watch of {kind} has been silent for too long")
 
     def gaps(self) -> list[Gap]:
-        """Return all that cannot be watched."""
+        """Return a gap for each watch that keeps failing."""
         return [watch.gap for watch in self._watches.values() if watch.gap is not None]
 
     def gaps_in(self, namespace: str) -> list[Gap]:
-        """Return what cannot be watched in one namespace."""
+        """Return the gaps that affect one namespace."""
         watches = (self._watches.get(self._store.place(kind, namespace)) for kind in WATCHED)
         return [watch.gap for watch in watches if watch is not None and watch.gap is not None]
 
@@ -219,7 +225,8 @@ class Informers:
     def doubt(self) -> None:
         """Restart the watches from their last version, because a write did not appear.
 
-        A connection that died silently, as in a short network outage, looks like an idle one.
+        A connection that died silently, as in a short network outage, looks like an idle one. Calls
+        within ten seconds of the last restart do nothing.
         """
         if self._clock() - self._doubted < DOUBT_SECONDS:
             return
@@ -230,9 +237,11 @@ class Informers:
                 self._start(place)
 
     def _is_silent(self, watch: _Watch) -> bool:
+        """Return True if a watch has had no activity for ``SILENCE_SECONDS``."""
         return self._clock() - watch.heard_at >= SILENCE_SECONDS
 
     def _start(self, place: Place) -> None:
+        """Start the task that watches a place, and cancel its previous one."""
         before = self._tasks.get(place)
         if before is not None:
             before.cancel()
@@ -241,6 +250,10 @@ class Informers:
         )
 
     async def _follow(self, place: Place, before: asyncio.Task[None] | None = None) -> None:
+        """List and watch a place until cancelled, with backoff after failures.
+
+        It first waits for ``before``, the task that it replaces. A successful watch closes the gap.
+        """
         if before is not None:
             await asyncio.wait({before})
         watch = self._watches[place]
@@ -261,7 +274,10 @@ class Informers:
                 self._set_gap(watch, None)
 
     def _fail(self, place: Place, error: Exception) -> float:
-        """Record a failure, and return the seconds until the next attempt."""
+        """Record a failed list or watch, and return the seconds until the next attempt.
+
+        A lasting failure opens a gap, and clears the cached objects if the gap counts as empty.
+        """
         watch = self._watches[place]
         gap = Gap(*place, _cause(error))
         watch.failures += 1
@@ -286,6 +302,7 @@ class Informers:
         return (_REFUSAL_BACKOFF if is_refused else _BACKOFF).seconds(watch.failures)
 
     def _set_gap(self, watch: _Watch, gap: Gap | None) -> None:
+        """Set or clear a watch's gap, and report it to the ``note_gap`` callback."""
         before = watch.gap
         watch.gap = gap
         if before is not None and before != gap:
@@ -294,6 +311,7 @@ class Informers:
             self._note_gap(gap, True)
 
     async def _list(self, place: Place) -> str:
+        """Replace the store's objects of a place with a fresh list, and return its version."""
         kind, namespace = place
         items, version = await self._client.list_all(kind, namespace, WATCHED.get(kind, []))
         self._store.replace(place, items, version)
@@ -302,8 +320,9 @@ class Informers:
         return version
 
     async def _watch(self, place: Place, version: str) -> str:
-        """Watch from a version until the watch ends, and return the version to resume from."""
-        (kind, namespace), watch = place, self._watches[place]
+        """Feed the events after ``version`` to the store, and return the version to resume from."""
+        kind, namespace = place
+        watch = self._watches[place]
         seconds = WATCH_SECONDS * random.uniform(0.8, 1.0)  # noqa: S311 - jitter is no secret
         async for event in self._client.watch(
             kind,
@@ -320,6 +339,7 @@ class Informers:
 
 
 def _cause(error: Exception) -> Cause:
+    """Classify the error of a list or watch."""
     if isinstance(error, Forbidden):
         return Cause.FORBIDDEN
     return Cause.NOT_INSTALLED if isinstance(error, NotFound) else Cause.UNAVAILABLE

@@ -18,7 +18,10 @@ _POLICY = "persistentVolumeReclaimPolicy"
 
 
 async def keep_volume(kube: KubeApi, zone: OneZone, claim: str, *, moment: str) -> str | None:
-    """Make a PVC's volume outlive it. Return the volume's name, or None if it has none.
+    """Set the reclaim policy of a PVC's volume to Retain, and mark it as kept at ``moment``.
+
+    Returns the volume's name, or None if the PVC has none. The server's kept volumes beyond
+    ``KEPT_MAX`` get their former policy back, so Kubernetes may delete them.
 
     Raises:
         FactsChanged: a volume changed meanwhile.
@@ -48,7 +51,10 @@ async def keep_volume(kube: KubeApi, zone: OneZone, claim: str, *, moment: str) 
 
 
 async def _release_oldest(kube: KubeApi, zone: OneZone, claim: str) -> None:
-    """Make room for one more kept volume. One that somebody has bound again is left alone."""
+    """Restore the reclaim policy of a PVC's oldest kept volumes, to make room for one more.
+
+    Kubernetes may then delete them. A volume that has been bound again is left alone.
+    """
     selector = f"{naming.KEPT_FROM_LABEL}={zone.name}"
     kept = [
         volume
@@ -65,6 +71,7 @@ async def _release_oldest(kube: KubeApi, zone: OneZone, claim: str) -> None:
 async def _set_policy(
     kube: KubeApi, zone: OneZone, volume: Manifest, policy: str, **metadata: Any
 ) -> None:
+    """Patch a volume's reclaim policy and metadata. Raise ``FactsChanged`` if it has changed."""
     name = volume["metadata"]["name"]
     metadata["resourceVersion"] = volume["metadata"]["resourceVersion"]
     change = {"metadata": metadata, "spec": {_POLICY: policy}}
@@ -75,9 +82,11 @@ async def _set_policy(
 
 
 def _is_of_claim(volume: Manifest, zone: OneZone, claim: str) -> bool:
+    """Return True if the volume's ``claimRef`` names this PVC in the zone's namespace."""
     reference = volume["spec"].get("claimRef") or {}
     return (reference.get("namespace"), reference.get("name")) == (zone.namespace, claim)
 
 
 def _annotation(volume: Manifest, key: str) -> str:
+    """Return an annotation of the volume, or ""."""
     return str((volume["metadata"].get("annotations") or {}).get(key, ""))

@@ -22,6 +22,8 @@ def _now() -> datetime:
 
 @dataclass(frozen=True, slots=True)
 class LeaseClient:
+    """Reads and writes one Lease, on behalf of the process ``identity``."""
+
     client: KubeClient
     namespace: str
     name: str
@@ -69,6 +71,7 @@ class LeaseClient:
         return await self._patch(seen, {"renewTime": self._moment()})
 
     async def release(self, seen: LeaseFacts) -> None:
+        """Clear the Lease's holder. Raise ``Conflict`` if it has changed since it was read."""
         await self._patch(seen, {"holderIdentity": "", "renewTime": self._moment()})
 
     async def wait_until_changed(self, seen: LeaseFacts) -> None:
@@ -82,6 +85,7 @@ class LeaseClient:
                 return
 
     async def _patch(self, seen: LeaseFacts, spec: dict[str, Any]) -> LeaseFacts:
+        """Merge fields into the Lease's spec. Raise ``Conflict`` if it changed since ``seen``."""
         change = {"metadata": {"resourceVersion": seen.version}, "spec": spec}
         return _facts(
             await self.client.patch(
@@ -90,6 +94,7 @@ class LeaseClient:
         )
 
     def _held(self) -> dict[str, Any]:
+        """Return the spec fields that name this process as the holder, renewed now."""
         return {
             "holderIdentity": self.identity,
             "leaseDurationSeconds": int(LEASE_SECONDS),
@@ -97,10 +102,12 @@ class LeaseClient:
         }
 
     def _moment(self) -> str:
+        """Return the current time in Kubernetes' MicroTime format."""
         return self.now().strftime("%Y-%m-%dT%H:%M:%S.%fZ")
 
 
 def _facts(lease: Manifest) -> LeaseFacts:
+    """Parse a Lease's manifest."""
     spec = lease.get("spec") or {}
     return LeaseFacts(
         holder=spec.get("holderIdentity") or "",

@@ -1,4 +1,7 @@
-"""Writes memos. A write that fails blocks nothing: it is reported, and retried with backoff."""
+"""Writes *memos*, the annotations that preserve a resource's progress across a restore.
+
+A write that fails blocks nothing: it is reported, and retried with backoff.
+"""
 
 from __future__ import annotations
 
@@ -50,7 +53,7 @@ class MemoFailures:
     _retries: dict[str, tuple[int, datetime]] = field(default_factory=dict)
 
     def is_due(self, metadata: Metadata, now: datetime) -> bool:
-        """Whether the resource's memo may be written now."""
+        """Return True unless the resource is being deleted, or a failed write's backoff lasts."""
         _, due = self._retries.get(metadata.uid, (0, now))
         return metadata.deletion_timestamp is None and now >= due
 

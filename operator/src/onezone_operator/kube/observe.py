@@ -110,13 +110,19 @@ async def observe_kubernetes(kube: KubeApi, zone: OneZone) -> Observation:
         _spare_policies(kube, zone),
         _certificate(kube, zone),
     ]
-    *found, pods, volumes, tasks, (backups, jobs), policies, (certificate, lacks) = await _gather(
-        calls
-    )
+    (
+        *manifests,
+        pods,
+        volumes,
+        tasks,
+        (backups, jobs),
+        policies,
+        (certificate, lacks_crd),
+    ) = await _gather(calls)
     if certificate is not None:
         keys.append((naming.CERTIFICATE_KIND, naming.tls_secret_name(zone.name)))
-        found.append(certificate)
-    objects = {key: value for key, value in zip(keys, found, strict=True) if value is not None}
+        manifests.append(certificate)
+    objects = {key: value for key, value in zip(keys, manifests, strict=True) if value is not None}
     objects |= policies | await _foreign_volumes(kube, zone, volumes)
     objects |= await read_companion_objects(kube, zone) | await observe_spare_slice(kube, zone)
     authority_secret = objects.get(("Secret", naming.authority_secret_name(zone.name)))
@@ -151,7 +157,7 @@ async def observe_kubernetes(kube: KubeApi, zone: OneZone) -> Observation:
         jobs=jobs,
         import_problem=await find_secret_problem(kube, zone),
         missing_reference=await find_missing_reference(kube, zone),
-        lacks_cert_manager=lacks,
+        lacks_cert_manager=lacks_crd,
         config=await observe_config(kube, zone),
         token=await observe_token(kube, zone),
         label_patches=await observe_label_patches(kube, zone, volumes),
@@ -166,6 +172,7 @@ async def observe_kubernetes(kube: KubeApi, zone: OneZone) -> Observation:
 def _unprotected(
     zone: OneZone, objects: Mapping[ObjectKey, Manifest], volumes: Sequence[Manifest]
 ) -> tuple[ObjectKey, ...]:
+    """Return the PVCs and retained Secrets that lack the annotations against Argo CD's pruning."""
     kept = {(_VOLUME, _name(each)): each for each in volumes}
     for name in naming.kept_secret_names(zone.name):
         if (live := objects.get(("Secret", name))) is not None and not is_foreign(zone, live):
@@ -184,6 +191,7 @@ async def _gather(calls: Sequence[Awaitable[Any]]) -> list[Any]:
 
 
 async def _get(kube: KubeApi, zone: OneZone, key: ObjectKey) -> Manifest | None:
+    """Read an object of the zone's namespace, with its ``kind`` set. Return None if missing."""
     try:
         return {"kind": key[0], **await kube.get(key[0], zone.namespace, key[1])}
     except NotFound:
@@ -193,15 +201,17 @@ async def _get(kube: KubeApi, zone: OneZone, key: ObjectKey) -> Manifest | None:
 async def _foreign_volumes(
     kube: KubeApi, zone: OneZone, own: Sequence[Manifest]
 ) -> dict[ObjectKey, Manifest]:
-    """PVCs that have the name of a server's, and are not the zone's.
+    """Return the PVCs that have the name of a server's PVC, but do not belong to the zone.
 
     A StatefulSet mounts any PVC of the name that it expects, and its retention policy deletes it.
     """
     wanted = {naming.volume_name(zone.name, ordinal) for ordinal in range(zone.spec.replicas)}
     missing = sorted(wanted - set(map(_name, own)))
-    found = await _gather([_get(kube, zone, (_VOLUME, name)) for name in missing])
+    claims = await _gather([_get(kube, zone, (_VOLUME, name)) for name in missing])
     return {
-        (_VOLUME, _name(each)): each for each in found if each and not has_zone_label(zone, each)
+        (_VOLUME, _name(claim)): claim
+        for claim in claims
+        if claim and not has_zone_label(zone, claim)
     }
 
 
@@ -219,10 +229,10 @@ async def _certificate(kube: KubeApi, zone: OneZone) -> tuple[Manifest | None, b
 async def _tasks(kube: KubeApi, zone: OneZone) -> tuple[OneZoneTask, ...]:
     """List the zone's tasks, oldest first. Users create them, so they have no label."""
     try:
-        found = await kube.list_objects(naming.TASK_KIND, zone.namespace, selector="")
+        manifests = await kube.list_objects(naming.TASK_KIND, zone.namespace, selector="")
     except NotFound:
         return ()  # The CRD is not installed.
-    own = [each for each in found if _zone_of(each) == zone.name]
+    own = [each for each in manifests if _zone_of(each) == zone.name]
     tasks = []
     for each in own:
         with contextlib.suppress(ValidationError):  # from another version of the CRD
@@ -238,8 +248,8 @@ async def _spare_policies(kube: KubeApi, zone: OneZone) -> dict[ObjectKey, Manif
     if zone.spec.network_policy.enabled:
         return {}
     selector = naming.zone_selector(zone.name)
-    found = await kube.list_objects(POLICY, zone.namespace, selector=selector)
-    own = {each["metadata"]["name"]: each for each in found if not is_foreign(zone, each)}
+    policies = await kube.list_objects(POLICY, zone.namespace, selector=selector)
+    own = {live["metadata"]["name"]: live for live in policies if not is_foreign(zone, live)}
     return {
         (POLICY, name): {"kind": POLICY, **own[name]}
         for name in policy_names(zone.name)
@@ -259,10 +269,12 @@ def _relevant_backups(
 
 
 def _zone_of(live: Manifest) -> str:
+    """Return a resource's ``spec.zoneRef.name``, or ""."""
     return str(((live.get("spec") or {}).get("zoneRef") or {}).get("name") or "")
 
 
 def _object_keys(zone: OneZone) -> list[ObjectKey]:
+    """Return the kind and name of each object of the zone that is read by name."""
     name = zone.name
     tls = [("Secret", api_secret_name(zone))] if zone.has_api_certificate else []
     policies = policy_names(name) if zone.spec.network_policy.enabled else ()
@@ -292,6 +304,7 @@ def _object_keys(zone: OneZone) -> list[ObjectKey]:
 
 
 def _credentials(secret: Manifest | None, tls_secret: Manifest | None) -> Credentials | None:
+    """Parse oneadmin's session and the API's CA bundle. Return None without a valid session."""
     authority = secret_data(tls_secret).get(naming.AUTHORITY_KEY, b"").decode(errors="replace")
     text = secret_data(secret).get(naming.AUTH_KEY, b"").decode(errors="replace").strip()
     user, separator, password = text.partition(":")
@@ -299,6 +312,7 @@ def _credentials(secret: Manifest | None, tls_secret: Manifest | None) -> Creden
 
 
 def _statefulset(live: Manifest) -> ObservedStatefulSet:
+    """Return the facts about a StatefulSet."""
     status = live.get("status", {})
     generation = live["metadata"].get("generation", 0)
     return ObservedStatefulSet(
@@ -339,15 +353,17 @@ def parse_pod(live: Manifest) -> ObservedPod:
 
 
 def _import_failure(status: dict[str, Any]) -> str | None:
+    """Return the error of a pod's import container if its last run failed, or else None."""
     for container in status.get("initContainerStatuses") or []:
-        states = (container.get(each) or {} for each in ("state", "lastState"))
-        ended = next((each["terminated"] for each in states if "terminated" in each), None)
+        states = (container.get(key) or {} for key in ("state", "lastState"))
+        ended = next((state["terminated"] for state in states if "terminated" in state), None)
         if container["name"] == naming.IMPORT_CONTAINER and ended and ended["exitCode"]:
             return str(ended.get("message") or ended.get("reason") or "")
     return None
 
 
 def _trouble(status: dict[str, Any], conditions: dict[str, dict[str, Any]]) -> str | None:
+    """Return why a pod cannot be scheduled or a container cannot start, or None."""
     scheduled = conditions.get("PodScheduled", {})
     if scheduled.get("status") == "False":
         return f"{scheduled.get('reason')}: {scheduled.get('message', '')}".rstrip(": ")
@@ -366,6 +382,7 @@ def _trouble(status: dict[str, Any], conditions: dict[str, dict[str, Any]]) -> s
 
 
 def _volume(live: Manifest) -> ObservedVolume:
+    """Return the facts about a PVC."""
     metadata = live["metadata"]
     spec = live.get("spec") or {}
     status = live.get("status") or {}
@@ -394,17 +411,18 @@ def _resize(status: dict[str, Any]) -> tuple[str, bool]:
     """
     state = (status.get("allocatedResourceStatuses") or {}).get("storage", "")
     conditions = {
-        each["type"]: each
-        for each in status.get("conditions") or []
-        if each.get("status") == "True" and each["type"] in _RESIZE_CONDITIONS
+        condition["type"]: condition
+        for condition in status.get("conditions") or []
+        if condition.get("status") == "True" and condition["type"] in _RESIZE_CONDITIONS
     }
-    failed = [each for kind, each in conditions.items() if kind.endswith("Error")]
+    failed = [condition for kind, condition in conditions.items() if kind.endswith("Error")]
     words = ", ".join(sorted({state, *conditions} - {""}))
-    told = [each["message"] for each in failed if each.get("message")]
-    return ": ".join([words, *told]), bool(failed) or state.endswith("Infeasible")
+    messages = [condition["message"] for condition in failed if condition.get("message")]
+    return ": ".join([words, *messages]), bool(failed) or state.endswith("Infeasible")
 
 
 def _route(live: Manifest) -> ObservedRoute:
+    """Parse the leader's EndpointSlice: its addresses, and the leader and term that it names."""
     annotations = _annotations(live)
     term = annotations.get(naming.TERM_ANNOTATION, "")
     addresses = [
@@ -420,6 +438,7 @@ def _route(live: Manifest) -> ObservedRoute:
 
 
 def _without_data(live: Manifest) -> Manifest:
+    """Return a Secret without its values, and any other object unchanged."""
     if live.get("kind") != "Secret":
         return live
     return {key: value for key, value in live.items() if key not in {"data", "stringData"}}
@@ -430,6 +449,7 @@ def _annotations(live: Manifest) -> dict[str, str]:
 
 
 def _moment(text: str | None) -> datetime:
+    """Parse an ISO 8601 time. Return the Unix epoch if it is missing."""
     return datetime.fromisoformat(text) if text else datetime.fromtimestamp(0, UTC)
 
 

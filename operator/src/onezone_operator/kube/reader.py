@@ -51,6 +51,10 @@ class KubeReader(KubeClient):
         self.forbidden: set[str] = set()
 
     async def _log_in(self, configuration: Configuration) -> None:
+        """Fill ``configuration`` from the kubeconfig, and set ``namespace`` from its context.
+
+        Raises ``OperatorError`` if the file is unreadable.
+        """
         try:
             await config.load_kube_config(  # type: ignore[no-untyped-call]
                 config_file=self._kubeconfig,
@@ -134,7 +138,7 @@ class KubeReader(KubeClient):
     async def call_server(
         self, namespace: str, pod: str, body: bytes, *, scheme: str = "http"
     ) -> bytes:
-        """Like ``send_call``, but return only the body."""
+        """Send an XML-RPC call to a server through the pod proxy, and return the reply's body."""
         return (await self.send_call(namespace, pod, body, scheme=scheme))[0]
 
     async def send_call(

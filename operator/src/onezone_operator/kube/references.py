@@ -17,7 +17,10 @@ from onezone_operator.resources.mysql import mysql_secret_keys
 
 
 async def find_missing_reference(kube: KubeApi, zone: OneZone) -> str:
-    """Name the first object or key that is missing; empty if none is."""
+    """Return a message about the first missing object or key, or "" if none is missing.
+
+    Nothing is checked once the current spec is reconciled.
+    """
     known = zone.status.condition("Reconciled")
     if known and (known.status, known.observed_generation) == ("True", zone.metadata.generation):
         return ""
@@ -32,6 +35,7 @@ async def find_missing_reference(kube: KubeApi, zone: OneZone) -> str:
 
 
 def _of_logins(spec: OneZoneSpec) -> Iterator[tuple[str, str, str, str]]:
+    """Yield (field, kind, name, key) for the Secrets of LDAP, OIDC and MySQL."""
     if spec.ldap is not None:
         yield "spec.ldap.secretRef", "Secret", spec.ldap.secret_ref.name, "ldap_auth.conf"
     if spec.oidc is not None and (client := spec.oidc.secret_ref) is not None:
@@ -41,6 +45,7 @@ def _of_logins(spec: OneZoneSpec) -> Iterator[tuple[str, str, str, str]]:
 
 
 def _of_sealing(spec: OneZoneSpec) -> Iterator[tuple[str, str, str, str]]:
+    """Yield (field, kind, name, key) for the Secrets with the keys of encrypted backups."""
     if spec.sealing is not None:
         yield "spec.sealing.secretRef", "Secret", spec.sealing.secret_ref.name, SEALING_KEY
     if spec.standby is not None and (key := spec.standby.recovery_key_secret_ref) is not None:
@@ -48,7 +53,7 @@ def _of_sealing(spec: OneZoneSpec) -> Iterator[tuple[str, str, str, str]]:
 
 
 def _references(spec: OneZoneSpec) -> Iterator[tuple[str, str, str, str]]:
-    """Yield the field, the object's kind and name, and the key that it needs, if any."""
+    """Yield (field, kind, name, required key or "") for each Secret and ConfigMap to check."""
     yield from _of_logins(spec)
     yield from _of_sealing(spec)
     if spec.cloud_metrics and (token := spec.cloud_metrics.token_secret_ref) is not None:

@@ -44,6 +44,7 @@ async def read_job_refusal(kube: KubeApi, job: Manifest) -> ControllerRefusal | 
 async def _read_refusal(
     kube: KubeApi, zone: OneZone, observed: ObservedZone, kind: str, live: Manifest
 ) -> ControllerRefusal | None:
+    """Return why a workload lacks a pod, or a LoadBalancer Service an address, or None."""
     name = live["metadata"]["name"]
     status = live.get("status") or {}
     match kind:
@@ -79,7 +80,10 @@ def _lacks_server_pod(zone: OneZone, observed: ObservedZone) -> bool:
 async def _read_warning(
     kube: KubeApi, kind: str, live: Manifest, *, not_before: datetime = _LONG_AGO
 ) -> ControllerRefusal | None:
-    """Return the newest refusal among an object's Events. Unreadable Events block nothing."""
+    """Return the newest failure among an object's Warning Events since ``not_before``.
+
+    Return None if there is none, or if the Events cannot be read, which is logged.
+    """
     metadata = live["metadata"]
     try:
         events = await kube.list_warnings(metadata["namespace"], uid=metadata["uid"])
@@ -103,9 +107,11 @@ async def _read_warning(
 
 
 def _last_seen(event: Manifest) -> datetime | None:
+    """Return when an Event last occurred, or None if it has no time."""
     repeated = (event.get("series") or {}).get("lastObservedTime")
     return _moment(repeated or event.get("lastTimestamp") or event.get("eventTime"))
 
 
 def _moment(text: str | None) -> datetime | None:
+    """Parse an ISO 8601 time, or return None if it is missing."""
     return datetime.fromisoformat(text) if text else None

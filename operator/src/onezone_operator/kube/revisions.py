@@ -1,7 +1,8 @@
-"""Keeps running pods up to date while only the placement limits of their template change.
+"""Avoids restarting pods when only the placement *limits* of their template change.
 
-Any change gives a StatefulSet a new revision, but limits matter only to a pod without a node. So
-before they change, the current pods are annotated with a hash of the rest of the template.
+The limits are the topology spread constraints that the operator adds. Any change gives a
+StatefulSet a new revision, but limits matter only to a pod without a node. So before they change,
+the current pods are annotated with a hash of the rest of the template.
 """
 
 from __future__ import annotations
@@ -38,13 +39,14 @@ async def mark_current_pods(kube: KubeApi, zone: OneZone, observed: ObservedZone
 
 
 def carry_revisions(zone: OneZone, observed: ObservedZone) -> ObservedZone:
-    """Give the latest revision to the scheduled pods that differ from it only in their limits."""
+    """Return ``observed``, counting scheduled pods as current if only their limits differ."""
     if observed.statefulset is None or not any(pod.template for pod in observed.pods):
         return observed
     template = _hash_template(zone, observed.objects["StatefulSet", zone.name])
     revision = observed.statefulset.update_revision
 
     def carry(pod: ObservedPod) -> ObservedPod:
+        """Return the pod with the latest revision, if it is scheduled and its hash matches."""
         return replace(pod, revision=revision) if pod.node and pod.template == template else pod
 
     return replace(observed, pods=tuple(map(carry, observed.pods)))

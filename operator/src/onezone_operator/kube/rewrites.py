@@ -1,4 +1,7 @@
-"""Applies a manifest, and keeps the record of ``resources.rewrites`` on its object."""
+"""Applies a manifest, and records its *rewrites*: the fields that admission has changed.
+
+The record is an annotation on the object: see ``resources.rewrites``.
+"""
 
 from __future__ import annotations
 
@@ -35,5 +38,6 @@ async def apply_and_record(
 
 
 async def _apply(kube: KubeApi, manifest: Manifest, condition: dict[str, str]) -> Manifest:
+    """Apply a manifest with the uid or resourceVersion in ``condition`` as its precondition."""
     conditional = {**manifest, "metadata": {**manifest["metadata"], **condition}}
     return await kube.apply(conditional, manager=naming.FIELD_MANAGER)

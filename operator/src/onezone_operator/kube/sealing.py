@@ -1,4 +1,8 @@
-"""Observes the Secrets of sealed backups and their restores. Their values stay here."""
+"""Observes the Secrets of *sealed* (encrypted) backups, without returning their values.
+
+The *deposit* is the encrypted spec and Secrets that servers add to each backup. The *bundle* is
+their decrypted form during a restore. The *recovery key* decrypts a backup.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +20,7 @@ from onezone_operator.resources.metadata import is_foreign
 async def observe_sealing(
     kube: KubeApi, zone: OneZone, tasks: Sequence[OneZoneTask]
 ) -> ObservedSealing:
-    """Read the bundle's and the deposit's Secret, and the recovery keys of pending restores."""
+    """Return whether bundle and deposit exist, and which pending restores' recovery keys do."""
     references = [
         task.spec.recovery_key_secret_ref
         for task in tasks

@@ -1,5 +1,8 @@
 """Creates the keys of sealed backups, and encrypts deposits, in the formats of ``oned``.
 
+A *sealed* backup is encrypted with age. The *recovery key* decrypts it. The *sealing key* is
+derived from that, and can only encrypt and sign. A *deposit* is a set of files to add to backups.
+
 No error quotes a key. pyrage is imported on first use, to save the memory where nothing is sealed.
 """
 
@@ -59,4 +62,5 @@ def build_deposit(files: Mapping[str, bytes], sealing_key: bytes) -> bytes:
 
 
 def _lines(text: str) -> list[str]:
+    """Return the stripped lines of a key file, without empty lines and comments."""
     return [line for line in map(str.strip, text.splitlines()) if line and not line.startswith("#")]

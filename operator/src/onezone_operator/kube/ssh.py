@@ -14,7 +14,10 @@ from onezone_operator import naming
 
 
 def create_ssh_files(comment: str) -> dict[str, bytes]:
-    """The values of a new Secret; ``comment`` names the key in a host's ``authorized_keys``."""
+    """Generate an Ed25519 key pair, and return it with an empty known_hosts, as Secret data.
+
+    ``comment`` names the key in a host's ``authorized_keys``.
+    """
     key = Ed25519PrivateKey.generate()
     private = key.private_bytes(Encoding.PEM, PrivateFormat.OpenSSH, NoEncryption())
     public = key.public_key().public_bytes(Encoding.OpenSSH, PublicFormat.OpenSSH)
