@@ -250,6 +250,7 @@ class OneZoneSpec(Model):
 
     @property
     def has_companions(self) -> bool:
+        """Whether FireEdge or OneFlow is configured."""
         return self.fire_edge is not None or self.one_flow is not None
 
     @property
@@ -296,19 +297,25 @@ class OneZone(Model):
 
     @property
     def home(self) -> str:
+        """The OneZone's identity as "namespace/name"."""
         return f"{self.namespace}/{self.name}"
 
     @property
     def copy_mark(self) -> CopyMark | None:
+        """The parsed annotation that marks this OneZone as a copy of another, or None."""
         return CopyMark.read(self.metadata.annotations, self.metadata.uid)
 
     @property
     def copy_of(self) -> str:
-        """The original's ``home`` while this is a copy that was not activated; else empty."""
+        """The original's "namespace/name" if this is a copy that is not yet active, or else ""."""
         return mark.of if (mark := self.copy_mark) else ""
 
     @property
     def is_closed_copy(self) -> bool:
+        """Whether this is a copy of another zone whose servers must stay fenced (isolated).
+
+        Their databases still list the original's members.
+        """
         return (mark := self.copy_mark) is not None and not mark.opened
 
     def completed(
@@ -319,13 +326,17 @@ class OneZone(Model):
         address_type: str = "IPv4",
         platform_assigns_users: bool = False,
     ) -> OneZone:
-        """Return the zone with the operator's defaults, and a copy without its addresses."""
+        """Return a new OneZone with the operator's defaults and the cluster's settings filled in.
+
+        If the zone is marked as a copy of another, the original's addresses and standby.promote are
+        also removed from its spec, and its backups are suspended.
+        """
         policy = self.spec.network_policy
-        own = policy.operator_namespace or operator_namespace or None
+        namespace = policy.operator_namespace or operator_namespace or None
         spec = self.spec.model_copy(
             update={
                 "image": self.spec.image or image,
-                "network_policy": policy.model_copy(update={"operator_namespace": own}),
+                "network_policy": policy.model_copy(update={"operator_namespace": namespace}),
             }
         )
         if self.copy_of:
@@ -342,7 +353,10 @@ class OneZone(Model):
 
     @property
     def api(self) -> TlsStatus:
-        """How the API is served and called now; see ``reconcile.protocols``."""
+        """The protocols and URL scheme that the API uses now: status.tls, or else the spec's.
+
+        They lag behind spec.tls during a switch; see ``reconcile.protocols``.
+        """
         return self.status.tls or self.spec.tls.target
 
     @property
@@ -357,7 +371,7 @@ class OneZone(Model):
 
     @property
     def pending_import(self) -> ImportSource | None:
-        """spec.bootstrap.import, until the status says that the zone's database exists."""
+        """spec.bootstrap.import, or None once the status says that the zone's database exists."""
         bootstrap = self.spec.bootstrap
         return None if bootstrap is None or self.status.bootstrapped else bootstrap.import_
 
@@ -369,7 +383,10 @@ class OneZone(Model):
 
     @property
     def restore(self) -> RestoreSource | None:
-        """spec.bootstrap.restore, or the end of the archive that spec.standby names."""
+        """The source that a new zone is restored from, or None.
+
+        It is spec.bootstrap.restore, or the latest point in the archive that spec.standby names.
+        """
         if self.spec.standby is not None:
             return self.spec.standby.source
         return self.spec.bootstrap.restore if self.spec.bootstrap else None
@@ -381,12 +398,12 @@ class OneZone(Model):
 
     @property
     def unsealed(self) -> Unsealed | None:
-        """The record that the zone has got the spec and Secrets of its sealed backup."""
+        """The record that spec and Secrets were restored from an encrypted backup, or None."""
         return Unsealed.read(self.metadata.annotations, self.metadata.uid)
 
     @property
     def is_unsealing(self) -> bool:
-        """Whether the zone has yet to get the spec and Secrets of its sealed backup."""
+        """Whether the spec and Secrets have yet to be restored from an encrypted backup."""
         if self.status.bootstrapped or (restore := self.restore) is None or restore.archive:
             return False
         return self.recovery_key is not None and self.unsealed is None

@@ -21,7 +21,7 @@ DOMAINS_MIN = 3
 
 
 class Attempt(Model):
-    """The last attempt to spread the servers, which must not be repeated in vain."""
+    """The last attempt to spread the servers, recorded so that a futile one is not repeated."""
 
     nodes: str
     """A hash of the nodes that were usable."""
@@ -47,7 +47,11 @@ class Placement(Model):
     attempt: Attempt | None = None
 
     def constraints(self, scheduling: Scheduling) -> list[SpreadConstraint]:
-        """Return the constraints of the spec together with the limits."""
+        """Return the pods' topology spread constraints: the spec's, combined with these limits.
+
+        The constraint of ``scheduling.spread`` is adjusted or dropped if a limit has the same key,
+        or if volumes prevent an even spread.
+        """
         keys = [key for key in limitable_keys(scheduling) if key in self.keys]
         stated = scheduling.constraints
         if scheduling.topology_key in keys or (self.is_pinned and scheduling.spread == "Required"):
@@ -77,7 +81,11 @@ def domain_keys(scheduling: Scheduling) -> tuple[str, ...]:
 
 
 def limitable_keys(scheduling: Scheduling) -> tuple[str, ...]:
-    """Return the labels that may get a limit: those without a requirement of the user's."""
+    """Return the failure domain labels for which the operator may limit servers per domain.
+
+    Those with a DoNotSchedule constraint of the user's are excluded. There are none unless
+    ``spread`` is Required.
+    """
     if scheduling.spread != "Required":
         return ()
     taken = {
@@ -89,7 +97,7 @@ def limitable_keys(scheduling: Scheduling) -> tuple[str, ...]:
 
 
 def read_placement(stateful_set: Mapping[str, Any] | None) -> Placement | None:
-    """Return the StatefulSet's record, or None if it has no valid one."""
+    """Parse the StatefulSet's placement annotation. Return None if it is missing or invalid."""
     annotations = (stateful_set or {}).get("metadata", {}).get("annotations") or {}
     if (text := annotations.get(naming.PLACEMENT_ANNOTATION)) is None:
         return None

@@ -11,7 +11,7 @@ from onezone_operator.models.dns import DnsConfig, HostAlias
 from onezone_operator.models.quantity import Quantity
 
 ENTRIES_MAX = 32
-"""Labels, annotations, variables or volumes."""
+"""The most labels, annotations, variables or volumes in one field."""
 
 _ID_MAX = 2**31 - 1
 _MOUNT_PATH = "^/mnt(/[A-Za-z0-9_][-A-Za-z0-9_.]*)+$"
@@ -27,6 +27,7 @@ _Map = Annotated[StringMap, Field(max_length=ENTRIES_MAX)]
 
 
 def _one_of(*names: str) -> str:
+    """Return a CEL rule that requires exactly one of these fields."""
     return f"[{', '.join(f'has(self.{name})' for name in names)}].exists_one(it, it)"
 
 

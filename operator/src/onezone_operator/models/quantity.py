@@ -37,6 +37,7 @@ def are_equal(one: Any, other: Any) -> bool:
 
 
 def _validate(value: Any) -> str:
+    """Return an integer or string as a quantity's text. Raise ``ValueError`` if it is invalid."""
     text = str(value) if isinstance(value, int | str) and not isinstance(value, bool) else ""
     if len(text) > _LENGTH_MAX or amount(text) is None:
         raise ValueError(f"{value!r} is no quantity such as 500m, 1 or 10Gi")

@@ -38,4 +38,5 @@ class ControllerRefusal:
 
     @property
     def message(self) -> str:
+        """The object's kind and name with the controller's error, cut to ``MESSAGE_MAX``."""
         return f"{self.kind} {self.name}: {self.said}"[:MESSAGE_MAX]

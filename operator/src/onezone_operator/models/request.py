@@ -77,6 +77,7 @@ class Request(Model):
 
     @property
     def zone(self) -> str:
+        """The name of the OneZone that the request is for."""
         return self.spec.zone_ref.name
 
     @property

@@ -89,14 +89,14 @@ class Scheduling(Model):
 
     @property
     def constraints(self) -> list[SpreadConstraint]:
-        """The constraint of ``spread``, and the user's.
+        """The topology spread constraints: that of ``spread`` unless it is Off, then the user's.
 
         maxSkew 1 with DoNotSchedule puts three servers on three nodes and five on three as 2, 2, 1,
         where anti-affinity would refuse the fourth. Cordoned and tainted nodes are not counted, so
         only the limits of ``models.placement`` keep a drain from gathering a majority.
         """
-        own = SpreadConstraint.model_construct(
+        spread = SpreadConstraint.model_construct(
             topology_key=self.topology_key,
             when_unsatisfiable="DoNotSchedule" if self.spread == "Required" else "ScheduleAnyway",
         )
-        return [*([] if self.spread == "Off" else [own]), *self.topology_spread_constraints]
+        return [*([] if self.spread == "Off" else [spread]), *self.topology_spread_constraints]

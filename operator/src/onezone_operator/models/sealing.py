@@ -1,4 +1,9 @@
-"""spec.sealing, the bundle that a sealed backup carries, and the record of its restore."""
+"""spec.sealing, the bundle that a sealed backup carries, and the record of its restore.
+
+A *sealed* backup is encrypted and signed. Its *bundle* holds the OneZone's spec, Secrets and
+ConfigMaps. A *deposit* is an encrypted bundle, which the servers get in a Secret and add to their
+backups.
+"""
 
 from __future__ import annotations
 
@@ -69,7 +74,7 @@ class Bundle(Model):
 
     @classmethod
     def unpack(cls, packed: bytes) -> Bundle:
-        """Parse a bundle. Raises ``Invalid``, which quotes nothing of it."""
+        """Decompress and parse a bundle. On failure raise ``Invalid``, without quoting secrets."""
         try:
             stream = zlib.decompressobj(wbits=zlib.MAX_WBITS | 16)
             return cls.model_validate_json(stream.decompress(packed, UNPACKED_MAX))
@@ -83,7 +88,7 @@ class Unsealed(Model):
     """The annotation that records that a OneZone has got its backup's spec and Secrets."""
 
     uid: str
-    """Of the OneZone, because a saved manifest may carry the annotation to another one."""
+    """The OneZone's UID, because a saved manifest may carry the annotation to another one."""
     when_active: dict[str, Any] = Field(default_factory=dict)
     """The part of the spec that is added once the zone is active."""
     left_out: list[str] = Field(default_factory=list)
@@ -99,6 +104,7 @@ class Unsealed(Model):
         return record if record.uid == uid else None
 
     def annotations(self) -> dict[str, str]:
+        """Return the annotation that stores this record as JSON."""
         text = self.model_dump_json(by_alias=True, exclude_defaults=True)
         return {naming.UNSEALED_ANNOTATION: text}
 
@@ -121,9 +127,13 @@ class ObservedSealing:
 
 
 def deposit_name(generation: int, backup_uid: str = "") -> str:
-    """Name the deposit for a version of the spec. A backup's own has the latest Secrets."""
+    """Return the file name of the deposit for a generation of the spec.
+
+    With ``backup_uid``, it names the deposit written for that backup, which has the latest Secrets.
+    """
     return f"kubernetes-{generation}-{backup_uid or 'spec'}.age"
 
 
 def is_deposit_of(name: str, generation: int) -> bool:
+    """Return True if ``name`` is the file name of a deposit for this generation of the spec."""
     return name.startswith(f"kubernetes-{generation}-")

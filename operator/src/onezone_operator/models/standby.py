@@ -15,14 +15,19 @@ _STORE = (
     *("endpoint", "region", "credentialsSecretRef.name", "caSecretRef.name", "caSecretRef.key"),
     *("webIdentity.roleArn", "webIdentity.audience", "webIdentity.stsEndpoint"),
 )
-"""A server has one set of variables for S3."""
+"""The S3 fields that standby and archive must share: a server has one set of S3 variables."""
 
 
 def _is_same(path: str) -> str:
-    """Compare an optional field of both stores. CEL cannot compare objects at different paths."""
-    own, other = (f"self.{it}.storage.s3" for it in ("standby", "archive"))
+    """Return a CEL test that an optional S3 field is the same in spec.standby and spec.archive.
+
+    Fields are compared one by one, because CEL cannot compare objects at different paths.
+    """
+    own, other = (f"self.{section}.storage.s3" for section in ("standby", "archive"))
     has_own, has_other = (
-        " && ".join(f"has({store}.{each})" for each in accumulate(path.split("."), "{}.{}".format))
+        " && ".join(
+            f"has({store}.{prefix})" for prefix in accumulate(path.split("."), "{}.{}".format)
+        )
         for store in (own, other)
     )
     return f"({has_own} ? {has_other} && {own}.{path} == {other}.{path} : !({has_other}))"
@@ -79,7 +84,7 @@ class Standby(Model):
 
     @property
     def source(self) -> RestoreSource:
-        """What the zone starts from."""
+        """The source that a new standby is restored from: the end of the primary's archive."""
         archive = ArchiveSource(zone_name=self.zone_name, latest=True, history=self.history)
         key = self.recovery_key_secret_ref
         return RestoreSource(archive=archive, storage=self.storage, recovery_key_secret_ref=key)

@@ -36,6 +36,7 @@ class Database(Model):
 
     @model_validator(mode="after")
     def _check_backend(self) -> Self:
+        """Raise ``ValueError`` unless ``mysql`` is set exactly when the backend is "mysql"."""
         if (self.backend == "mysql") != (self.mysql is not None):
             raise ValueError(_BOTH_OR_NEITHER)
         return self

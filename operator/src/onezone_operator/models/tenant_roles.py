@@ -9,6 +9,9 @@ Rule = dict[str, list[str]]
 
 
 def _rule(*verbs: str, suffix: str = "") -> Rule:
+    """Return a rule that grants ``verbs`` on all tenant kinds, or on their subresource
+    ``suffix``.
+    """
     resources = [naming.FIXTURE_PLURALS[kind] + suffix for kind in LOGIN_KINDS]
     return {"apiGroups": [naming.GROUP], "resources": resources, "verbs": [*verbs]}
 

@@ -52,7 +52,10 @@ class TlsStatus(Model):
         return "https" if self.protocols == "HTTPS" else "http"
 
     def at(self, protocols: Protocols, scheme: Scheme) -> TlsStatus:
-        """Return another stage with the same certificate. A single protocol decides the scheme."""
+        """Return a new status with these protocols, keeping ``secret_ref`` unless they are HTTP.
+
+        ``scheme`` is used only with "Both". A single protocol determines the scheme itself.
+        """
         if protocols == "HTTP":
             return TlsStatus(protocols=protocols, scheme="http")
         scheme = "https" if protocols == "HTTPS" else scheme
@@ -111,7 +114,7 @@ class Tls(Model):
 
     @property
     def target(self) -> TlsStatus:
-        """The stage at which this spec is in force."""
+        """The value that status.tls has once this spec is fully applied."""
         if not self.enabled:
             return TlsStatus(protocols="HTTP", scheme="http")
         protocols: Protocols = "Both" if self.allow_http else "HTTPS"

@@ -53,35 +53,37 @@ class Setting:
 
 
 def parse_settings(config: Mapping[str, Any]) -> tuple[Setting, ...]:
-    """The settings, sorted by attribute.
+    """Validate ``spec.config``, and return its settings, sorted by attribute.
 
     Raises:
         BadConfig: with the attribute and what it must be.
     """
-    found = (each for name, given in _named(config) for each in _attribute(name, given))
-    settings = tuple(itertools.islice(found, VALUES_MAX + 1))
+    parsed = (setting for name, value in _named(config) for setting in _attribute(name, value))
+    settings = tuple(itertools.islice(parsed, VALUES_MAX + 1))
     check_together(settings)
     return settings
 
 
 def secret_names(settings: tuple[Setting, ...]) -> list[str]:
     """The Secrets that the settings refer to."""
-    return sorted({each.value.name for each in settings if isinstance(each.value, SecretKey)})
+    return sorted(
+        {setting.value.name for setting in settings if isinstance(setting.value, SecretKey)}
+    )
 
 
 def check_together(settings: tuple[Setting, ...]) -> None:
     """Raise ``BadConfig`` if the settings exceed a limit, or a list misspells a default entry."""
-    length = sum(len(each.value) for each in settings if isinstance(each.value, str))
-    for count, most, what in (
+    length = sum(len(setting.value) for setting in settings if isinstance(setting.value, str))
+    for count, limit, unit in (
         (len(settings), VALUES_MAX, "values"),
         (length, TOTAL_LENGTH_MAX, "characters in all values"),
         (len(secret_names(settings)), SECRETS_MAX, "Secrets"),
     ):
-        if count > most:
-            raise BadConfig(f"at most {most} {what} are allowed")
-    for path, group in itertools.groupby(settings, key=lambda each: each.path):
+        if count > limit:
+            raise BadConfig(f"at most {limit} {unit} are allowed")
+    for path, group in itertools.groupby(settings, key=lambda setting: setting.path):
         defaults = set((find_rule(path) or Rule()).defaults)
-        entries = {each.value.upper() for each in group if isinstance(each.value, str)}
+        entries = {setting.value.upper() for setting in group if isinstance(setting.value, str)}
         for missing in sorted(defaults - entries):
             if any(_is_typo(path, entry, missing) for entry in entries - defaults):
                 raise BadConfig(f"{path} has an entry that is probably meant to be {missing}")
@@ -112,7 +114,7 @@ def _is_typo(path: str, entry: str, default: str) -> bool:
     """Whether ``oned check`` would take a list entry for a typo of ``default``."""
     if path.endswith("_ENCRYPTED_ATTR") and default.startswith(f"{entry}/"):
         return True  # A whole vector cannot be encrypted.
-    one, other = (each.replace("_MEMORY", "_MEM").replace("_", "") for each in (entry, default))
+    one, other = (name.replace("_MEMORY", "_MEM").replace("_", "") for name in (entry, default))
     while one and other and one[0] == other[0]:
         one = one[1:]
         other = other[1:]
@@ -120,11 +122,15 @@ def _is_typo(path: str, entry: str, default: str) -> bool:
     return one[1:] in {other, other[1:]} or one in {other[1:], other[1::-1] + other[2:]}
 
 
-def _named(given: Mapping[str, Any], vector: str = "") -> Iterator[tuple[str, Any]]:
-    """Validate the keys of a map, and yield each path with its value."""
+def _named(values: Mapping[str, Any], vector: str = "") -> Iterator[tuple[str, Any]]:
+    """Validate the names in spec.config or one of its vectors, and yield (path, value) pairs.
+
+    Raises:
+        BadConfig: a name is malformed, given twice, unknown, or set by the operator.
+    """
     known = load_rules()[vector].items if vector else load_rules()
     seen = set()
-    for key in sorted(given, key=str.upper):
+    for key in sorted(values, key=str.upper):
         if not _NAME.fullmatch(key):
             raise BadConfig(f"{key[:40]!a} is not a name: use up to 128 letters, digits and _")
         name = key.upper()
@@ -138,38 +144,44 @@ def _named(given: Mapping[str, Any], vector: str = "") -> Iterator[tuple[str, An
             close = difflib.get_close_matches(name, known, n=1)
             hint = f"did you mean {close[0]}?" if close else "see `oned config`"
             raise BadConfig(f"{path} is unknown; {hint}")
-        yield path, given[key]
+        yield path, values[key]
 
 
-def _attribute(name: str, given: Any) -> Iterator[Setting]:
+def _attribute(name: str, content: Any) -> Iterator[Setting]:
+    """Yield a setting for each value or vector item of one attribute, or raise ``BadConfig``."""
     rule = load_rules()[name]
-    if isinstance(given, list) and not rule.is_repeated:
+    if isinstance(content, list) and not rule.is_repeated:
         raise BadConfig(f"{name} cannot be repeated: give one value, not a list")
     # One empty value replaces oned's default list with an empty one.
-    for position, each in enumerate((given or [""]) if isinstance(given, list) else [given]):
-        is_vector = isinstance(each, dict) and bool(each) and _REFERENCE not in each
+    for position, occurrence in enumerate(
+        (content or [""]) if isinstance(content, list) else [content]
+    ):
+        is_vector = (
+            isinstance(occurrence, dict) and bool(occurrence) and _REFERENCE not in occurrence
+        )
         if rule.items is not None and not is_vector:
             raise BadConfig(f"{name} must be a map of its items")
         if is_vector and (rule.is_free or rule.items is not None):
-            for path, value in _named(each, name):
+            for path, value in _named(occurrence, name):
                 yield Setting(path, position, _value(path, value))
         else:
-            yield Setting(name, position, _value(name, each))
+            yield Setting(name, position, _value(name, occurrence))
 
 
-def _value(path: str, given: Any) -> str | SecretKey:
+def _value(path: str, value: Any) -> str | SecretKey:
+    """Convert a YAML value to oned.conf text or a Secret reference, or raise ``BadConfig``."""
     rule = find_rule(path) or Rule()
-    if isinstance(given, dict) and _REFERENCE in given:
-        return parse_reference(path, given)
+    if isinstance(value, dict) and _REFERENCE in value:
+        return parse_reference(path, value)
     if rule.is_secret:
         raise BadConfig(f"{path} is a secret: give it as {_REFERENCE} with name and key")
-    match given:
+    match value:
         case str():
-            return check_text(path, given)
+            return check_text(path, value)
         case bool() if rule.is_boolean:
-            return "YES" if given else "NO"
+            return "YES" if value else "NO"
         case int() | float() if rule.bounds is not None or rule.is_boolean:
-            return check_text(path, str(given))
+            return check_text(path, str(value))
         case int() | float():
             # The original spelling is lost by now.
             raise BadConfig(f"{path} must be in quotes: YAML reads 077 as 63, and NO as false")

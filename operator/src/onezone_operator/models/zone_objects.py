@@ -1,4 +1,8 @@
-"""A zone's objects, such as hosts and images, as its API shows them, and the calls on them."""
+"""A zone's objects, such as hosts and images, as its API returns them in XML, and calls on them.
+
+A *fixture* is a Kubernetes resource that declares such an object. The object's *mark* is a template
+attribute that names the fixture which manages it.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +34,8 @@ def call(method: str, *parameters: Parameter) -> Call:
 
 
 def items_of(vector: Element) -> dict[str, str]:
-    return {each.tag: each.text or "" for each in vector}
+    """Return the text of each child of an XML element, by its tag."""
+    return {item.tag: item.text or "" for item in vector}
 
 
 class ZoneObject:
@@ -51,6 +56,7 @@ class ZoneObject:
         self.mark = "" if template is None else template.findtext(naming.FIXTURE_MARK, "")
 
     def text(self, path: str) -> str:
+        """Return the text of the XML element at ``path``, or "" if it is absent."""
         return self.xml.findtext(path, "")
 
     def number(self, path: str) -> int:
@@ -59,14 +65,17 @@ class ZoneObject:
 
     def ids(self, name: str) -> list[int]:
         """The IDs in a list such as VMS."""
-        found = self.xml.find(name)
-        return [] if found is None else [int(each.text or 0) for each in found.findall("ID")]
+        id_list = self.xml.find(name)
+        return (
+            [] if id_list is None else [int(element.text or 0) for element in id_list.findall("ID")]
+        )
 
     @property
     def marked_by(self) -> str:
-        """The name of the fixture in its mark, which anybody may have copied or written.
+        """The name of the fixture in the object's mark, or "" if it has no mark.
 
-        That of another namespace's fixture has a slash, so it equals no name in this one.
+        This is not verified: anybody may have copied or written the mark. A fixture of another
+        namespace is returned as "scope/name", which equals no name in this one.
         """
         scope, _, name = self.mark.partition(" ")[0].rpartition("/")
         return name if scope == self.scope or not self.mark else f"{scope}/{name}"
@@ -78,18 +87,24 @@ class ZoneObject:
 
     @cached_property
     def template(self) -> Template:
-        found: dict[str, list[Value]] = {}
-        for each in self.xml.findall(f"{self._attributes}/*"):
-            found.setdefault(each.tag, []).append(items_of(each) if len(each) else each.text or "")
+        """The attributes of TEMPLATE, or of a VM's USER_TEMPLATE, as lists of values by name.
+
+        For a network, AUTOMATIC_VLAN_ID and AUTOMATIC_OUTER_VLAN_ID are added if they are on.
+        """
+        attributes: dict[str, list[Value]] = {}
+        for child in self.xml.findall(f"{self._attributes}/*"):
+            attributes.setdefault(child.tag, []).append(
+                items_of(child) if len(child) else child.text or ""
+            )
         # A network shows these outside its template.
         for name in ("VLAN_ID", "OUTER_VLAN_ID") if self.xml.tag == "VNET" else ():
             if self.number(f"{name}_AUTOMATIC"):
-                found[f"AUTOMATIC_{name}"] = ["YES"]
-        return found
+                attributes[f"AUTOMATIC_{name}"] = ["YES"]
+        return attributes
 
     def attribute(self, name: str) -> str:
         """The first plain value of an attribute; empty if it has none."""
-        return next((it for it in self.template.get(name, ()) if isinstance(it, str)), "")
+        return next((value for value in self.template.get(name, ()) if isinstance(value, str)), "")
 
 
 class Pool:
@@ -99,8 +114,8 @@ class Pool:
         self.last_id = -1
         self._objects: dict[int, ZoneObject] = {}
         self._index: dict[tuple[str, str], dict[int, ZoneObject]] = {}
-        for each in objects:
-            self.put(each)
+        for zone_object in objects:
+            self.put(zone_object)
 
     def __iter__(self) -> Iterator[ZoneObject]:
         return iter(self._objects.values())
@@ -115,12 +130,15 @@ class Pool:
         return list(self._index.get(("name", name), {}).values())
 
     def marked_by(self, fixture: str) -> list[ZoneObject]:
+        """Return the objects whose mark names this fixture."""
         return list(self._index.get(("mark", fixture), {}).values())
 
     def on_bridge(self, bridge: str) -> list[ZoneObject]:
+        """Return the networks that use this bridge."""
         return list(self._index.get(("bridge", bridge), {}).values())
 
     def put(self, found: ZoneObject) -> None:
+        """Add an object or replace the one with its ID, and update the indexes and ``last_id``."""
         self.discard(found.id)
         self._objects[found.id] = found
         self.last_id = max(self.last_id, found.id)
@@ -128,12 +146,15 @@ class Pool:
             self._index.setdefault(key, {})[found.id] = found
 
     def discard(self, oid: int) -> None:
-        if (found := self._objects.pop(oid, None)) is not None:
-            for key in _keys(found):
+        if (removed := self._objects.pop(oid, None)) is not None:
+            for key in _keys(removed):
                 del self._index[key][oid]
 
 
-def _keys(found: ZoneObject) -> tuple[tuple[str, str], ...]:
-    bridges = found.xml.iter("BRIDGE") if found.xml.tag == "VNET" else ()
-    places = {("bridge", each.text or "") for each in bridges}
-    return ("name", found.name), ("mark", found.marked_by), *places
+def _keys(zone_object: ZoneObject) -> tuple[tuple[str, str], ...]:
+    """Return the keys under which ``Pool`` indexes an object: name, mark and a network's
+    bridges.
+    """
+    bridges = zone_object.xml.iter("BRIDGE") if zone_object.xml.tag == "VNET" else ()
+    bridge_keys = {("bridge", bridge.text or "") for bridge in bridges}
+    return ("name", zone_object.name), ("mark", zone_object.marked_by), *bridge_keys

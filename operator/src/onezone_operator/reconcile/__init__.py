@@ -1,10 +1,20 @@
-"""The operator's decisions: from the observed facts to exactly one step, and a status.
+"""The operator's decisions: from a zone's observed state to exactly one step, and a status.
 
 There is no I/O, clock or randomness here. ``execute`` carries the step out, and the next
-reconciliation observes the facts again, so it is safe to interrupt one anywhere.
+reconciliation observes the zone again, so it is safe to interrupt one anywhere.
 
-Start at ``plan``, which asks the planners of the subpackages in order of priority. ``steps`` lists
-what they can return, and ``quorum`` computes the diagnosis that they share.
+Begin with ``plan``, which calls the planners in order of priority. The terms:
+
+- The *facts* (``ObservedZone``) are what one reconciliation has read.
+- A *step* (``steps``) describes one action. ``Wait`` and ``Nothing`` are steps that change nothing.
+- A *planner* (``plan_*``) returns a step, or None if it has nothing to do.
+- The *diagnosis* (``quorum``) names the leader and the healthy members.
+- A *verdict* (``verdict``) is the value of a status condition.
+- A ``Shape`` holds the inputs, besides the spec, from which the zone's manifests are built.
+
+The subpackages are ``bootstrap`` (creating and rebuilding the database), ``objects`` (Kubernetes
+objects), ``servers`` (members, pods and volumes), ``backup``, and ``reporting`` (status and
+Events). ``forecast`` simulates a sequence of steps.
 """
 
 from onezone_operator import compat

@@ -1,4 +1,7 @@
-"""Reports whether an imported or restored zone is active. Only a standby has a field for it."""
+"""Builds the messages about an inactive zone, which answers reads but does not manage its hosts.
+
+An imported or restored zone is activated by a command. Only a standby has a spec field for that.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +16,7 @@ def is_inactive(diagnosis: Diagnosis) -> bool:
 
 
 def advice(diagnosis: Diagnosis, namespace: str = "") -> str:
-    """Say why the leader's zone is inactive, and what activates it."""
+    """Return a message that says why the zone is inactive, and how to activate it."""
     leader = diagnosis.leader
     if leader is None or not leader.activation_advice:
         return f"The imported zone is {ADVICE.format(zone_id=leader.zone_id if leader else 0)}"
@@ -24,12 +27,16 @@ def advice(diagnosis: Diagnosis, namespace: str = "") -> str:
 
 
 def takeover(diagnosis: Diagnosis, namespace: str = "") -> str:
-    """Say that a host reports another zone's takeover, and what to do; empty if none does."""
+    """Return the leader's warning that another zone has taken over a host, with advice, or ""."""
     leader = diagnosis.leader
     return _in_pod(leader.takeover, leader.name, namespace) if leader else ""
 
 
 def _in_pod(text: str, pod: str, namespace: str) -> str:
-    """Make the commands in a text run in a pod. A copy's pods have the names of its original's."""
+    """Return ``text`` with each quoted ``onezone`` command prefixed by ``kubectl exec`` for
+    ``pod``.
+
+    The namespace matters, because a copied zone's pods have the same names as the original's.
+    """
     target = f"-n {namespace} {pod}" if namespace else pod
     return text.replace("'onezone ", f"'kubectl exec {target} -- onezone ")

@@ -41,11 +41,12 @@ class Rule:
 
     @cached_property
     def keys(self) -> tuple[str, ...]:
+        """All keys that lead from the resource's root to the value: ``path``, then ``below``."""
         return (*self.path.split("."), *self.below)
 
 
 class Found(NamedTuple):
-    """What a form gets."""
+    """The argument of a function in ``FORMS``: a field's value and its context."""
 
     value: Any
     other: Any
@@ -60,41 +61,45 @@ def _repository(image: str) -> str:
 
 
 def _bucket(endpoint: str | None, name: str) -> str:
+    """Return a bucket's allowlist entry, "endpoint/name". The default endpoint is Amazon's."""
     return f"{(endpoint or AMAZON).rstrip('/')}/{name}"
 
 
 def _address(host: str, port: int) -> str:
+    """Return "host:port", with brackets around an IPv6 address."""
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
 
 
 FORMS: Mapping[str, Callable[[Found], Iterable[str]]] = {
-    "text": lambda it: [it.value],
-    "textIfOther": lambda it: [] if it.other is None else [it.value],
-    "commaList": lambda it: filter(None, map(str.strip, it.value.split(","))),
-    "keys": lambda it: list(it.value),
-    "pairs": lambda it: [f"{key}={value}" for key, value in it.value.items()],
-    "hostAlias": lambda it: [f"{name}={it.value['ip']}" for name in it.value["hostnames"]],
-    "otherImage": lambda it: (
-        [] if _repository(it.value) == _repository(it.default_image) else [it.value]
+    "text": lambda field: [field.value],
+    "textIfOther": lambda field: [] if field.other is None else [field.value],
+    "commaList": lambda field: filter(None, map(str.strip, field.value.split(","))),
+    "keys": lambda field: list(field.value),
+    "pairs": lambda field: [f"{key}={value}" for key, value in field.value.items()],
+    "hostAlias": lambda field: [f"{name}={field.value['ip']}" for name in field.value["hostnames"]],
+    "otherImage": lambda field: (
+        [] if _repository(field.value) == _repository(field.default_image) else [field.value]
     ),
-    "otherNamespace": lambda it: [] if it.value == it.namespace else [it.value],
+    "otherNamespace": lambda field: [] if field.value == field.namespace else [field.value],
     # A role is allowed for one namespace, since the operator may serve several teams.
-    "inNamespace": lambda it: [f"{it.namespace}/{it.value}"],
-    "issuer": lambda it: [f"{it.value['kind']}/{it.value['name']}"],
-    "address": lambda it: [_address(it.value["host"], it.value["port"])],
-    "toleration": lambda it: [it.value.get("key") or "*"],
-    "bucket": lambda it: [_bucket(it.other, it.value)],
+    "inNamespace": lambda field: [f"{field.namespace}/{field.value}"],
+    "issuer": lambda field: [f"{field.value['kind']}/{field.value['name']}"],
+    "address": lambda field: [_address(field.value["host"], field.value["port"])],
+    "toleration": lambda field: [field.value.get("key") or "*"],
+    "bucket": lambda field: [_bucket(field.other, field.value)],
     # An S3 URL has its own bucket, which may differ from the storage's.
-    "location": lambda it: (
-        [_bucket(it.other, it.value.split("/")[2])] if it.value.startswith("s3://") else []
+    "location": lambda field: (
+        [_bucket(field.other, field.value.split("/")[2])] if field.value.startswith("s3://") else []
     ),
-    "tokenService": lambda it: [
-        (it.value.get("stsEndpoint") or it.other or AMAZON_STS).rstrip("/")
+    "tokenService": lambda field: [
+        (field.value.get("stsEndpoint") or field.other or AMAZON_STS).rstrip("/")
     ],
 }
+"""The functions that turn a field's value into the allowlist entries it needs, by name."""
 
 
 def _secret(path: str) -> Rule:
+    """Return the rule that ``allowed.secrets`` must list the Secret referenced at ``path``."""
     return Rule(path, "secrets", ("name",))
 
 
@@ -119,6 +124,7 @@ def location_rule(path: str) -> Rule:
 
 
 def _annotation_rules(path: str, kind: str) -> Iterator[Rule]:
+    """Yield the rules for a map of annotations: each pair, and any AWS role or audience in it."""
     yield Rule(path, kind, form="pairs")
     # With these, webhooks do what a storage's webIdentity does.
     yield Rule(path, "roles", ("eks.amazonaws.com/role-arn",), "inNamespace")
@@ -127,6 +133,7 @@ def _annotation_rules(path: str, kind: str) -> Iterator[Rule]:
 
 
 def _affinity_rules(path: str) -> Iterator[Rule]:
+    """Yield the rules for the node labels and other namespaces that an affinity refers to."""
     required = "requiredDuringSchedulingIgnoredDuringExecution"
     preferred = "preferredDuringSchedulingIgnoredDuringExecution"
     for term in ((required, "nodeSelectorTerms"), (preferred, "preference")):
@@ -210,17 +217,20 @@ ZONE_RULES = (
 def evaluate(
     rules: Iterable[Rule], resource: Any, *, namespace: str = "", default_image: str = ""
 ) -> Iterator[tuple[str, str, str]]:
-    """Yield path, entry and list of all that a resource needs. It consists of models or maps."""
+    """Yield (field path, entry, list name) for each allowlist entry that ``resource`` needs.
+
+    ``resource`` may consist of pydantic models and dicts.
+    """
     for rule in rules:
         for value in _find(resource, rule.keys):
             others = _find(resource, rule.other.split(".")) if rule.other else []
             plain = value.model_dump(by_alias=True) if isinstance(value, BaseModel) else value
-            found = Found(plain, next(iter(others), None), namespace, default_image)
-            yield from ((rule.path, name, rule.kind) for name in FORMS[rule.form](found))
+            field = Found(plain, next(iter(others), None), namespace, default_image)
+            yield from ((rule.path, name, rule.kind) for name in FORMS[rule.form](field))
 
 
 def _find(root: Any, keys: Iterable[str]) -> list[Any]:
-    """Return the values at a path."""
+    """Return all values at a path of JSON keys in models or dicts, flattening lists on the way."""
     nodes = [root]
     for key in keys:
         parents = nodes
@@ -237,5 +247,5 @@ def _find(root: Any, keys: Iterable[str]) -> list[Any]:
 
 @cache
 def _names(model: type[BaseModel]) -> dict[str, str]:
-    """The attribute for each key in JSON."""
+    """Return a model's Python attribute names, by their keys in JSON."""
     return {field.alias or name: name for name, field in model.model_fields.items()}

@@ -44,7 +44,7 @@ class Use(NamedTuple):
 
 
 def plan_not_allowed(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Say what is not allowed, and how an administrator allows it."""
+    """Return a ``Wait`` that explains the zone's first forbidden or unlisted reference, or None."""
     named = _uses(zone.spec, observed.default_image, zone.namespace)
     uses = chain(named, _ssh_uses(zone, observed), _former_tls_uses(zone))
     refused = find_forbidden(zone) or find_refused(uses, observed.allowed)
@@ -53,7 +53,7 @@ def plan_not_allowed(zone: OneZone, observed: ObservedZone) -> Step | None:
 
 def find_refused_settings(settings: tuple[Setting, ...], allowed: Allowed) -> str | None:
     """Why spec.config may not have these settings; None when it may."""
-    entries = (find_guard(each.path) for each in settings)
+    entries = (find_guard(setting.path) for setting in settings)
     guarded = (Use("spec.config", entry, "config") for entry in entries if entry)
     secrets = (Use("spec.config", name, "secrets") for name in secret_names(settings))
     return find_refused(chain(guarded, secrets), allowed)
@@ -76,11 +76,13 @@ def find_refused_location(
 
 
 def find_refused(uses: Iterator[Use], allowed: Allowed) -> str | None:
-    """Why one of these is not allowed; None when all are."""
+    """Return an error message for the first reference that is not allowed, or None if all are."""
     for use in uses:
         patterns = getattr(allowed, use.kind)
         # The brackets of an IPv6 URL would be a character class in a pattern.
-        if use.name not in patterns and not any(fnmatchcase(use.name, each) for each in patterns):
+        if use.name not in patterns and not any(
+            fnmatchcase(use.name, pattern) for pattern in patterns
+        ):
             value = Allowed.model_fields[use.kind].alias or use.kind
             return (
                 f"{use.path}: {use.name} is not allowed. An administrator of the operator can add"
@@ -90,15 +92,20 @@ def find_refused(uses: Iterator[Use], allowed: Allowed) -> str | None:
 
 
 def _evaluate(rules: Iterable[Rule], spec: object, **context: str) -> Iterator[Use]:
+    """Yield the references in ``spec`` that need an allowlist entry according to ``rules``."""
     return map(Use._make, evaluate(rules, {"spec": spec}, **context))
 
 
 def _uses(spec: OneZoneSpec, default_image: str, namespace: str) -> Iterator[Use]:
+    """Yield all references in a OneZone's spec that ``ZONE_RULES`` require an entry for."""
     return _evaluate(ZONE_RULES, spec, namespace=namespace, default_image=default_image)
 
 
 def _ssh_uses(zone: OneZone, observed: ObservedZone) -> Iterator[Use]:
-    """Yield the use of the SSH Secret, which no field names: a zone ``git`` mounts ``git-ssh``."""
+    """Yield a reference to the zone's SSH Secret, if it exists and belongs to something else.
+
+    No field names that Secret: a zone called ``git`` simply mounts ``git-ssh``.
+    """
     name = naming.ssh_secret_name(zone.name)
     live = observed.objects.get(("Secret", name))
     if live is not None and is_foreign(zone, live):
@@ -106,6 +113,6 @@ def _ssh_uses(zone: OneZone, observed: ObservedZone) -> Iterator[Use]:
 
 
 def _former_tls_uses(zone: OneZone) -> Iterator[Use]:
-    """While HTTPS is being disabled, pods mount the Secret that the status names."""
+    """Yield a reference to the TLS Secret that pods still mount while HTTPS is being disabled."""
     if not zone.spec.tls.enabled and zone.api_secret_ref is not None:
         yield Use("status.tls.secretRef", zone.api_secret_ref.name, "secrets")

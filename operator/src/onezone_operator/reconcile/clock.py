@@ -1,4 +1,7 @@
-"""Judges the operator's clock, which is one node's, and the dates that a wrong one has left."""
+"""Detects that the operator's clock is wrong, or that a wrong clock has written a timestamp.
+
+The operator's clock is that of a single node, so it is compared with the servers' time.
+"""
 
 from __future__ import annotations
 
@@ -11,22 +14,25 @@ SKEW = timedelta(minutes=10)
 
 
 def is_future(moment: datetime | str | None, now: datetime) -> bool:
-    """Whether a recorded time shows that a clock was wrong."""
+    """Return True if ``moment`` is set and more than ``SKEW`` after ``now``: a clock was wrong."""
     if isinstance(moment, str):
         return bool(moment) and datetime.fromisoformat(moment) > now + SKEW
     return moment is not None and moment > now + SKEW
 
 
 def find_skew(observed: ObservedZone, now: datetime) -> str | None:
-    """Describe how the operator's clock differs from that of most servers that tell theirs."""
-    times = sorted(each.time for each in observed.reports.values() if each.time is not None)
-    others = [each for each in times if abs(each - now) > SKEW]
-    if 2 * len(others) <= len(times):
+    """Return a message if most times reported by servers differ from ``now`` by over ``SKEW``.
+
+    Otherwise return None.
+    """
+    times = sorted(report.time for report in observed.reports.values() if report.time is not None)
+    differing = [time for time in times if abs(time - now) > SKEW]
+    if 2 * len(differing) <= len(times):
         return None
-    side = "ahead of" if others[0] < now else "behind"
+    side = "ahead of" if differing[0] < now else "behind"
     return f"The operator's clock is {side} the zone's by more than {SKEW.seconds // 60} minutes"
 
 
 def is_confirmed(observed: ObservedZone, now: datetime) -> bool:
-    """Whether the servers tell a time, and it is the operator's."""
-    return any(each.time for each in observed.reports.values()) and not find_skew(observed, now)
+    """Return True if servers report their time, and at least half of those agree with ``now``."""
+    return any(report.time for report in observed.reports.values()) and not find_skew(observed, now)

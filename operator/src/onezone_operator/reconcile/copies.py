@@ -45,6 +45,7 @@ class MarkCopy(Step):
 
     @property
     def sentence(self) -> str:
+        """The step's description for users."""
         if self.mark is None:
             return "The copy is active: applying its addresses and its backup schedule"
         if self.mark.opened:
@@ -53,13 +54,18 @@ class MarkCopy(Step):
 
     @property
     def notice(self) -> Notice:
+        """The Event to record: CopyDetected (a warning), CopyOpened or CopyActivated."""
         if self.mark is not None and not self.mark.opened:
             return Notice("Warning", "CopyDetected", self.sentence)
         return Notice("Normal", "CopyOpened" if self.mark else "CopyActivated", self.sentence)
 
 
 def plan_copy(zone: OneZone, observed: ObservedZone, now: datetime) -> Step | None:
-    """Detect a copy and isolate it, or release one that is active. This comes first."""
+    """Return the next step that marks and isolates a copy, or unmarks an active one, or None.
+
+    This also fails a rebuild task that was copied from the original, and reissues an active zone's
+    certificates that name the original. It runs before all other planners.
+    """
     uuid = zone_uuid(zone, observed)
     mark = zone.copy_mark
     certified = {
@@ -102,7 +108,10 @@ def plan_copy(zone: OneZone, observed: ObservedZone, now: datetime) -> Step | No
 def plan_closed_copy(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, shape: Shape
 ) -> Step | None:
-    """Keep the fenced pods of a closed copy running: they report whose log is the longest."""
+    """For a closed copy, plan its missing pods or else wait. Return None for any other zone.
+
+    Its fenced pods must run, because they report whose log is the longest.
+    """
     if not zone.is_closed_copy:
         return None
     wait = Wait("CopyNotOpened", describe_closed_copy(zone), is_slow=active_task(observed) is None)
@@ -116,14 +125,22 @@ def _original(zone: OneZone, report: ServerReport) -> str:
 
 
 def _show_a_copy(databases: list[ServerReport], *, is_at_home: bool) -> bool:
-    """Whether the servers prove it. Certificates alone never stop a zone that already runs here."""
+    """Return True if the servers' reports prove that the zone is a copy.
+
+    ``is_at_home`` means that some database does not name another OneZone's pods as its members. The
+    proof is then an inactive server, and otherwise a fenced one or one with several members.
+    Certificates alone never stop a zone that already runs here.
+    """
     if is_at_home:
         return any(report.activation == "inactive" for report in databases)
     return any(report.state == "fenced" or len(report.members) > 1 for report in databases)
 
 
 def _rebuilding_task(zone: OneZone, observed: ObservedZone) -> OneZoneTask | None:
-    """Return the task that has told all servers to drop their members before they start."""
+    """Return the running task whose forced bootstrap is in the servers' ConfigMap, or None.
+
+    That request makes all servers drop their members before they start.
+    """
     task = active_task(observed)
     if task is None or not task.is_started:
         return None
@@ -131,7 +148,10 @@ def _rebuilding_task(zone: OneZone, observed: ObservedZone) -> OneZoneTask | Non
 
 
 def _plan_fences(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Return the step that fences a restored pod. A backup tool may still fill its volume."""
+    """Plan to fence the next unfenced pod of a closed copy, or return None.
+
+    The pod is not deleted, because a backup tool may still be filling its volume.
+    """
     for pod in observed.pods if zone.is_closed_copy else ():
         if not (pod.is_fenced or pod.is_terminating):
             return FenceServer(pod.name, pod.uid, is_fenced=True)
@@ -139,9 +159,10 @@ def _plan_fences(zone: OneZone, observed: ObservedZone) -> Step | None:
 
 
 def _plan_restored_objects(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Delete the objects that lead to the original, call it, or claim its addresses.
+    """Plan to delete one object that routes to the original, calls it or claims its addresses.
 
-    Applying them would not do: their fields belong to the tool that has restored them.
+    Return None if none is left. Applying them would not be enough: their fields belong to the tool
+    that has restored them.
     """
     replaced = (
         ("EndpointSlice", naming.leader_slice_name(zone.name)),
@@ -163,5 +184,6 @@ def _plan_restored_objects(zone: OneZone, observed: ObservedZone) -> Step | None
 
 
 def _is_owned(zone: OneZone, live: Manifest) -> bool:
+    """Return True if the object has an owner reference with this OneZone's UID."""
     owners = live.get("metadata", {}).get("ownerReferences") or ()
     return any(owner.get("uid") == zone.metadata.uid for owner in owners)

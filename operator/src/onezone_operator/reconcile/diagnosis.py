@@ -23,7 +23,11 @@ class Finding:
 
 
 def explain(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Finding:
-    """Explain a diagnosis. A new or hibernated zone is neither healthy nor unhealthy."""
+    """Return the zone's health as shown to users, with a sentence that explains it.
+
+    A new zone is NotBootstrapped, and a hibernated one without a leader is Hibernated, rather than
+    unhealthy.
+    """
     if not is_bootstrapped(zone, observed):
         return Finding(Health.NOT_BOOTSTRAPPED, "The zone's database does not exist yet")
     if zone.spec.hibernated and diagnosis.leader is None and diagnosis.health is not Health.SPLIT:
@@ -35,7 +39,7 @@ def explain(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Find
 
 
 def describe_closed_copy(zone: OneZone) -> str:
-    """Say why a copy's servers are fenced, and what opens it."""
+    """Return the message that a copied zone's servers are fenced, with the command to start it."""
     return (
         f"The zone is a copy of {zone.copy_of}, so its servers are fenced. To open it as an"
         f" inactive zone, run 'kubectl onezone recover {zone.name} -n {zone.namespace}'"
@@ -43,26 +47,27 @@ def describe_closed_copy(zone: OneZone) -> str:
 
 
 def _sentence(observed: ObservedZone, diagnosis: Diagnosis) -> str:
+    """Return a sentence that explains ``diagnosis.health``, such as how many voters answer."""
     voters = len(diagnosis.voters)
     needed = f"{majority(voters)} are needed"
-    fenced = sorted(name for name, each in observed.reports.items() if each.state == "fenced")
+    fenced = sorted(name for name, report in observed.reports.items() if report.state == "fenced")
     active = observed.reports.keys() - fenced
-    answering = sum(each.name in active for each in diagnosis.voters)
-    aside = f" (fenced: {', '.join(fenced)})" if fenced else ""
+    answering = sum(voter.name in active for voter in diagnosis.voters)
+    fenced_note = f" (fenced: {', '.join(fenced)})" if fenced else ""
     followers = f"{diagnosis.healthy_voters} of {voters} voters follow the leader, {needed}"
     match diagnosis.health:
         case Health.HEALTHY | Health.PARTIAL:
-            away = sorted({each.name for each in diagnosis.members} - diagnosis.healthy)
+            away = sorted({member.name for member in diagnosis.members} - diagnosis.healthy)
             return followers if not away else f"{followers}; away or behind: {', '.join(away)}"
         case Health.NO_LEADER:
-            return f"{answering} of {voters} voters answer{aside}, but none leads"
+            return f"{answering} of {voters} voters answer{fenced_note}, but none leads"
         case Health.NO_QUORUM:
-            return f"{answering} of {voters} voters answer{aside}, {needed}"
+            return f"{answering} of {voters} voters answer{fenced_note}, {needed}"
         case Health.SPLIT:
             return "Two servers claim leadership in the same term, or in different zones"
         case Health.UNCERTAIN:
             return f"No leader is confirmed: {followers}, and {answering} answer"
         case Health.UNKNOWN | Health.NOT_BOOTSTRAPPED | Health.HIBERNATED:
             if active:
-                return f"No server that answers has this zone's database{aside}"
-            return f"No server answers{aside}"
+                return f"No server that answers has this zone's database{fenced_note}"
+            return f"No server answers{fenced_note}"

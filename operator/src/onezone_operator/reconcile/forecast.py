@@ -1,7 +1,10 @@
 """The dry run of a change: the steps that the plan would take if all of them succeeded.
 
-The real plan is called repeatedly on simulated facts. A forecast cannot foresee failing servers,
-but it is exact about what the operator would do with those facts.
+The real plan is called repeatedly on simulated *facts* (an ``ObservedZone``). A forecast cannot
+foresee failing servers, but it is exact about what the operator would do with those facts.
+
+Each function named ``_`` is registered with ``_after`` for a type of step, and returns the facts as
+they would be after that step has succeeded. No function changes its arguments.
 """
 
 from __future__ import annotations
@@ -142,6 +145,7 @@ def _(step: PatchObject, world: _World) -> ObservedZone:
 
 @_after.register
 def _(_: ProtectObjects, world: _World) -> ObservedZone:
+    """Return the facts with no object left that lacks the annotations against pruning."""
     return replace(world.observed, unprotected=())
 
 
@@ -177,7 +181,7 @@ def _(step: ApplyObjects, world: _World) -> ObservedZone:
 @_after.register
 def _(step: DeleteObject, world: _World) -> ObservedZone:
     rest = {
-        key: each for key, each in world.observed.objects.items() if key != (step.kind, step.name)
+        key: live for key, live in world.observed.objects.items() if key != (step.kind, step.name)
     }
     return replace(world.observed, objects=rest)
 
@@ -185,12 +189,16 @@ def _(step: DeleteObject, world: _World) -> ObservedZone:
 @_after.register(SetReplicas)
 @_after.register(RecreateStatefulSet)
 def _(step: SetReplicas | RecreateStatefulSet, world: _World) -> ObservedZone:
-    """A recreated StatefulSet has the same template, so its pods do not become outdated."""
+    """Return the facts with the step's StatefulSet applied, and its pods created or deleted.
+
+    A recreated StatefulSet has the same template, so its pods do not become outdated.
+    """
     return _with_object(world.observed, step.manifest, world.now)
 
 
 @_after.register
 def _(step: SetPlacement, world: _World) -> ObservedZone:
+    """Return the facts with the step's StatefulSet applied, without making any pod outdated."""
     objects = _with_object(world.observed, step.manifest, world.now).objects
     return replace(world.observed, objects=objects)
 
@@ -229,10 +237,10 @@ def _(step: RepairRoute, world: _World) -> ObservedZone:
 @_after.register
 def _(step: ExpandVolume, world: _World) -> ObservedZone:
     volumes = tuple(
-        replace(each, requested=step.after, capacity=step.after)
-        if each.name == step.volume
-        else each
-        for each in world.observed.volumes
+        replace(volume, requested=step.after, capacity=step.after)
+        if volume.name == step.volume
+        else volume
+        for volume in world.observed.volumes
     )
     return replace(world.observed, volumes=volumes)
 
@@ -244,41 +252,44 @@ def _(step: HandOver, world: _World) -> ObservedZone:
 
 @_after.register
 def _(step: SendBackupReport, world: _World) -> ObservedZone:
-    told = replace(world.observed.reports[step.leader], backup=step.report)
-    return replace(world.observed, reports={**world.observed.reports, step.leader: told})
+    report = replace(world.observed.reports[step.leader], backup=step.report)
+    return replace(world.observed, reports={**world.observed.reports, step.leader: report})
 
 
 @_after.register
 def _(step: HoldLevel, world: _World) -> ObservedZone:
     leader = world.observed.reports[step.leader]
     assert leader.level is not None
-    told = replace(leader, level=replace(leader.level, is_held=step.is_held))
-    return replace(world.observed, reports={**world.observed.reports, step.leader: told})
+    report = replace(leader, level=replace(leader.level, is_held=step.is_held))
+    return replace(world.observed, reports={**world.observed.reports, step.leader: report})
 
 
 @_after.register
 def _(step: JoinFederation, world: _World) -> ObservedZone:
-    told = replace(world.observed.reports[step.leader], federation=ReportedFederation("slave"))
-    return replace(world.observed, reports={**world.observed.reports, step.leader: told})
+    report = replace(world.observed.reports[step.leader], federation=ReportedFederation("slave"))
+    return replace(world.observed, reports={**world.observed.reports, step.leader: report})
 
 
 @_after.register
 def _(step: WaitForCatchUp, world: _World) -> ObservedZone:
-    voting = [
-        replace(each, voter=True, lag=0) if each.name == step.server else each
-        for each in _members(world.observed)
+    """Return the facts in which the awaited server has caught up and become a voter."""
+    members = [
+        replace(member, voter=True, lag=0) if member.name == step.server else member
+        for member in _members(world.observed)
     ]
-    return _with_members(world.observed, tuple(voting))
+    return _with_members(world.observed, tuple(members))
 
 
 @_after.register
 def _(step: Wait, world: _World) -> ObservedZone | None:
+    """Simulate the first server's start if that is awaited. Otherwise return None, to stop."""
     return _with_seed(world.zone, world.observed) if step.reason == "SeedStarting" else None
 
 
 def _with_certificates(
     observed: ObservedZone, servers: tuple[str, ...], now: datetime
 ) -> ObservedZone:
+    """Return the facts with new certificates for ``servers``, in an up-to-date peers' Secret."""
     assert observed.authority is not None
     ends = dict.fromkeys(servers, now + _CERTIFICATE)
     peers = replace(
@@ -293,6 +304,7 @@ def _with_certificates(
 def _with_api_certificate(
     observed: ObservedZone, hosts: tuple[str, ...], now: datetime
 ) -> ObservedZone:
+    """Return the facts with a new API certificate for ``hosts``, from the zone's CA."""
     assert observed.authority is not None
     certificate = ObservedApiCertificate(
         fingerprint=_NEW,
@@ -305,6 +317,7 @@ def _with_api_certificate(
 
 
 def _with_secret(world: _World, name: str, *, owned: bool) -> ObservedZone:
+    """Return the facts with a Secret of this name, which the OneZone owns if ``owned`` is set."""
     zone = world.zone
     observed = world.observed
     owner = [{"kind": naming.KIND, "uid": zone.metadata.uid}] if owned else []
@@ -321,6 +334,7 @@ def _with_secret(world: _World, name: str, *, owned: bool) -> ObservedZone:
 
 
 def _with_object(observed: ObservedZone, manifest: Manifest, now: datetime) -> ObservedZone:
+    """Return the facts with a manifest applied. For a StatefulSet, update revision and pods too."""
     key = (manifest["kind"], manifest["metadata"]["name"])
     live = observed.objects.get(key)
     observed = replace(observed, objects={**observed.objects, key: _merged(live or {}, manifest)})
@@ -340,16 +354,16 @@ def _is_new_template(manifest: Manifest, live: Manifest | None) -> bool:
     If only the hash differs, a field was removed, and only the template has removable fields.
     """
     drift = find_drift(manifest, live)
-    if live is None or any(each.startswith("spec.template") for each in drift):
+    if live is None or any(path.startswith("spec.template") for path in drift):
         return True
-    return bool(drift) and all(naming.DESIRED_ANNOTATION in each for each in drift)
+    return bool(drift) and all(naming.DESIRED_ANNOTATION in path for path in drift)
 
 
 def _with_pods(observed: ObservedZone, manifest: Manifest, now: datetime) -> ObservedZone:
-    """Create and delete pods as the StatefulSet's controller would."""
+    """Return the facts with pods and PVCs as the StatefulSet's controller would leave them."""
     assert observed.statefulset is not None
     zone = manifest["metadata"]["name"]
-    wanted = [naming.server_name(zone, each) for each in range(observed.statefulset.replicas)]
+    wanted = [naming.server_name(zone, ordinal) for ordinal in range(observed.statefulset.replicas)]
     pods = []
     for ordinal, name in enumerate(wanted):
         fresh = ObservedPod(
@@ -369,29 +383,31 @@ def _with_pods(observed: ObservedZone, manifest: Manifest, now: datetime) -> Obs
     ]
     observed = replace(observed, pods=tuple(pods), volumes=(*observed.volumes, *volumes))
     gone = observed.reports.keys() - set(wanted)
-    reports = {name: each for name, each in observed.reports.items() if name not in gone}
+    reports = {name: report for name, report in observed.reports.items() if name not in gone}
     observed = replace(observed, reports=reports)
     return _with_members(observed, _members(observed)) if _leader(observed) else observed
 
 
 def _with_new_pod(observed: ObservedZone, server: str) -> ObservedZone:
-    """Recreate a pod from the current template."""
+    """Return the facts with a server's pod recreated from the current template, and ready."""
     revision = observed.statefulset.update_revision if observed.statefulset else _NEW
     pods = tuple(
-        replace(each, uid=f"{_NEW}-{server}", ready=True, revision=revision, trouble=None)
-        if each.name == server
-        else each
-        for each in observed.pods
+        replace(pod, uid=f"{_NEW}-{server}", ready=True, revision=revision, trouble=None)
+        if pod.name == server
+        else pod
+        for pod in observed.pods
     )
     observed = replace(observed, pods=pods)
     return _with_members(observed, _members(observed))
 
 
 def _with_fence(observed: ObservedZone, server: str, *, is_fenced: bool) -> ObservedZone:
-    """Fence a server, which gives up leadership. Its return to the zone is not simulated."""
+    """Return the facts with a server's pod fenced (cut off from the zone) or unfenced.
+
+    A fenced leader gives up leadership. An unfenced server's return to the zone is not simulated.
+    """
     pods = tuple(
-        replace(each, is_fenced=is_fenced) if each.name == server else each
-        for each in observed.pods
+        replace(pod, is_fenced=is_fenced) if pod.name == server else pod for pod in observed.pods
     )
     observed = replace(observed, pods=pods)
     leader = _leader(observed)
@@ -401,43 +417,52 @@ def _with_fence(observed: ObservedZone, server: str, *, is_fenced: bool) -> Obse
 
 
 def _handed_over(observed: ObservedZone, server: str, *, to: str | None = None) -> ObservedZone:
+    """Return the facts after ``server`` has transferred leadership to ``to``, or any other voter.
+
+    They are unchanged if there is no such voter.
+    """
     members = _members(observed)
-    heirs = [
-        each for each in members if each.voter and each.name != server and to in {None, each.name}
+    candidates = [
+        member
+        for member in members
+        if member.voter and member.name != server and to in {None, member.name}
     ]
-    if not heirs:
+    if not candidates:
         return observed
     leader = _leader(observed)
     assert leader is not None
     term = leader.term + 1
-    heir = heirs[0]
+    successor = candidates[0]
     reports = {
         name: replace(
-            each,
-            state="leader" if name == heir.name else "follower",
-            serving=name == heir.name,
-            leader_id=heir.id,
+            report,
+            state="leader" if name == successor.name else "follower",
+            serving=name == successor.name,
+            leader_id=successor.id,
             term=term,
         )
-        for name, each in observed.reports.items()
+        for name, report in observed.reports.items()
     }
-    pod = observed.pod(heir.name)
+    pod = observed.pod(successor.name)
     address = () if pod is None or pod.address is None else (pod.address,)
-    observed = replace(observed, reports=reports, route=ObservedRoute(address, heir.name, term))
+    observed = replace(
+        observed, reports=reports, route=ObservedRoute(address, successor.name, term)
+    )
     return _with_members(observed, members)
 
 
 def _without_member(observed: ObservedZone, server: str) -> ObservedZone:
+    """Return the facts with a member removed, after a transfer of leadership if it leads."""
     leader = _leader(observed)
     if leader is not None and leader.name == server:
         observed = _handed_over(observed, server)
-    rest = tuple(each for each in _members(observed) if each.name != server)
-    reports = {name: each for name, each in observed.reports.items() if name != server}
+    rest = tuple(member for member in _members(observed) if member.name != server)
+    reports = {name: report for name, report in observed.reports.items() if name != server}
     return _with_members(replace(observed, reports=reports), rest)
 
 
 def _with_seed(zone: OneZone, observed: ObservedZone) -> ObservedZone:
-    """Let the first server create the database and lead alone."""
+    """Return the facts in which the first server has created the database, and leads alone."""
     assert observed.authority is not None
     name = naming.server_name(zone.name, 0)
     scheme = zone.api.server_scheme
@@ -455,7 +480,7 @@ def _with_seed(zone: OneZone, observed: ObservedZone) -> ObservedZone:
         configuration_committed=True,
         members=(Member(0, name, endpoint, True, 0, 0.0),),
     )
-    pods = tuple(replace(each, ready=True, trouble=None) for each in observed.pods)
+    pods = tuple(replace(seed_pod, ready=True, trouble=None) for seed_pod in observed.pods)
     pod = observed.pod(name)
     address = () if pod is None or pod.address is None else (pod.address,)
     route = ObservedRoute(address, name, 1)
@@ -463,48 +488,59 @@ def _with_seed(zone: OneZone, observed: ObservedZone) -> ObservedZone:
 
 
 def _leader(observed: ObservedZone) -> ServerReport | None:
-    leading = [each for each in observed.reports.values() if each.serving and each.members]
-    return max(leading, key=lambda each: each.term, default=None)
+    """Return the report of the serving server with the highest term, or None."""
+    leading = [report for report in observed.reports.values() if report.serving and report.members]
+    return max(leading, key=lambda report: report.term, default=None)
 
 
 def _members(observed: ObservedZone) -> tuple[Member, ...]:
+    """Return the members that the leader reports, or () without a leader."""
     leader = _leader(observed)
     return leader.members if leader is not None else ()
 
 
 def _learner(observed: ObservedZone, server: str, endpoint: str) -> Member:
-    identity = max((each.id for each in _members(observed)), default=-1) + 1
-    return Member(identity, server, endpoint, voter=False, lag=0, last_contact_seconds=0.0)
+    """Build a new non-voting member with the next server ID."""
+    server_id = max((member.id for member in _members(observed)), default=-1) + 1
+    return Member(server_id, server, endpoint, voter=False, lag=0, last_contact_seconds=0.0)
 
 
 def _with_members(observed: ObservedZone, members: tuple[Member, ...]) -> ObservedZone:
-    """Let every server with a pod report these members and follow the leader."""
+    """Return the facts in which each running member reports ``members`` and follows the leader.
+
+    They are unchanged if there is no leader.
+    """
     leader = _leader(observed)
     if leader is None:
         return observed
     reports: dict[str, ServerReport] = {}
-    heard = []
+    updated = []
     for member in members:
         pod = observed.pod(member.name)
         known = observed.reports.get(member.name)
         if known is None and (pod is None or not pod.ready):
-            heard.append(member)
+            updated.append(member)
             continue
-        heard.append(
+        updated.append(
             replace(member, lag=0 if member.voter else member.lag, last_contact_seconds=0.0)
         )
         base = known or replace(leader, name=member.name, state="follower", serving=False)
         reports[member.name] = replace(base, server_id=member.id, term=leader.term)
-    told = tuple(heard)
+    reported = tuple(updated)
     reports = {
-        name: replace(each, members=told, leader_id=leader.server_id, configuration_committed=True)
-        for name, each in reports.items()
+        name: replace(
+            report, members=reported, leader_id=leader.server_id, configuration_committed=True
+        )
+        for name, report in reports.items()
     }
     return replace(observed, reports={**observed.reports, **reports})
 
 
 def _merged(live: Any, desired: Any) -> Any:
-    """Approximate server-side apply, closely enough for drift detection."""
+    """Return ``desired`` merged recursively into ``live``. Lists are replaced.
+
+    This approximates server-side apply closely enough for drift detection.
+    """
     if isinstance(live, dict) and isinstance(desired, dict):
-        return {**live, **{key: _merged(live.get(key), each) for key, each in desired.items()}}
+        return {**live, **{key: _merged(live.get(key), value) for key, value in desired.items()}}
     return desired

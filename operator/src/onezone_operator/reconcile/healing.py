@@ -32,7 +32,10 @@ _AWAITS_SERVERS = frozenset({"ServerNotReady", "ServerNotStarting", "CatchUp", "
 def plan_healing(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> Step | None:
-    """Request the next replacement that is due, or end one that has lost its purpose."""
+    """Plan to create the next ReplaceServer task that is due, or to fail an obsolete one.
+
+    An earlier task for the same member is deleted first. Return None if there is nothing to do.
+    """
     lost = find_lost(zone, observed, diagnosis)
     if (task := active_task(observed)) is not None:
         reason = _find_reason_to_end(zone, observed, diagnosis, task, lost)
@@ -50,7 +53,10 @@ def plan_healing(
 
 
 def explain_lost_node(zone: OneZone, observed: ObservedZone, step: Step, now: datetime) -> Step:
-    """Return the step, or in place of a wait for a lost server, how that server is replaced."""
+    """Return ``step``, or the wait NodeLost if it awaits a server while a member's node is lost.
+
+    That wait's message explains how the member is replaced.
+    """
     if step.awaited not in _AWAITS_SERVERS:
         return step
     diagnosis = diagnose(observed, zone_uuid=zone_uuid(zone, observed))
@@ -97,7 +103,7 @@ def _find_reason_to_end(
     task: OneZoneTask,
     lost: list[Member],
 ) -> str:
-    """Return why a replacement must not go on, or block later tasks; else ""."""
+    """Return why the active ReplaceServer task should be failed now, or "" to let it continue."""
     if task.spec.type != "ReplaceServer":
         return ""
     server = task.spec.server
@@ -117,14 +123,17 @@ def _find_reason_to_end(
 
 
 def _task_name(member: Member) -> str:
+    """Return the name of the task that replaces this member automatically."""
     return f"{member.name}-lost-{member.id}"
 
 
 def _find_task(observed: ObservedZone, member: Member) -> OneZoneTask | None:
+    """Return the automatic replacement task of this member, or None."""
     return next((task for task in observed.tasks if task.name == _task_name(member)), None)
 
 
 def _build_task(zone: OneZone, member: Member) -> Manifest:
+    """Build the automatic ReplaceServer task for this member, which keeps its old volume."""
     annotations = {naming.AUTOMATIC_ANNOTATION: "true"}
     return {
         "apiVersion": naming.API_VERSION,

@@ -15,9 +15,10 @@ def zone_uuid(zone: OneZone, observed: ObservedZone) -> str | None:
 
 
 def zone_memo(zone: OneZone, observed: ObservedZone) -> Memo | None:
-    """Return the OneZone's memo, if the CA or the volumes that it describes are here.
+    """Return the OneZone's memo (its saved status), or None if it is absent or for another zone.
 
-    A saved manifest that is applied without them declares a new zone.
+    The memo's zone UUID must be the known one, or, if none is known, that of a volume. A saved
+    manifest that is applied without its CA or volumes declares a new zone.
     """
     if (memo := read_memo(zone.metadata)) is None:
         return None
@@ -32,7 +33,7 @@ def zone_origin(zone: OneZone, observed: ObservedZone) -> str:
 
 
 def is_bootstrapped(zone: OneZone, observed: ObservedZone) -> bool:
-    """Whether the zone's database was ever created. Either record is enough."""
+    """Return True if the status or the CA's Secret records that the database was ever created."""
     return zone.status.bootstrapped or (
         observed.authority is not None and observed.authority.bootstrapped
     )

@@ -1,8 +1,11 @@
-"""Decides what the memos of a zone and its requests hold, and what a restored one gets back.
+"""Decides what is saved in memos, and what status a restored resource gets back from its memo.
 
-A finished request gets its result back. An unfinished one fails, because it may have finished
-after it was saved. The exceptions are a task that still needs its confirmation, and a rebuild that
-the servers have been told of: each volume records that, and carries it out only once.
+A *memo* is an annotation with part of a resource's status, because backup tools restore annotations
+but no status. A *request* is a OneZoneTask or OneZoneBackup.
+
+A finished request gets its result back. An unfinished one fails, because it may have finished after
+it was saved. The exceptions are a task that still needs its confirmation, and a rebuild that the
+servers have been told of: each volume records that, and carries it out only once.
 """
 
 from __future__ import annotations
@@ -49,7 +52,7 @@ _FILE_ENDING = rf"(-[\w-]{{1,8}})?(\.bck|{re.escape(SEALED_SUFFIX)})"
 
 
 def recall(zone: OneZone, observed: ObservedZone, now: datetime) -> tuple[OneZone, ObservedZone]:
-    """Return the zone and the facts, with the statuses that restored resources get back."""
+    """Return ``zone`` and ``observed`` with lost statuses filled in from their memos."""
     tasks = tuple(_recall_task(zone, observed, task, now) for task in observed.tasks)
     backups = tuple(_recall_backup(observed, backup, now) for backup in observed.backups)
     return _recall_zone(zone, observed), replace(observed, tasks=tasks, backups=backups)
@@ -79,20 +82,23 @@ def plan_request_memo(request: Request) -> dict[str, str]:
 
 
 def _build_request_memo(request: Request) -> Memo:
+    """Build a request's memo: its parameters once it has started, and its result once finished."""
     if not (request.is_started or request.is_finished):
         return build_memo(request.metadata, {}, origin=request.uid)
-    passing = {"observed_generation", "message", "conditions", "preview"}
-    status = request.status.model_dump(by_alias=True, exclude_none=True, exclude=passing)
+    transient = {"observed_generation", "message", "conditions", "preview"}
+    status = request.status.model_dump(by_alias=True, exclude_none=True, exclude=transient)
     if request.is_finished and (outcome := request.status.outcome):
         status["conditions"] = [outcome.model_dump(by_alias=True, exclude={"observed_generation"})]
     return build_memo(request.metadata, status, origin=first_uid(request.metadata))
 
 
 def _kept(status: OneZoneStatus) -> dict[str, Any]:
+    """Return the fields of a OneZone's status that its memo saves, as JSON."""
     return status.model_dump(by_alias=True, include=_ZONE_FIELDS, exclude_none=True)
 
 
 def _recall_zone(zone: OneZone, observed: ObservedZone) -> OneZone:
+    """Return the zone with its memo's fields, if its status has no UUID and the memo is valid."""
     if zone.status.zone_uuid is not None or (memo := zone_memo(zone, observed)) is None:
         return zone
     try:
@@ -106,6 +112,10 @@ def _recall_zone(zone: OneZone, observed: ObservedZone) -> OneZone:
 def _recall_task(
     zone: OneZone, observed: ObservedZone, task: OneZoneTask, now: datetime
 ) -> OneZoneTask:
+    """Return a restored task with its saved result, or failed, unless it can safely continue.
+
+    A task that has not lost its status is returned unchanged.
+    """
     if not _lacks_result(task):
         return task
     task = _as_saved(task, OneZoneTaskStatus)
@@ -113,14 +123,18 @@ def _recall_task(
         if not task.spec.confirm and not task.is_started:
             return task
         request = request_of(task)
-        told = {request.text(), replace(request, server="").text()}
-        if task.spec.confirm and task.is_started and live_request(zone, observed) in told:
+        request_texts = {request.text(), replace(request, server="").text()}
+        if task.spec.confirm and task.is_started and live_request(zone, observed) in request_texts:
             message = f"Rebuilding the zone from {task.status.server}"
             return _with_status(task, progress(task, Verdict("Unknown", "Running", message), now))
     return _finished(task, now)
 
 
 def _recall_backup(observed: ObservedZone, backup: OneZoneBackup, now: datetime) -> OneZoneBackup:
+    """Return a restored backup with its saved result, or failed if that is missing or refused.
+
+    A backup that has not lost its status is returned unchanged.
+    """
     if not _lacks_result(backup):
         return backup
     saved = _as_saved(backup, OneZoneBackupStatus)
@@ -131,7 +145,10 @@ def _recall_backup(observed: ObservedZone, backup: OneZoneBackup, now: datetime)
 
 
 def _find_refused_file(backup: OneZoneBackup, observed: ObservedZone) -> str | None:
-    """Return why the backup could not have written its file, which the retention would delete."""
+    """Return why the file in a restored backup's status cannot be trusted as its own, or None.
+
+    Users can edit a memo, and the retention policy would delete the file that it names.
+    """
     storage = backup.status.storage
     location = backup.status.location
     if storage is None and location is None:
@@ -180,5 +197,6 @@ def _finished(request: R, now: datetime) -> R:
 
 
 def _with_status(resource: T, fields: dict[str, Any]) -> T:
+    """Return a copy of the resource with these fields of its status replaced."""
     status = resource.status.model_copy(update=fields)
     return cast("T", resource.model_copy(update={"status": status}))

@@ -1,8 +1,10 @@
-"""Chooses exactly one step from the facts of a reconciliation.
+"""Chooses exactly one step from the observed state of a zone. Nothing is changed here.
 
 Unfinished changes come first. Without a leader and a quorum, the plan goes no further. Then follow
-the route, the number of servers, and last the rollout of outdated pods.
-A step that Kubernetes has refused blocks the later ones, unless it is marked as ``optional``.
+the leader Service's endpoints, the number of servers, and last the rollout of outdated pods.
+
+A planner returns None if it has nothing to do. A ``Rest`` is a step that changes nothing. A step
+that Kubernetes has refused blocks the later ones, unless it is wrapped in ``optional``.
 """
 
 from __future__ import annotations
@@ -152,7 +154,11 @@ def plan(zone: OneZone, observed: ObservedZone, now: datetime) -> Step:
 
 
 def _plan_staged(zone: OneZone, observed: ObservedZone, now: datetime) -> Step:
-    """The step for a zone whose protocols have been chosen."""
+    """Choose the next step, once status.tls needs no change.
+
+    This chooses oned.conf and plans the servers. If they need no change, it plans less urgent work,
+    such as the console, joining a federation, FireEdge and OneFlow.
+    """
     optional = partial(unless_refused, zone, observed)
     zone, refusal = choose_config(zone, observed)
     if refusal is not None and zone.oned_conf is None:
@@ -198,7 +204,11 @@ def _plan_staged(zone: OneZone, observed: ObservedZone, now: datetime) -> Step:
 
 
 def _with_companions(zone: OneZone, observed: ObservedZone, rest: Rest, now: datetime) -> Step:
-    """Return a change for FireEdge or OneFlow, or else what the zone or they wait for."""
+    """Return a change for FireEdge or OneFlow if one is due, or else the wait to report.
+
+    That is ``rest``, unless they wait for something and the zone is idle or only has a fenced
+    server.
+    """
     diagnosis = diagnose(observed, zone_uuid=zone_uuid(zone, observed))
     steps = plan_companions(zone, observed, diagnosis, partial(plan_drift, zone, observed), now)
     steps = (find_refusal(zone, observed, step) or step for step in steps)
@@ -209,7 +219,10 @@ def _with_companions(zone: OneZone, observed: ObservedZone, rest: Rest, now: dat
 
 
 def _plan_configured(zone: OneZone, observed: ObservedZone, now: datetime) -> Step:
-    """The step for a zone whose oned.conf has been chosen."""
+    """Choose the next step for a zone's objects and servers, once its oned.conf is chosen.
+
+    The planners are tried in order of priority, and the first step wins.
+    """
     blocked = find_blocked(zone, observed)
     if blocked is not None:
         # Plan everything else with the servers' current image.
@@ -264,13 +277,14 @@ def _prefer_change(*steps: Step | None) -> Step | None:
 
     A rollout that waits for a maintenance window or an approval must not block certificates.
     """
-    found = [step for step in steps if step is not None]
-    return next((step for step in found if not isinstance(step, Rest)), next(iter(found), None))
+    planned = [step for step in steps if step is not None]
+    return next((step for step in planned if not isinstance(step, Rest)), next(iter(planned), None))
 
 
 def _plan_broken(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> Step | None:
+    """Plan to replace a broken pod, unless the zone is hibernated, Uncertain or split."""
     if diagnosis.health in _UNCLEAR or zone.spec.hibernated:
         return None
     return plan_broken_pod(observed, now)
@@ -282,17 +296,21 @@ def _plan_objects(
     diagnosis: Diagnosis,
     now: datetime,
 ) -> Step | None:
-    """Create missing Secrets, then apply every other object that differs from its manifest."""
+    """Plan to write missing Secrets, then to correct the zone's other Kubernetes objects.
+
+    During an import's dry run, only that and the objects it needs are planned.
+    """
     if (dry_run := plan_dry_run(zone, observed)) is not None:
         children = build_children(zone, _shape(zone, observed, diagnosis))
-        needed = (each for each in children if each["kind"] in _NEEDED_BY_DRY_RUN)
+        needed = (child for child in children if child["kind"] in _NEEDED_BY_DRY_RUN)
         return plan_drift(zone, observed, needed) or dry_run
     servers = _servers(zone, observed, diagnosis)
     # The rest of the plan needs only the CA and the StatefulSet.
-    can_go_on = observed.statefulset and observed.authority and observed.authority.fingerprint
+    can_continue = observed.statefulset and observed.authority and observed.authority.fingerprint
 
     def optional(step: Step | None) -> Step | None:
-        return unless_refused(zone, observed, step) if can_go_on else step
+        """Return the step, or None if it is refused and the CA and StatefulSet already exist."""
+        return unless_refused(zone, observed, step) if can_continue else step
 
     if secrets := optional(plan_secrets(zone, observed, servers=servers, now=now)):
         return secrets
@@ -305,7 +323,10 @@ def _plan_objects(
 
 
 def _plan_console(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Plan the console last, so that it delays no repair."""
+    """Plan to apply or delete the console's Service and Ingress, once the database exists.
+
+    This comes after the servers' steps, so that it delays no repair.
+    """
     if not is_bootstrapped(zone, observed):
         return None
     optional = partial(unless_refused, zone, observed)
@@ -334,7 +355,10 @@ def _plan_certificates(
 
 
 def _shape(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Shape:
-    """Collect the builders' inputs. The replica count is kept: only the steps that scale set it."""
+    """Return the inputs, besides the spec, from which the zone's manifests are built.
+
+    An existing StatefulSet's replica count is kept: only the steps that scale change it.
+    """
     statefulset = observed.statefulset
     replicas = initial_replicas(zone, observed) if statefulset is None else statefulset.replicas
     bootstrapped = is_bootstrapped(zone, observed)
@@ -362,6 +386,7 @@ def _shape(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Shape
 def _plan_without_quorum(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, shape: Shape
 ) -> Step | None:
+    """Return None if the zone has a quorum. Otherwise plan its missing pods, or else a wait."""
     if diagnosis.is_quorate:
         return None
     step = plan_lost_quorum(zone, observed, diagnosis, shape)
@@ -374,6 +399,7 @@ def _plan_without_quorum(
 
 
 def _blocked(reason: str) -> Wait:
+    """Return the wait UpgradeBlocked, which says why the new image is not rolled out."""
     return Wait(
         "UpgradeBlocked",
         f"The image is not rolled out: {reason} (override: annotation "

@@ -1,6 +1,6 @@
-"""What no allowlist permits in spec.labels, spec.pods and spec.scheduling.
+"""Validates spec.labels, spec.pods and spec.scheduling by rules that no allowlist can lift.
 
-Nothing here may get around another entry of the allowlist, or change what the operator sets.
+These fields must not bypass another entry of the allowlist, or change what the operator sets.
 Kubernetes checks some fields only when it creates a pod, which is after the rollout has deleted the
 old one, so they are checked here too.
 """
@@ -69,7 +69,7 @@ _NAME_RULE = "up to 63 letters, digits, -, _ and ., with a letter or digit at bo
 
 
 def find_forbidden(zone: OneZone) -> str | None:
-    """Why the zone's pods cannot be built, whatever the allowlist says; None when they can."""
+    """Return an error message for the first invalid or reserved value, or None if there is none."""
     pods = zone.spec.pods
     return next(
         chain(
@@ -77,7 +77,11 @@ def find_forbidden(zone: OneZone) -> str | None:
             _reserved("spec.labels", zone.spec.labels, _ROUTING_LABELS),
             _bad_metadata(pods),
             _bad_addresses(pods),
-            _reserved("spec.pods.env", (it.name.upper() for it in pods.env), _RESERVED_VARIABLES),
+            _reserved(
+                "spec.pods.env",
+                (variable.name.upper() for variable in pods.env),
+                _RESERVED_VARIABLES,
+            ),
             _private_objects(zone),
             _overlapping_mounts(pods),
             _bad_scheduling(zone.spec.scheduling),
@@ -87,11 +91,13 @@ def find_forbidden(zone: OneZone) -> str | None:
 
 
 def _annotations(pods: Pods) -> Iterator[tuple[str, dict[str, str]]]:
+    """Yield (field path, annotations) for the pods and for their ServiceAccount."""
     yield "spec.pods.annotations", pods.annotations
     yield "spec.pods.serviceAccountAnnotations", pods.service_account_annotations
 
 
 def _placement_keys(scheduling: Scheduling) -> Iterator[tuple[str, str]]:
+    """Yield (field path, node label) for each label in the affinity and spread constraints."""
     if (affinity := scheduling.affinity) is not None:
         nodes = affinity.node_affinity.keys if affinity.node_affinity else []
         for key in (*nodes, *(term.topology_key for term in affinity.pod_terms)):
@@ -103,19 +109,22 @@ def _placement_keys(scheduling: Scheduling) -> Iterator[tuple[str, str]]:
 def _reserved(
     path: str, names: Iterable[str], table: Mapping[str, tuple[str, ...]]
 ) -> Iterator[str]:
+    """Yield an error for each name that matches ``table``, which maps reasons to glob patterns."""
     for name in names:
         for reason, patterns in table.items():
-            if any(fnmatchcase(name, each) for each in patterns):
+            if any(fnmatchcase(name, pattern) for pattern in patterns):
                 yield f"{path}: {name} cannot be used, whatever the chart allows: {reason}"
 
 
 def _bad_keys(path: str, keys: Iterable[str]) -> Iterator[str]:
+    """Yield an error message for each key that is not a valid label or annotation key."""
     for key in keys:
         if not _KEY.fullmatch(key):
             yield f"{path}: {key!r} is not a valid key: after any prefix and /, use {_NAME_RULE}"
 
 
 def _bad_labels(path: str, labels: Mapping[str, str]) -> Iterator[str]:
+    """Yield an error message for each invalid or reserved label key, and each invalid value."""
     yield from _bad_keys(path, labels)
     yield from _reserved(path, labels, _RESERVED_LABELS)
     for key, value in labels.items():
@@ -124,6 +133,7 @@ def _bad_labels(path: str, labels: Mapping[str, str]) -> Iterator[str]:
 
 
 def _bad_addresses(pods: Pods) -> Iterator[str]:
+    """Yield an error message for each host alias or name server with an invalid IP address."""
     fields = {
         "hostAliases": [alias.ip for alias in pods.host_aliases],
         "dnsConfig.nameservers": pods.dns_config.nameservers if pods.dns_config else [],
@@ -137,6 +147,7 @@ def _bad_addresses(pods: Pods) -> Iterator[str]:
 
 
 def _bad_metadata(pods: Pods) -> Iterator[str]:
+    """Yield an error message for each invalid or reserved label or annotation in spec.pods."""
     yield from _bad_labels("spec.pods.labels", pods.labels)
     for path, entries in _annotations(pods):
         yield from _bad_keys(path, entries)
@@ -144,7 +155,11 @@ def _bad_metadata(pods: Pods) -> Iterator[str]:
 
 
 def _private_objects(zone: OneZone) -> Iterator[str]:
-    """The default, onezone-*, matches the operator's own token on a cluster that stores tokens."""
+    """Yield an error if spec.pods uses the CA's Secret, a token's Secret or a server's PVC.
+
+    The allowlist is not enough: its default, onezone-*, matches the operator's own ServiceAccount
+    token on a cluster that stores tokens in Secrets.
+    """
     tables: dict[str, dict[str, tuple[str, ...]]] = {
         "secrets": {
             "the CA's key stays with the operator": (naming.authority_secret_name(zone.name),),
@@ -162,20 +177,27 @@ def _private_objects(zone: OneZone) -> Iterator[str]:
 
 
 def _overlapping_mounts(pods: Pods) -> Iterator[str]:
+    """Yield an error message for each pair of volumes with equal or nested mount paths."""
     for one, other in combinations(pods.volumes, 2):
-        outer, inner = sorted(PurePosixPath(each.mount_path) for each in (one, other))
+        outer, inner = sorted(PurePosixPath(volume.mount_path) for volume in (one, other))
         if inner.is_relative_to(outer):
             yield f"spec.pods.volumes: the mountPaths of {one.name} and {other.name} overlap"
 
 
 def _bad_scheduling(scheduling: Scheduling) -> Iterator[str]:
+    """Yield an error message for each invalid label key and each duplicate spread constraint."""
     for path, key in _placement_keys(scheduling):
         yield from _bad_keys(path, [key])
     terms = scheduling.affinity.pod_terms if scheduling.affinity else []
-    selectors = [each.label_selector for each in terms]
-    selectors += filter(None, (it.label_selector for it in scheduling.topology_spread_constraints))
+    selectors = [term.label_selector for term in terms]
+    selectors += filter(
+        None, (constraint.label_selector for constraint in scheduling.topology_spread_constraints)
+    )
     for selector in selectors:
-        keys = (*selector.match_labels, *(each.key for each in selector.match_expressions))
+        keys = (
+            *selector.match_labels,
+            *(requirement.key for requirement in selector.match_expressions),
+        )
         yield from _bad_keys("spec.scheduling, in a labelSelector", keys)
     for one, other in combinations(scheduling.constraints, 2):
         if (one.topology_key, one.when_unsatisfiable) == (

@@ -50,7 +50,11 @@ class Stage:
 
 
 def choose_stage(zone: OneZone, observed: ObservedZone, now: datetime) -> Stage:
-    """Move at most one stage towards ``spec.tls``."""
+    """Return the value that ``status.tls`` should have now, and any wait that holds it back.
+
+    It is at most one stage closer to ``spec.tls``. A zone without pods or StatefulSet skips the
+    stages.
+    """
     wanted = zone.spec.tls.target
     live = observed.objects.get(("StatefulSet", zone.name))
     template = read_pod_tls(live["spec"]["template"]["spec"]) if live is not None else None
@@ -85,6 +89,10 @@ def _advance(
     present: set[Protocols],
     now: datetime,
 ) -> Stage:
+    """Return the stage after ``current`` if it is safe to enter, or else ``current`` with a wait.
+
+    ``present`` holds the protocols of the existing pods and of their template.
+    """
     wanted = zone.spec.tls.target
     if current == wanted:
         return Stage(wanted)
@@ -103,6 +111,7 @@ def _advance(
 
 
 def _wait_for_level(diagnosis: Diagnosis) -> Wait | None:
+    """Return a ``Wait`` until a leader reports zone level ``BOTH_LEVEL`` or higher, then None."""
     if diagnosis.leader is None:
         return _wait("a leader")
     level = diagnosis.leader.level
@@ -115,19 +124,30 @@ def _wait_for_level(diagnosis: Diagnosis) -> Wait | None:
 
 
 def _wait_for_certificate(zone: OneZone, observed: ObservedZone, now: datetime) -> Wait | None:
-    """Followers and the operator verify the certificate: a bad one would make every call fail."""
-    found = observed.api_certificate
-    if found is None or found.problem or found.not_before is None or found.not_after is None:
-        cause = f": {found.problem}" if found is not None else ""
+    """Return a ``Wait`` if the API's certificate is missing or unusable, or else None.
+
+    Followers and the operator verify the certificate, so a bad one would make every call fail.
+    """
+    certificate = observed.api_certificate
+    if (
+        certificate is None
+        or certificate.problem
+        or certificate.not_before is None
+        or certificate.not_after is None
+    ):
+        cause = f": {certificate.problem}" if certificate is not None else ""
         return Wait("ApiCertificateMissing", f"HTTPS waits for the API's certificate{cause}")
     if zone.spec.tls.is_own:
         return None  # An outdated one is reissued before any pod template is written.
-    servers = (naming.server_name(zone.name, each) for each in range(zone.spec.replicas))
+    servers = (naming.server_name(zone.name, ordinal) for ordinal in range(zone.spec.replicas))
     hosts = (naming.server_host(zone.name, zone.namespace, server) for server in servers)
-    if unnamed := next((host for host in hosts if not is_named(host, found.names)), None):
+    if unnamed := next((host for host in hosts if not is_named(host, certificate.names)), None):
         problem = f"does not name {unnamed}"
-    elif not found.not_before <= now < found.not_after:
-        problem = f"is valid only from {found.not_before:%F %R} to {found.not_after:%F %R} UTC"
+    elif not certificate.not_before <= now < certificate.not_after:
+        problem = (
+            f"is valid only from {certificate.not_before:%F %R}"
+            f" to {certificate.not_after:%F %R} UTC"
+        )
     else:
         return None
     return Wait("ApiCertificateUnusable", f"HTTPS is not enabled: the certificate {problem}")
@@ -136,7 +156,7 @@ def _wait_for_certificate(zone: OneZone, observed: ObservedZone, now: datetime) 
 def _wait_for_servers(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, present: set[Protocols]
 ) -> Wait | None:
-    """Wait until every server takes the new scheme, and no pod that does not can start."""
+    """Return a ``Wait`` until all servers and their template accept both protocols, then None."""
     is_current = observed.statefulset is not None and observed.statefulset.is_current
     if diagnosis.leader is None or not is_current or present != {"Both"}:
         return _wait("all servers to take both protocols")
@@ -152,7 +172,7 @@ def _wait_for_servers(
 def _unmoved_clients(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> Iterator[str]:
-    """Yield what must happen before the servers stop taking the old scheme."""
+    """Yield a phrase for each thing to wait for before the servers may drop the old scheme."""
     leader = diagnosis.leader
     drift = partial(plan_drift, zone, observed)
     if leader is None:
@@ -171,9 +191,10 @@ def _unmoved_clients(
 
 
 def plan_zone_endpoint(zone: OneZone, observed: ObservedZone) -> SetZoneEndpoint | None:
-    """Change the scheme of the zone's ENDPOINT, unless a user has chosen another address.
+    """Plan to update the zone's ENDPOINT if it is the default URL with the old scheme.
 
-    FireEdge calls it, and so do the clients of a federation that switch zones.
+    Otherwise, or without a leader, return None. FireEdge calls that URL, and so do the clients of a
+    federation that switch zones.
     """
     url = partial(naming.zone_endpoint, zone.name, zone.namespace)
     stale = url(scheme="http" if zone.api.is_https else "https")
@@ -184,4 +205,5 @@ def plan_zone_endpoint(zone: OneZone, observed: ObservedZone) -> SetZoneEndpoint
 
 
 def _wait(awaited: str) -> Wait:
+    """Return the ``Wait`` whose message says that the change of spec.tls waits for ``awaited``."""
     return Wait("ProtocolsSwitching", f"The change of spec.tls waits for {awaited}")

@@ -1,6 +1,7 @@
-"""A ``ZoneApi`` on aiohttp.
+"""The aiohttp client for oned's XML-RPC API and ``/status``. It implements ``ZoneApi``.
 
 It connects to pod IPs, because DNS names can be slow to appear and a Service could route elsewhere.
+A ``session`` is "user:password". A failed call raises ``ZoneError``.
 """
 
 from __future__ import annotations
@@ -77,7 +78,10 @@ class ZoneClient:
             await self._session.close()
 
     async def read_reports(self, addresses: Mapping[str, str]) -> dict[str, ServerReport]:
-        """Read the reports, and drop any in which a server gives another name than expected."""
+        """Read ``/status`` concurrently from each server in ``addresses`` (name → IP address).
+
+        Servers that fail to answer, or that answer with another name, are left out of the result.
+        """
         names = list(addresses)
         answers = await asyncio.gather(
             *(self._read_report(addresses[name]) for name in names), return_exceptions=True
@@ -93,14 +97,17 @@ class ZoneClient:
         return reports
 
     async def read_companion_access(self, address: ApiAddress, session: str) -> ZoneAnswer:
+        """Read the zones' endpoints and serveradmin's credentials, for FireEdge and OneFlow."""
         zones = await self._call(address, "one.zonepool.info", session)
         user = await self._call(address, "one.serveradmin.info", session)
         return parse_companion_access(zones, user, address.zone_id)
 
     async def read_endpoint(self, address: ApiAddress, session: str) -> str:
+        """Read the ENDPOINT in the zone's template."""
         return parse_endpoint(await self._call(address, "one.zone.info", session, address.zone_id))
 
     async def set_endpoint(self, address: ApiAddress, session: str, *, endpoint: str) -> None:
+        """Set the ENDPOINT in the zone's template, and keep its other attributes."""
         template = f'ENDPOINT = "{endpoint}"'
         await self._call(address, "one.zone.update", session, address.zone_id, template, _MERGE)
 
@@ -116,6 +123,7 @@ class ZoneClient:
     async def transfer_leadership(
         self, address: ApiAddress, session: str, *, server_id: int
     ) -> int:
+        """Transfer leadership to a server, or to the best one (-1). Return the new leader's ID."""
         answer = await self._call(
             address, "one.zone.transferleader", session, address.zone_id, server_id
         )
@@ -126,6 +134,7 @@ class ZoneClient:
     async def keep_leader(
         self, address: ApiAddress, session: str, *, server_id: int, despite: Sequence[str]
     ) -> None:
+        """Make a server the leader, and keep it so despite the faults named in ``despite``."""
         await self._call(
             address,
             "one.zone.transferleader",
@@ -136,34 +145,44 @@ class ZoneClient:
         )
 
     async def release_leader(self, address: ApiAddress, session: str) -> None:
+        """Undo ``keep_leader``, so that a leader with faults may step down automatically again."""
         await self._call(address, "one.zone.releaseleader", session, address.zone_id)
 
     async def report_backup(
         self, address: ApiAddress, session: str, *, report: BackupReport
     ) -> None:
+        """Tell the zone whether scheduled backups are failing, and when the next is overdue."""
         deadline = report.deadline.isoformat() if report.deadline else ""
         await self._call(
             address, "one.zone.reportbackup", session, address.zone_id, deadline, report.has_failed
         )
 
     async def hold_level(self, address: ApiAddress, session: str, *, held: bool) -> None:
+        """Stop the zone level (the version of stored formats) from rising, or allow it again."""
         await self._call(address, "one.zone.holdlevel", session, address.zone_id, held)
 
     async def join_federation(
         self, address: ApiAddress, session: str, *, token: str, keep_accounts: bool = False
     ) -> None:
+        """Make the zone a slave of the master that issued ``token``.
+
+        With ``keep_accounts``, the zone's own users and groups move into the federation.
+        """
         password = session.partition(":")[2]
         # Servers of earlier releases refuse a third parameter.
         keeping = (True,) if keep_accounts else ()
         await self._call(address, "one.federation.join", session, token, password, *keeping)
 
     async def promote_standby(self, address: ApiAddress, session: str, *, mode: str) -> None:
+        """Make a standby zone take over from its primary. ``mode``: planned, disaster or force."""
         await self._call(address, "one.zone.promote", session, address.zone_id, mode)
 
     async def call(self, address: ApiAddress, method: str, *parameters: Parameter) -> Any:
+        """Make any XML-RPC call, and return its value. The response may have ``POOL_BYTES_MAX``."""
         return await self._call(address, method, *parameters, most=POOL_BYTES_MAX)
 
     async def _read_report(self, address: str) -> ServerReport:
+        """Fetch and parse ``/status`` from the admin port at this IP address."""
         url = f"http://{_host(address)}:{naming.ADMIN_PORT}/status"
         body, _ = await self._request("GET", url, deadline=self._status_timeout)
         try:
@@ -175,6 +194,10 @@ class ZoneClient:
     async def _call(
         self, address: ApiAddress, method: str, *parameters: Parameter, most: int = _ANSWER_MAX
     ) -> Any:
+        """Make an XML-RPC call if ``may_write`` allows it, and return its value.
+
+        ``most`` is the largest accepted response, in bytes.
+        """
         self._may_write()
         scheme = "http" if address.authority is None else "https"
         url = f"{scheme}://{_host(address.address)}:{naming.API_PORT}/RPC2"
@@ -198,7 +221,12 @@ class ZoneClient:
         data: bytes | None = None,
         tls: Mapping[str, Any] | None = None,
     ) -> tuple[bytes, Mapping[str, str]]:
-        """Return the response's body and headers."""
+        """Send an HTTP request, and return the response's body and headers.
+
+        Raises:
+            ZoneUnreachable: the connection failed or timed out.
+            ZoneError: the status is not 200, or the body has more than ``most`` bytes.
+        """
         if self._session is None:
             raise RuntimeError("ZoneClient is used outside of its context")
         headers = {"Content-Type": "text/xml"} if data is not None else {}
@@ -245,4 +273,5 @@ def _tls(host: str, authority: str) -> dict[str, Any]:
 
 
 def _host(address: str) -> str:
+    """Return an IP address as it is written in a URL, with brackets for IPv6."""
     return f"[{address}]" if ":" in address else address

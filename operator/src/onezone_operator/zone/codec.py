@@ -70,20 +70,20 @@ def parse_companion_access(zones: Any, user: Any, zone_id: int) -> ZoneAnswer:
         ZoneError: one of them is malformed.
     """
     try:
-        pool, account = (ET.fromstring(each) for each in (zones, user))  # noqa: S314 - expat limits
-        found = {
-            int(it.findtext("ID", "")): (
-                it.findtext("NAME", ""),
-                it.findtext("TEMPLATE/ENDPOINT", ""),
+        pool, account = (ET.fromstring(xml) for xml in (zones, user))  # noqa: S314 - expat limits
+        endpoints = {
+            int(zone.findtext("ID", "")): (
+                zone.findtext("NAME", ""),
+                zone.findtext("TEMPLATE/ENDPOINT", ""),
             )
-            for it in pool.iterfind("ZONE")
+            for zone in pool.iterfind("ZONE")
         }
     except (ET.ParseError, TypeError, ValueError) as error:
         raise ZoneError("the server's list of zones or serveradmin is unreadable") from error
-    if zone_id not in found:
+    if zone_id not in endpoints:
         raise ZoneError(f"the server does not list its own zone {zone_id}")
     return ZoneAnswer(
-        found, account.findtext("PASSWORD_SHA256", ""), account.findtext("PASSWORD", "")
+        endpoints, account.findtext("PASSWORD_SHA256", ""), account.findtext("PASSWORD", "")
     )
 
 
@@ -100,7 +100,7 @@ def parse_endpoint(zone: Any) -> str:
 
 
 def parse_report(data: Any) -> ServerReport:
-    """The facts in the JSON of ``/status`` (docs/reference/admin-api.md).
+    """Parse the JSON of a server's ``/status`` (docs/reference/admin-api.md).
 
     Raises:
         ZoneError: something is missing or of another type.
@@ -117,14 +117,14 @@ def parse_report(data: Any) -> ServerReport:
             serving=_typed(data["serving"], bool),
             initialised=_typed(data["initialised"], bool),
             configuration_committed=_typed(data["configuration_committed"], bool),
-            members=tuple(_parse_member(each) for each in data.get("members") or ()),
+            members=tuple(_parse_member(member) for member in data.get("members") or ()),
             version=str(data.get("version") or ""),
             log_index=_typed(data.get("log_index") or 0, int),
             log_term=_typed(data.get("log_term") or 0, int),
             database=str(data.get("database") or ""),
             certificates={
-                str(which): _parse_certificate(each)
-                for which, each in (data.get("certificates") or {}).items()
+                str(port): _parse_certificate(certificate)
+                for port, certificate in (data.get("certificates") or {}).items()
             },
             level=_parse_level(data["level"]) if data.get("level") else None,
             archive=_parse_archive(data["archive"]) if data.get("archive") else None,
@@ -145,6 +145,7 @@ def parse_report(data: Any) -> ServerReport:
 
 
 def _parse_time(data: Any) -> datetime:
+    """Convert integer Unix seconds to a UTC time. Raise ``ValueError`` if they are out of range."""
     try:
         return datetime.fromtimestamp(_typed(data, int), UTC)
     except (OverflowError, OSError) as error:
@@ -198,24 +199,29 @@ def _parse_standby(data: Any) -> ReportedStandby:
 
 
 def _parse_overview(data: Any) -> ReportedFitness:
+    """Parse the section "fitness" of ``/status``: how fit each server is to lead."""
     return ReportedFitness(
-        servers={_text(each["name"]): _parse_fitness(each) for each in data["servers"]},
+        servers={_text(server["name"]): _parse_fitness(server) for server in data["servers"]},
         is_automatic=_typed(data["auto_transfer"], bool),
         leader_stays=_text(data["leader_stays"]),
     )
 
 
 def _parse_fitness(data: Any) -> Fitness:
+    """Parse one server's entry in the section "fitness": its state and its faults."""
     impairments = tuple(
-        Impairment(*(_text(each[key]) for key in ("name", "severity", "detail", "remedy")))
-        for each in data["impairments"]
+        Impairment(*(_text(impairment[key]) for key in ("name", "severity", "detail", "remedy")))
+        for impairment in data["impairments"]
     )
     return Fitness(_text(data["state"]), impairments, tuple(map(_text, data["despite"])))
 
 
 def _text(value: Any) -> str:
-    """Return one printable line of limited length: it may quote a user, and goes to a terminal."""
-    return "".join(it if it.isprintable() else " " for it in _typed(value, str)[:_TEXT_MAX])
+    """Return a string cut to ``_TEXT_MAX``, with unprintable characters replaced by spaces.
+
+    It may quote a user's input, and is shown in terminals. Any other type raises ``TypeError``.
+    """
+    return "".join(char if char.isprintable() else " " for char in _typed(value, str)[:_TEXT_MAX])
 
 
 def _parse_member(data: Any) -> Member:
@@ -242,16 +248,21 @@ def _parse_level(data: Any) -> ReportedLevel:
 def _parse_certificate(data: Any) -> ReportedCertificate:
     return ReportedCertificate(
         fingerprint=_typed(data["fingerprint"], str),
-        authorities=frozenset(_typed(each, str) for each in data["authorities"]),
+        authorities=frozenset(_typed(authority, str) for authority in data["authorities"]),
         is_refused=_typed(data["refused"], bool),
     )
 
 
 def _typed(value: Any, kind: type[_T]) -> _T:
+    """Return ``value``, or raise ``TypeError`` unless it is a ``kind``.
+
+    A bool is not an int here.
+    """
     if not isinstance(value, kind) or (kind is int and isinstance(value, bool)):
         raise TypeError(f"{value!r} is no {kind.__name__}")
     return value
 
 
 def _optional(value: Any, kind: type[_T]) -> _T | None:
+    """Return ``value``, or raise ``TypeError`` unless it is None or a ``kind``."""
     return None if value is None else _typed(value, kind)

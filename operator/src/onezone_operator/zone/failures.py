@@ -1,4 +1,7 @@
-"""Turns a failed XML-RPC reply into the error for its kind. Pure."""
+"""Turns a failed XML-RPC reply into an exception, without I/O.
+
+A header gives the failure's *kind*: refused, transient, or of unknown outcome.
+"""
 
 from __future__ import annotations
 
@@ -35,6 +38,10 @@ def build_failure(text: str, code: int, headers: Mapping[str, str]) -> ZoneFailu
 
 
 def _guess_kind(text: str) -> type[ZoneFailure]:
-    """The fallback for older servers. No other code of the operator reads a failure's wording."""
+    """Return the exception class that fits an error's wording, by default ``ZoneRefused``.
+
+    This is the fallback for older servers, which send no header. No other code of the operator
+    reads a failure's wording.
+    """
     text = _METHOD.sub("", text)
     return next((kind for pattern, kind in _WORDING if re.search(pattern, text)), ZoneRefused)

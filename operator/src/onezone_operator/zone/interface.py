@@ -44,7 +44,7 @@ class ZoneApi(Protocol):
         ...
 
     async def set_endpoint(self, address: ApiAddress, session: str, *, endpoint: str) -> None:
-        """Write it, and keep the template's other attributes."""
+        """Set the ENDPOINT in the zone's template, and keep its other attributes."""
         ...
 
     async def add_server(
@@ -66,25 +66,25 @@ class ZoneApi(Protocol):
     async def keep_leader(
         self, address: ApiAddress, session: str, *, server_id: int, despite: Sequence[str]
     ) -> None:
-        """Make a server the leader, and keep it despite these impairments. It may lead already."""
+        """Make a server the leader, and keep it so despite these faults. It may lead already."""
         ...
 
     async def release_leader(self, address: ApiAddress, session: str) -> None:
-        """No longer keep a leader despite its impairments. It may be repeated."""
+        """Undo ``keep_leader``, so that a leader with faults may step down again. Idempotent."""
         ...
 
     async def promote_standby(self, address: ApiAddress, session: str, *, mode: str) -> None:
-        """Promote a standby, through the leader at ``address``. It may be repeated."""
+        """Promote a standby zone, through the leader at ``address``. Idempotent."""
         ...
 
     async def report_backup(
         self, address: ApiAddress, session: str, *, report: BackupReport
     ) -> None:
-        """Tell the zone how its scheduled backups stand. It may be repeated."""
+        """Tell the zone whether backups are failing, and when the next is overdue. Idempotent."""
         ...
 
     async def hold_level(self, address: ApiAddress, session: str, *, held: bool) -> None:
-        """Hold or release the zone's level, through the leader at ``address``."""
+        """Stop the zone level (the version of stored formats) from rising, or allow it again."""
         ...
 
     async def join_federation(
@@ -98,7 +98,7 @@ class ObjectApi(Protocol):
     """What the reconciliation of fixtures needs from the servers."""
 
     async def read_reports(self, addresses: Mapping[str, str]) -> dict[str, ServerReport]:
-        """As in ``ZoneApi``."""
+        """Read ``/status`` concurrently, from name → address. Omit servers that do not answer."""
         ...
 
     async def call(self, address: ApiAddress, method: str, *parameters: Parameter) -> Any:

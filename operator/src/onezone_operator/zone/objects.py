@@ -1,4 +1,8 @@
-"""Reads and changes a zone's objects through one server, with one session."""
+"""Reads and changes a zone's objects, such as hosts and VMs, through one server as one user.
+
+A *noun* is an object type as it appears in the API's method names, such as ``vn`` in
+``one.vn.info``. A *pool* is a list of objects of one type.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +16,7 @@ from onezone_operator.models.zone_objects import Call, Pool, ZoneObject, call
 from onezone_operator.zone.interface import ApiAddress, ObjectApi
 
 _FILTERED = frozenset({"vn", "image", "template", "secgroup"})
-"""Their lists take an owner and a range of IDs."""
+"""The nouns whose pool methods take an owner and a range of IDs."""
 _EVERYBODY = -2
 _ANY_ID = -1
 _CALLER = -1
@@ -22,12 +26,12 @@ _AUTHORIZATION = 0x0200
 _NO_EXISTS = 0x0400
 _DONE = 6
 _VMS_AT_ONCE = 48
-"""So many VMs of the greatest size fit into one answer."""
+"""The most VMs in one request. This many of the greatest size fit into a response."""
 
 
 @dataclass(frozen=True, slots=True)
 class ZoneObjects:
-    """A ``noun`` is the middle of a method's name, such as ``vn``. ``scope``: see ``ZoneObject``.
+    """An XML-RPC client bound to one server and one session. For ``scope``, see ``ZoneObject``.
 
     All methods raise ``ZoneRefused`` or ``ZoneBusy`` if nothing was changed, and another
     ``ZoneError`` if the outcome is unknown.
@@ -39,9 +43,14 @@ class ZoneObjects:
     scope: str = ""
 
     async def call(self, made: Call) -> Any:
+        """Make the XML-RPC call ``made`` with this session, and return its value."""
         return await self.api.call(self.address, made.method, self.session, *made.parameters)
 
     async def read_pool(self, noun: str) -> Pool:
+        """Read all visible objects of a type, or only one if ``noun`` has an ID, as in "vm 7".
+
+        VMs need an ID. The pool is empty if that object does not exist, or is a terminated VM.
+        """
         if noun == "acl":
             return Pool(await self._list(call("acl.info")))
         kind, _, oid = noun.partition(" ")
@@ -66,32 +75,40 @@ class ZoneObjects:
     async def read_vms(self, ids: Iterable[int]) -> list[ZoneObject]:
         """Read those of these VMs that the caller can see, and that have not ended."""
         wanted = sorted(ids)
-        found = []
+        vms = []
         for start in range(0, len(wanted), _VMS_AT_ONCE):
             listed = ",".join(map(str, wanted[start : start + _VMS_AT_ONCE]))
             extended = True
-            found += await self._list(call("vmpool.infoset", listed, extended))
-        return [each for each in found if each.number("STATE") != _DONE]
+            vms += await self._list(call("vmpool.infoset", listed, extended))
+        return [vm for vm in vms if vm.number("STATE") != _DONE]
 
     async def list_own_vms(self, start: int, end: int) -> list[ZoneObject]:
-        """List the caller's VMs in short form: a range of IDs, or ``-end`` from an offset."""
+        """List the user's unterminated VMs in short form, with IDs from ``start`` to ``end``.
+
+        An ``end`` of -1 sets no upper bound. Below that, ``-end`` is a page size and ``start`` an
+        offset.
+        """
         return await self._list(call("vmpool.info", _MINE, start, end, _NOT_DONE))
 
     async def _probe_vm(self, oid: int) -> list[ZoneObject]:
-        """Return a VM unless it has ended. One that the caller may not see has only its ID."""
+        """Return a list with this VM, or [] if it is missing or terminated.
+
+        A VM that the user may not read is returned as a placeholder with only its ID.
+        """
         try:
-            found = await self._info("vm", oid)
+            vm = await self._info("vm", oid)
         except ZoneRefused as error:
             if error.code != _AUTHORIZATION:
                 raise
-            found = ZoneObject(parse_document(f"<VM><ID>{oid}</ID></VM>"))
-        return [found] if found is not None and found.number("STATE") != _DONE else []
+            vm = ZoneObject(parse_document(f"<VM><ID>{oid}</ID></VM>"))
+        return [vm] if vm is not None and vm.number("STATE") != _DONE else []
 
     async def read_caller(self) -> ZoneObject:
         """Read the session's user."""
         return ZoneObject(parse_document(await self.call(call("user.info", _CALLER))))
 
     async def _info(self, noun: str, oid: int) -> ZoneObject | None:
+        """Read one object with ``one.<noun>.info``, or return None if it does not exist."""
         try:
             return ZoneObject(
                 parse_document(await self.call(call(f"{noun}.info", oid))), self.scope
@@ -101,19 +118,22 @@ class ZoneObjects:
                 return None
             raise
 
-    async def _list(self, made: Call) -> list[ZoneObject]:
-        root = parse_document(await self.call(made))
+    async def _list(self, request: Call) -> list[ZoneObject]:
+        """Make a call that returns a pool, and parse its objects, each with its quotas if any."""
+        root = parse_document(await self.call(request))
         objects = [
-            ZoneObject(each, self.scope) for each in root.findall(root.tag.removesuffix("_POOL"))
+            ZoneObject(element, self.scope)
+            for element in root.findall(root.tag.removesuffix("_POOL"))
         ]
         # The lists of users and groups have the quotas beside them.
-        quotas = {each.findtext("ID"): each for each in root.findall("QUOTAS")}
-        for each in objects:
-            each.xml.extend(quotas.get(str(each.id), ()))
+        quotas = {quota.findtext("ID"): quota for quota in root.findall("QUOTAS")}
+        for zone_object in objects:
+            zone_object.xml.extend(quotas.get(str(zone_object.id), ()))
         return objects
 
 
 def parse_document(answer: Any) -> ET.Element:
+    """Parse a call's result as XML, or raise ``ZoneError``."""
     try:
         return ET.fromstring(answer)  # noqa: S314 - the zone's own XML, of limited size
     except (ET.ParseError, TypeError) as error:

@@ -1,4 +1,4 @@
-"""Reads the VMs that fixtures have or look for. A zone may have too many to list them all."""
+"""Reads the VMs that OneVM resources refer to, by ID or name. A zone may have too many to list."""
 
 from __future__ import annotations
 
@@ -30,9 +30,13 @@ class Search:
     found: set[int] = field(default_factory=set)
 
     def is_stale(self, now: datetime) -> bool:
+        """Return True if the search is ``SEARCH_SECONDS`` old, and must start over."""
         return now >= self.time + timedelta(seconds=SEARCH_SECONDS)
 
     async def update(self, objects: ZoneObjects) -> None:
+        """List the user's VMs, or only new ones after the first time, and add matches to
+        ``found``.
+        """
         if self.last_id is not None:
             self._note(await objects.list_own_vms(self.last_id + 1, _ANY_ID))
             return
@@ -44,9 +48,10 @@ class Search:
         self._note(listed)
 
     def _note(self, listed: list[ZoneObject]) -> None:
-        self.found.update(each.id for each in listed if each.name in self.names)
+        """Add the IDs of VMs with a wanted name to ``found``, and advance ``last_id``."""
+        self.found.update(vm.id for vm in listed if vm.name in self.names)
         self.last_id = max(
-            [-1 if self.last_id is None else self.last_id, *(it.id for it in listed)]
+            [-1 if self.last_id is None else self.last_id, *(vm.id for vm in listed)]
         )
 
 
@@ -64,9 +69,10 @@ async def read_vms(
 ) -> Pool:
     """Read the VMs with these IDs, and the user's own with these names.
 
-    ``searches`` is kept between calls. ``key`` identifies the user and the zone's database in it.
+    ``searches`` caches the searches by name between calls, and is updated in place. ``key``
+    identifies the user and the zone's database in it.
     """
-    for stale in [each for each, search in searches.items() if search.is_stale(now)]:
+    for stale in [cached_key for cached_key, search in searches.items() if search.is_stale(now)]:
         del searches[stale]
     if not names:
         searches.pop(key, None)

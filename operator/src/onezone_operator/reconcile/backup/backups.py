@@ -2,7 +2,8 @@
 
 A zone takes one backup at a time, oldest first. An attempt's parameters are written to the backup's
 status before its Job is created, so the progress can always be observed. No step here waits: the
-rest of the plan continues while a Job runs.
+rest of the plan continues while a Job runs. The planners change nothing: each returns a step, or
+None if there is nothing to do. A *sealed* backup is an encrypted one.
 """
 
 from __future__ import annotations
@@ -46,24 +47,24 @@ _SHA256_LENGTH = 64
 
 def zone_backups(zone: OneZone, observed: ObservedZone) -> tuple[OneZoneBackup, ...]:
     """Return the zone's own backups, oldest first. The facts may include another zone's."""
-    return tuple(each for each in observed.backups if each.zone == zone.name)
+    return tuple(backup for backup in observed.backups if backup.zone == zone.name)
 
 
 def active_backup(zone: OneZone, observed: ObservedZone) -> OneZoneBackup | None:
     """Return the running backup, or else the oldest pending one."""
-    open_ones = [
-        each
-        for each in zone_backups(zone, observed)
-        if not each.is_finished and each.metadata.deletion_timestamp is None
+    unfinished = [
+        backup
+        for backup in zone_backups(zone, observed)
+        if not backup.is_finished and backup.metadata.deletion_timestamp is None
     ]
-    begun = [each for each in open_ones if each.is_started]
-    return min(begun or open_ones, key=lambda each: each.order, default=None)
+    started = [backup for backup in unfinished if backup.is_started]
+    return min(started or unfinished, key=lambda backup: backup.order, default=None)
 
 
 def plan_waiting_backup(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> Step | None:
-    """Report on a pending backup that it waits for a leader with a quorum."""
+    """If the zone has no quorum, plan to write that to the status of the next pending backup."""
     backup = active_backup(zone, observed)
     if diagnosis.is_quorate or backup is None or backup.is_started:
         return None
@@ -83,7 +84,11 @@ def plan_backups(
 
 
 def plan_deposit(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Give the servers a changed spec, unless a running backup needs the present deposit."""
+    """Plan to update the encrypted copy of the spec that servers add to sealed backups.
+
+    Return None if that copy, the *deposit*, is current or not needed, or while a backup's Job is
+    using it.
+    """
     if zone.spec.sealing is None or observed.sealing.has_deposit or observed.statefulset is None:
         return None
     backup = active_backup(zone, observed)
@@ -96,6 +101,7 @@ def plan_deposit(zone: OneZone, observed: ObservedZone) -> Step | None:
 def _plan_taking(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> Step | None:
+    """Plan the active backup's next step: start, create its Job, report, retry or finish."""
     backup = active_backup(zone, observed)
     if backup is None:
         return None
@@ -140,7 +146,10 @@ def _plan_taking(
 
 
 def _plan_refused_job(backup: OneZoneBackup, message: str, now: datetime) -> Step | None:
-    """Report the refusal. Fail the backup at its timeout, because later ones wait for it."""
+    """Plan to report that Kubernetes refuses the Job, or to fail the backup after its timeout.
+
+    It must fail eventually, because later backups wait for it.
+    """
     waited = now - datetime.fromisoformat(str(backup.status.started_at))
     if waited.total_seconds() > backup.spec.timeout_seconds * backup.status.attempts:
         return fail_backup(backup, message, now)
@@ -159,6 +168,10 @@ def _begin(
     backup: OneZoneBackup,
     now: datetime,
 ) -> Step | None:
+    """Plan to start a backup by recording its server, storage and file URL in its status.
+
+    The backup fails if it has no allowed storage, and waits if no server is usable.
+    """
     storage = backup.spec.storage
     if storage is None and zone.spec.backup is not None:
         storage = zone.spec.backup.storage
@@ -193,6 +206,7 @@ def _try_again(
     reason: str,
     now: datetime,
 ) -> Step | None:
+    """Plan to record a new attempt, preferably on another server, or that no server is usable."""
     tried = [*backup.status.tried, *([backup.status.server] if backup.status.server else [])]
     server = _choose_server(observed, diagnosis, tuple(tried), seals=_is_sealed(backup))
     if server is None:
@@ -210,17 +224,21 @@ def _try_again(
 def _choose_server(
     observed: ObservedZone, diagnosis: Diagnosis, tried: tuple[str, ...], *, seals: bool
 ) -> str | None:
-    """Choose the server to back up: prefer an untried one, then a follower, then the least lag."""
+    """Return the name of the healthy, ready voter to back up, or None if there is none.
+
+    Its pod must have the sealing key exactly if ``seals`` is set. An untried server is preferred,
+    then a follower, then the least lag.
+    """
     assert diagnosis.leader is not None
     ready = observed.ready_servers & {pod.name for pod in observed.pods if pod.seals == seals}
-    usable = [each for each in diagnosis.voters if each.name in diagnosis.healthy & ready]
+    usable = [voter for voter in diagnosis.voters if voter.name in diagnosis.healthy & ready]
     best = min(
         usable,
-        key=lambda each: (
-            each.name in tried,
-            each.name == diagnosis.leader.name,  # type: ignore[union-attr]
-            each.lag or 0,
-            each.name,
+        key=lambda voter: (
+            voter.name in tried,
+            voter.name == diagnosis.leader.name,  # type: ignore[union-attr]
+            voter.lag or 0,
+            voter.name,
         ),
         default=None,
     )
@@ -238,26 +256,30 @@ def _is_sealed(backup: OneZoneBackup) -> bool:
 
 
 def _parse_result(job: ObservedJob) -> dict[str, Any] | None:
-    """Parse the result of a successful ``onedb backup``."""
+    """Return the JSON result of the Job's ``onedb backup``, or None if it shows no success."""
     try:
-        found = json.loads(job.outcome)
+        result = json.loads(job.outcome)
     except ValueError:
         return None
-    if not isinstance(found, dict) or "error" in found or "sha256" not in found:
+    if not isinstance(result, dict) or "error" in result or "sha256" not in result:
         return None
-    return found
+    return result
 
 
 def _failure(job: ObservedJob) -> str:
+    """Return why a Job failed, shortened, from its termination message or else from Kubernetes."""
     try:
-        found = json.loads(job.outcome)
+        result = json.loads(job.outcome)
     except ValueError:
-        found = None
-    said = found.get("error") if isinstance(found, dict) else job.outcome.strip()
-    return str(said or job.reason or "The backup Job left no result; see its log")[-TEXT_MAX // 2 :]
+        result = None
+    error = result.get("error") if isinstance(result, dict) else job.outcome.strip()
+    return str(error or job.reason or "The backup Job left no result; see its log")[
+        -TEXT_MAX // 2 :
+    ]
 
 
 def _succeed(backup: OneZoneBackup, report: dict[str, Any], now: datetime) -> Step:
+    """Return the step that marks the backup as succeeded, with the details in the Job's report."""
     record: dict[str, Any] = {
         "zone_uuid": str(report.get("zone_uuid") or "") or None,
         "index": _number(report.get("index")),
@@ -270,43 +292,55 @@ def _succeed(backup: OneZoneBackup, report: dict[str, Any], now: datetime) -> St
 
 
 def _number(value: Any) -> int | None:
+    """Return ``value`` if it is an integer and not a bool, or else None."""
     return value if isinstance(value, int) and not isinstance(value, bool) else None
 
 
 def _plan_schedule(zone: OneZone, observed: ObservedZone, now: datetime) -> Step | None:
-    """Create one backup for the latest scheduled time, however many were missed before it."""
+    """Plan to create one backup for the latest scheduled time, however many were missed.
+
+    Return None if that time already had its backup, or while a scheduled backup is unfinished.
+    """
     schedule = zone.spec.backup
     if schedule is None or schedule.suspend or schedule.storage is None:
         return None
     latest = read_calendar(schedule, now).latest
     if latest is None:
         return None
-    own = [each for each in zone_backups(zone, observed) if each.scheduled_for is not None]
-    done = [str(each.scheduled_for) for each in own]
+    scheduled = [
+        backup for backup in zone_backups(zone, observed) if backup.scheduled_for is not None
+    ]
+    covered_times = [str(backup.scheduled_for) for backup in scheduled]
     if zone.status.backup is not None and zone.status.backup.last_scheduled_time is not None:
-        done.append(zone.status.backup.last_scheduled_time)
-    if any(datetime.fromisoformat(each) >= latest and not is_future(each, now) for each in done):
+        covered_times.append(zone.status.backup.last_scheduled_time)
+    if any(
+        datetime.fromisoformat(moment) >= latest and not is_future(moment, now)
+        for moment in covered_times
+    ):
         return None
-    if any(not each.is_finished for each in own):
+    if any(not backup.is_finished for backup in scheduled):
         return None
     manifest = build_scheduled_backup(zone, stamp=f"{latest:%Y%m%d%H%M}", moment=timestamp(latest))
     return CreateObject(manifest, "as scheduled")
 
 
 def _plan_retention(zone: OneZone, observed: ObservedZone, now: datetime) -> Step | None:
-    """Delete the oldest expired backup, after its file if the deletion policy says so."""
+    """Plan to delete the oldest expired backup, after its file if its deletion policy says so.
+
+    Backups that an unfinished task refers to are kept.
+    """
     schedule = zone.spec.backup
     if schedule is None or schedule.schedule is None or schedule.suspend:
         return None
-    if find_skew(observed, now):  # Nothing is deleted by a date in doubt.
+    if find_skew(observed, now):  # Delete nothing while the operator's clock may be wrong.
         return None
     needed = {
         task.spec.backup_ref.name
         for task in observed.tasks
         if task.spec.backup_ref is not None and not task.is_finished
     }
-    own = redated(zone_backups(zone, observed), now)
-    for backup in find_expired(own, schedule.retention, schedule.time_zone):
+    backups = redated(zone_backups(zone, observed), now)
+    for backup in find_expired(backups, schedule.retention, schedule.time_zone):
         if backup.name in needed or backup.metadata.deletion_timestamp is not None:
             continue
         if backup.spec.deletion_policy == "Retain" or backup.status.location is None:
@@ -327,13 +361,14 @@ def _plan_retention(zone: OneZone, observed: ObservedZone, now: datetime) -> Ste
 
 
 def _delete(backup: OneZoneBackup) -> DeleteObject:
+    """Return the step that deletes an expired OneZoneBackup resource, but not its file."""
     return DeleteObject(BACKUP_KIND, backup.name, backup.uid, "which is beyond the retention")
 
 
 def _report_waiting(
     backup: OneZoneBackup, reason: str, message: str, now: datetime, *, is_refused: bool = False
 ) -> ReportBackup | None:
-    """Report what the backup waits for, unless its status already says so."""
+    """Return the step that writes an unfinished backup's progress, or None if it is unchanged."""
     step = _status_step(backup, Verdict("Unknown", reason, message), now, is_refused=is_refused)
     return None if step.status == backup.status else step
 
@@ -346,5 +381,6 @@ def _status_step(
     is_refused: bool = False,
     **record: Any,
 ) -> ReportBackup:
+    """Return the step that writes ``verdict`` and the fields in ``record`` to a backup's status."""
     fields = record | progress(backup, verdict, now, is_refused=is_refused)
     return ReportBackup(backup, backup.status.model_copy(update=fields))

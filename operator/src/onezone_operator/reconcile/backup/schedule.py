@@ -36,7 +36,11 @@ class Calendar:
 
 
 def read_calendar(schedule: BackupSchedule, now: datetime) -> Calendar:
-    """Evaluate the cron expression. Without one there are no times."""
+    """Return the last two scheduled times up to ``now``, and the next one.
+
+    There are no times if the cron expression is absent or invalid. In the latter case, ``trouble``
+    says why.
+    """
     if schedule.schedule is None:
         return Calendar()
     try:
@@ -51,16 +55,17 @@ def read_calendar(schedule: BackupSchedule, now: datetime) -> Calendar:
 
 
 def redated(backups: Iterable[OneZoneBackup], now: datetime) -> tuple[OneZoneBackup, ...]:
-    """Date the backups from the future by their creation, which the API server has recorded.
+    """Return the backups, with dates in the future replaced by each backup's creation time.
 
-    They would pass for the newest, stop the schedule and displace the good ones. If that date is in
-    the future too, a backup is left out, and so it is neither counted nor deleted.
+    A wrong clock leaves such dates. These backups would count as the newest, stop the schedule and
+    displace good ones. The API server records the creation time. If that is in the future too, the
+    backup is left out, so it is neither counted nor deleted.
     """
-    found = []
+    corrected = []
     for backup in backups:
         created = backup.metadata.creation_timestamp
         if not (is_future(backup.scheduled_for, now) or is_future(backup.status.started_at, now)):
-            found.append(backup)
+            corrected.append(backup)
         elif created and not is_future(created, now):
             dates = {SCHEDULED_ANNOTATION: created} if backup.scheduled_for else {}
             annotations = {**backup.metadata.annotations, **dates}
@@ -68,8 +73,8 @@ def redated(backups: Iterable[OneZoneBackup], now: datetime) -> tuple[OneZoneBac
                 "metadata": backup.metadata.model_copy(update={"annotations": annotations}),
                 "status": backup.status.model_copy(update={"started_at": created}),
             }
-            found.append(backup.model_copy(update=update))
-    return tuple(found)
+            corrected.append(backup.model_copy(update=update))
+    return tuple(corrected)
 
 
 def kept(
@@ -84,18 +89,18 @@ def kept(
         zone: ZoneInfo | None = ZoneInfo(time_zone)
     except (ZoneInfoNotFoundError, ValueError, OSError):
         zone = None
-    found = [
-        (datetime.fromisoformat(each.scheduled_for), each.name)
-        for each in backups
-        if each.has_succeeded and each.scheduled_for is not None
+    successful = [
+        (datetime.fromisoformat(backup.scheduled_for), backup.name)
+        for backup in backups
+        if backup.has_succeeded and backup.scheduled_for is not None
     ]
-    found.sort(reverse=True)
-    names = [name for _, name in found[: retention.last]]
-    verified = {each.name for each in backups if each.status.verified}
-    names += [name for _, name in found if name in verified][:1]
+    successful.sort(reverse=True)
+    names = [name for _, name in successful[: retention.last]]
+    verified = {backup.name for backup in backups if backup.status.verified}
+    names += [name for _, name in successful if name in verified][:1]
     days: dict[object, str] = {}
     weeks: dict[object, str] = {}
-    for moment, name in found:
+    for moment, name in successful:
         local = moment.astimezone(zone or UTC)
         days.setdefault(local.date(), name)
         weeks.setdefault(local.isocalendar()[:2], name)
@@ -109,13 +114,13 @@ def find_expired(
 ) -> tuple[OneZoneBackup, ...]:
     """Return the finished scheduled backups that are not retained, oldest first."""
     scheduled = sorted(
-        (each for each in backups if each.scheduled_for is not None and each.is_finished),
-        key=lambda each: (str(each.scheduled_for), each.name),
+        (backup for backup in backups if backup.scheduled_for is not None and backup.is_finished),
+        key=lambda backup: (str(backup.scheduled_for), backup.name),
     )
-    good = kept(scheduled, retention, time_zone)
-    failed = [each.name for each in scheduled if not each.has_succeeded]
-    spared = good | set(failed[-FAILED_KEPT:])
-    return tuple(each for each in scheduled if each.name not in spared)
+    retained = kept(scheduled, retention, time_zone)
+    failed = [backup.name for backup in scheduled if not backup.has_succeeded]
+    spared = retained | set(failed[-FAILED_KEPT:])
+    return tuple(backup for backup in scheduled if backup.name not in spared)
 
 
 def _utc(moment: datetime | None) -> datetime | None:

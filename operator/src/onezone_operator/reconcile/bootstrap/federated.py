@@ -10,11 +10,13 @@ _RECOVERY_LEVEL = 6
 
 
 def find_refusal(zone: OneZone, task: OneZoneTask) -> str | None:
-    """Say why the task cannot roll accounts back."""
+    """Return why this zone cannot honour the task's rollBackAccounts; None if it can, or if
+    unset.
+    """
     if not task.spec.roll_back_accounts:
         return None
-    place = zone.status.federation
-    if place is None or place.role != "master":
+    federation = zone.status.federation
+    if federation is None or federation.role != "master":
         return "rollBackAccounts is only for the master of a federation, and this zone is none"
     if _is_older(zone):
         return "rollBackAccounts needs servers of a later release: upgrade the zone first"
@@ -22,32 +24,36 @@ def find_refusal(zone: OneZone, task: OneZoneTask) -> str | None:
 
 
 def _is_older(zone: OneZone) -> bool:
+    """Return True if the status shows that no server supports ``_RECOVERY_LEVEL``."""
     return zone.status.level is not None and zone.status.level.latest < _RECOVERY_LEVEL
 
 
 def describe(zone: OneZone, task: OneZoneTask) -> list[str]:
-    """The preview's sentences about shared objects; none if the zone stands alone."""
-    if (place := zone.status.federation) is None:
+    """Return the preview's sentences on the task's effect on a federation, or [] without one."""
+    if (federation := zone.status.federation) is None:
         return []
-    if place.role != "master":
-        said = "The zone is a slave: it copies users and other shared objects from its master."
+    if federation.role != "master":
+        effect = "The zone is a slave: it copies users and other shared objects from its master."
     elif _is_older(zone):
-        said = (
+        effect = (
             "The zone is a master of an earlier release: all zones of its federation lose their"
             " newer users and other shared objects. Upgrade it, or promote a slave, first."
         )
     elif task.spec.roll_back_accounts:
-        said = (
+        effect = (
             "The zone is a master. No zone can change users or other shared objects until you run"
             " 'onezone federation resume --roll-back', which gives all zones those of the backup."
         )
     else:
-        said = (
+        effect = (
             "The zone is a master: it takes newer users and other shared objects from its slaves."
             " Until then no zone can change them. The condition FederationReady says if it waits"
             " for you."
         )
-    found = [said, "The zone's Secret must have the password that oneadmin has in the other zones."]
+    sentences = [
+        effect,
+        "The zone's Secret must have the password that oneadmin has in the other zones.",
+    ]
     if task.spec.type == "Restore":
-        found.append("A backup from before the zone federated takes it out of the federation.")
-    return found
+        sentences.append("A backup from before the zone federated takes it out of the federation.")
+    return sentences

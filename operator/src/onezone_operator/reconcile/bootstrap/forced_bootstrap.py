@@ -1,8 +1,9 @@
 """Plans RecoverQuorum and Restore: the zone is rebuilt on one server, and the others rejoin.
 
-Both discard data that only the other servers have. So both need a confirmation, and a quorum is
-recovered only if it is certainly lost. All pods are stopped, and the ConfigMap names the server to
-rebuild on. It starts first; the others then set their databases aside and join. Volumes are kept.
+Both tasks discard data that only the other servers have. So both show a *preview* in their status
+and need a confirmation, and a quorum is recovered only if it is certainly lost. All pods are
+stopped, and a *request* in the ConfigMap names the server to rebuild on. It starts first; the
+others then rename their old databases and join empty. Volumes are kept.
 """
 
 from __future__ import annotations
@@ -56,7 +57,8 @@ class ForcedBootstrap:
         target: the point to restore, if the source is an archive. Written only with a server.
         inactive: keep the zone inactive in any case. Written only with a server.
         standby: the zone goes on to follow the archive. Written only with a server.
-        roll_back_accounts: a master waits to be told to. Written only with a server.
+        roll_back_accounts: a federation's master waits for the command that rolls all zones'
+            accounts back. Written only with a server.
     """
 
     id: str
@@ -68,7 +70,7 @@ class ForcedBootstrap:
     roll_back_accounts: bool = False
 
     def text(self) -> str:
-        """The value in the ConfigMap."""
+        """Return the request as the JSON text that is stored in the ConfigMap."""
         fields: dict[str, object] = {"id": self.id, "server": self.server, "source": self.source}
         if self.target is not None and self.server:
             fields |= self.target.model_dump(exclude_defaults=True, exclude={"zone_name"})
@@ -98,7 +100,7 @@ def keeps_volumes(observed: ObservedZone) -> bool:
 def plan_previews(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> Step | None:
-    """Write the preview of an unconfirmed task, if it has changed."""
+    """Plan to update the first unconfirmed task whose preview has changed, or return None."""
     for task in observed.tasks:
         if task.is_finished or task.is_started or task.spec.confirm or not task.shows_first:
             continue
@@ -113,7 +115,10 @@ def plan_previews(
 def plan_forced_bootstrap(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, shape: Shape, now: datetime
 ) -> Step | None:
-    """Plan the next step of an active RecoverQuorum or Restore. None lets the plan continue."""
+    """Plan the next step of an active RecoverQuorum or Restore. None lets the plan continue.
+
+    Without such a task, plan to close the request that a deleted one has left.
+    """
     task = active_task(observed)
     if task is None or task.spec.type not in _TYPES:
         return _plan_abandoned(zone, observed, diagnosis, shape)
@@ -131,6 +136,11 @@ def plan_forced_bootstrap(
 def _begin(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, task: OneZoneTask, now: datetime
 ) -> Step | None:
+    """Check a confirmed task, and return the step that starts, delays or fails it.
+
+    The step may first create a Job that verifies the backup. Return None if the task must wait, and
+    its status already says why.
+    """
     if task.spec.type == "RecoverQuorum" and diagnosis.is_quorate and not zone.is_closed_copy:
         return fail(task, f"The zone has a quorum ({diagnosis.health}): nothing to do", now)
     fault, sentences = _preview(zone, observed, diagnosis, task, now)
@@ -156,7 +166,7 @@ def _begin(
 def _preview(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, task: OneZoneTask, now: datetime
 ) -> tuple[str, list[str]]:
-    """Return why the task cannot start now, or else the sentences of its preview."""
+    """Return (why the task cannot start now, []), or else ("", the sentences of its preview)."""
     if zone.spec.hibernated:
         return "The zone is hibernated: wake it first (spec.hibernated)", []
     if task.spec.type == "RecoverQuorum" and zone.is_closed_copy:
@@ -170,7 +180,7 @@ def _preview(
 def _is_passing(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, task: OneZoneTask
 ) -> bool:
-    """Whether the task may be waiting for something that ends by itself."""
+    """Return True if the obstacle to the task may be temporary, such as a running backup."""
     if zone.is_closed_copy and task.spec.type == "RecoverQuorum":
         return not zone.spec.hibernated  # Its pods are starting.
     backup = observed.backup(_backup_name(task))
@@ -180,6 +190,7 @@ def _is_passing(
 def _recovery_preview(
     observed: ObservedZone, diagnosis: Diagnosis, task: OneZoneTask
 ) -> tuple[str, list[str]]:
+    """Return (why a RecoverQuorum task cannot start, []), or ("", its preview's sentences)."""
     if diagnosis.health is not Health.NO_QUORUM:
         return (
             (
@@ -194,13 +205,15 @@ def _recovery_preview(
     best = max(answering, key=_log_end)
     chosen = best
     if task.spec.server is not None:
-        named = [each for each in answering if each.name == task.spec.server]
+        named = [voter for voter in answering if voter.name == task.spec.server]
         if not named:
-            have = ", ".join(sorted(each.name for each in answering))
-            return f"{task.spec.server} is not a voter that answers; these are: {have}", []
+            names = ", ".join(sorted(voter.name for voter in answering))
+            return f"{task.spec.server} is not a voter that answers; these are: {names}", []
         chosen = named[0]
-    given_up = sorted(m.name for m in diagnosis.members if m.name != chosen.name)
-    silent = sorted({m.name for m in diagnosis.voters} - {each.name for each in answering})
+    given_up = sorted(member.name for member in diagnosis.members if member.name != chosen.name)
+    silent = sorted(
+        {member.name for member in diagnosis.voters} - {voter.name for voter in answering}
+    )
     sentences = [
         (
             f"All servers are stopped. The zone is rebuilt from {chosen.name}, at first its only"
@@ -229,19 +242,20 @@ def _recovery_preview(
 def _restore_preview(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, task: OneZoneTask, now: datetime
 ) -> tuple[str, list[str]]:
+    """Return (why a Restore task cannot start, []), or ("", its preview's sentences)."""
     if diagnosis.health in _UNCLEAR:
         return f"The zone is {diagnosis.health}: nothing is replaced until its state is certain", []
-    found = source_of_task(zone, observed, task)
-    if found is None and task.spec.archive is not None:
+    source = source_of_task(zone, observed, task)
+    if source is None and task.spec.archive is not None:
         return "The zone has no spec.archive", []
-    if found is None:
+    if source is None:
         return f"Waiting for backup {_backup_name(task)} to exist and to succeed", []
-    source = found.location
-    refused = find_refused_location(source, found.storage, observed.allowed)
+    location = source.location
+    refused = find_refused_location(location, source.storage, observed.allowed)
     refused = refused or federated.find_refusal(zone, task)
-    refused = refused or source_check.find_key_problem(found, observed)
-    if found.target is not None:
-        refused = refused or point_in_time.find_unreachable(found.target, diagnosis.leader, now)
+    refused = refused or source_check.find_key_problem(source, observed)
+    if source.target is not None:
+        refused = refused or point_in_time.find_unreachable(source.target, diagnosis.leader, now)
     if refused is not None:
         return refused, []
     server = _choose_server(zone, observed, diagnosis, task)
@@ -251,10 +265,10 @@ def _restore_preview(
     return "", [
         (
             f"All servers are stopped. The zone is rebuilt on {server}, at first its only member,"
-            f" from {source}."
+            f" from {location}."
         ),
-        point_in_time.describe_loss(found.target)
-        if found.target is not None
+        point_in_time.describe_loss(source.target)
+        if source.target is not None
         else "Everything that was changed since that backup was taken is lost.",
         *(federated.describe(zone, task) or [_ACCOUNTS]),
         (
@@ -267,6 +281,11 @@ def _restore_preview(
 def _choose_server(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, task: OneZoneTask
 ) -> str:
+    """Return the name of the server to rebuild on.
+
+    Unless the task names one, it is the one with the newest log for RecoverQuorum, and the first
+    server for Restore.
+    """
     if task.spec.server is not None:
         return task.spec.server
     if task.spec.type == "RecoverQuorum" and zone.is_closed_copy:
@@ -280,22 +299,25 @@ def _answering(observed: ObservedZone, diagnosis: Diagnosis) -> list[ServerRepor
     """Return the reports of voters with a usable database."""
     voters = {member.name for member in diagnosis.voters}
     return [
-        each
-        for name, each in observed.reports.items()
-        if name in voters and each.initialised and each.database in {"", "ok"}
+        server_report
+        for name, server_report in observed.reports.items()
+        if name in voters and server_report.initialised and server_report.database in {"", "ok"}
     ]
 
 
-def _log_end(each: ServerReport) -> tuple[int, int, str]:
-    return each.log_term, each.log_index, each.name
+def _log_end(server_report: ServerReport) -> tuple[int, int, str]:
+    """Return the sort key (last log term, last log index, name). The newest log sorts last."""
+    return server_report.log_term, server_report.log_index, server_report.name
 
 
 def _source(zone: OneZone, observed: ObservedZone, task: OneZoneTask) -> str | None:
+    """Return the URL of the backup or archive that the task restores, or None if there is none."""
     source = source_of_task(zone, observed, task)
     return source.location if source is not None else None
 
 
 def _backup_name(task: OneZoneTask) -> str:
+    """Return the name in the task's spec.backupRef, or ""."""
     return task.spec.backup_ref.name if task.spec.backup_ref is not None else ""
 
 
@@ -309,7 +331,10 @@ def live_request(zone: OneZone, observed: ObservedZone) -> str:
 def _plan_stop(
     zone: OneZone, observed: ObservedZone, request: ForcedBootstrap, shape: Shape
 ) -> Step:
-    """Stop all servers before writing the request, so that each reads it when it starts."""
+    """Plan the next of: stop all pods, wait, clear the leader's endpoint, write the request.
+
+    All servers stop first, so that each reads the request when it starts.
+    """
     assert observed.statefulset is not None
     if observed.statefulset.replicas:
         manifest = build_sized_stateful_set(zone, replace(shape, replicas=0))
@@ -333,7 +358,10 @@ def _plan_start(
     request: ForcedBootstrap,
     shape: Shape,
 ) -> Step:
-    """Start the server to rebuild on, and therefore all pods with lower ordinals."""
+    """Plan to start the server to rebuild on, wait for a leader, then mark the request as done.
+
+    A StatefulSet also starts all pods with lower ordinals.
+    """
     assert observed.statefulset is not None
     ordinal = naming.server_ordinal(zone.name, request.server)
     assert ordinal is not None
@@ -356,7 +384,7 @@ def _plan_start(
 def _plan_completion(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, task: OneZoneTask, now: datetime
 ) -> Step | None:
-    """Finish the task once the membership plan has brought the other servers back."""
+    """Return the step that marks the task as succeeded once all servers are back, or else None."""
     ready = observed.ready_servers
     voters = {member.name for member in diagnosis.voters}
     is_complete = (
@@ -378,19 +406,25 @@ def _plan_completion(
 def _plan_abandoned(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, shape: Shape
 ) -> Step | None:
-    """Clear the request of a task that was deleted midway, so that it is not carried out again."""
+    """Plan to mark a deleted task's request as done, so that it is not carried out again.
+
+    Return None if there is no open request, or the zone has no quorum.
+    """
     try:
-        found = json.loads(live_request(zone, observed) or "{}")
-        left = ForcedBootstrap(found["id"], found["server"], found["source"])
+        fields = json.loads(live_request(zone, observed) or "{}")
+        abandoned = ForcedBootstrap(fields["id"], fields["server"], fields["source"])
     except (ValueError, KeyError, TypeError):
         return None
-    if not left.server or not diagnosis.is_quorate:
+    if not abandoned.server or not diagnosis.is_quorate:
         return None
-    return _write_request(zone, replace(left, server=""), shape, f"{left.server} has rebuilt it")
+    return _write_request(
+        zone, replace(abandoned, server=""), shape, f"{abandoned.server} has rebuilt it"
+    )
 
 
 def _write_request(
     zone: OneZone, request: ForcedBootstrap, shape: Shape, reason: str
 ) -> ApplyObjects:
+    """Return the step that writes ``request`` to the servers' ConfigMap."""
     manifest = build_found_config_map(zone, replace(shape, forced_bootstrap=request.text()))
     return ApplyObjects((manifest,), (f"ConfigMap/{manifest['metadata']['name']}: {reason}",))

@@ -1,7 +1,8 @@
-"""spec.bootstrap.import: a dry run, an approval, and then a zone that starts as from a backup.
+"""Plans spec.bootstrap.import, which creates a zone from an existing OpenNebula's database.
 
-Nothing is stored: each reconciliation derives the phase from the Job and the annotation. Until the
-approval, a zone has neither Secrets nor volumes.
+A Job performs a dry run, a user approves its digest with an annotation, and then the zone starts as
+from a backup. Nothing is stored: each reconciliation derives the phase from the Job and the
+annotation. Until the approval, a zone has neither Secrets nor volumes.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ def pending_import(zone: OneZone, observed: ObservedZone) -> ImportSource | None
 
 
 def approved_digest(zone: OneZone, observed: ObservedZone) -> str:
-    """The dry run's digest if the first server is to import it now, else empty."""
+    """Return a pending import's digest if its dry run has passed and is approved, or else ""."""
     if (source := pending_import(zone, observed)) is None:
         return ""
     report = _report(_job(zone, source, observed))
@@ -39,7 +40,10 @@ def approved_digest(zone: OneZone, observed: ObservedZone) -> str:
 
 
 def plan_dry_run(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Start the dry run, and wait for its approval. None once it is approved."""
+    """Plan to create the dry run's Job, or to wait for its result or approval.
+
+    Return None once it is approved, or if no import is pending.
+    """
     if (source := pending_import(zone, observed)) is None:
         return None
     if observed.import_problem:
@@ -54,7 +58,10 @@ def plan_dry_run(zone: OneZone, observed: ObservedZone) -> Step | None:
 
 
 def plan_import_progress(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Say why the first server's import failed. The kubelet keeps trying it."""
+    """Return a ``Wait`` that says why the first server's import failed, or None if it has not.
+
+    The kubelet keeps retrying the import.
+    """
     source = pending_import(zone, observed)
     seed = observed.pod(naming.server_name(zone.name, 0))
     if source is None or seed is None or seed.import_failure is None:
@@ -67,7 +74,10 @@ def plan_import_progress(zone: OneZone, observed: ObservedZone) -> Step | None:
 
 
 def build_import_status(zone: OneZone, observed: ObservedZone) -> ImportStatus | None:
-    """The phase and the dry run's result, which stays after the import."""
+    """Build ``status.import``, or return None if the spec has no import.
+
+    It has the phase and the dry run's result, which is kept after the import.
+    """
     if zone.spec.bootstrap is None or zone.spec.bootstrap.import_ is None:
         return None
     if (source := pending_import(zone, observed)) is None:
@@ -87,12 +97,12 @@ def build_import_status(zone: OneZone, observed: ObservedZone) -> ImportStatus |
             "objects": [ObjectCount(kind=kind, count=n) for kind, n in report.objects.items()],
             "findings": [
                 ImportFinding(
-                    severity=each.severity,
-                    object=each.subject,
-                    problem=each.problem,
-                    action=each.action,
+                    severity=finding.severity,
+                    object=finding.subject,
+                    problem=finding.problem,
+                    action=finding.action,
                 )
-                for each in report.findings
+                for finding in report.findings
             ],
             "omitted": report.omitted,
         }
@@ -100,6 +110,7 @@ def build_import_status(zone: OneZone, observed: ObservedZone) -> ImportStatus |
 
 
 def _wait_for_user(zone: OneZone, job: ObservedJob, report: ImportReport) -> Wait:
+    """Return the ``Wait`` that tells the user how to approve or repeat a finished dry run."""
     findings = f"status.import and 'kubectl -n {zone.namespace} logs job/{job.name}'"
     if report.status == "ready":
         text = (
@@ -116,14 +127,17 @@ def _wait_for_user(zone: OneZone, job: ObservedJob, report: ImportReport) -> Wai
 
 
 def _repeat(zone: OneZone, job: str) -> str:
+    """Return the sentence that tells the user how to repeat the dry run."""
     return f"To repeat the dry run, run 'kubectl -n {zone.namespace} delete job {job}'"
 
 
 def _job(zone: OneZone, source: ImportSource, observed: ObservedZone) -> ObservedJob | None:
+    """Return the dry run's Job for this source, or None if it does not exist."""
     return observed.job(dry_run_name(zone, source), backup="")
 
 
 def _report(job: ObservedJob | None) -> ImportReport | None:
+    """Return the parsed result of the dry run's Job, or None if it is missing or still running."""
     if job is None or job.state == "Running":
         return None
     return parse_import_report(job.outcome, fallback=job.reason or "its pod was deleted")

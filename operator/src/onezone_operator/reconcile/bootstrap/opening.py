@@ -1,4 +1,8 @@
-"""Chooses the server from which a RecoverQuorum task opens a copy: see ``reconcile.copies``."""
+"""Chooses the server from which a RecoverQuorum task opens a copy: see ``reconcile.copies``.
+
+A *copy* is a OneZone with another one's volumes. *Opening* rebuilds it as a separate, inactive
+zone.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +26,7 @@ def candidates(zone: OneZone, observed: ObservedZone) -> list[ServerReport]:
 
 
 def preview(zone: OneZone, observed: ObservedZone, task: OneZoneTask) -> tuple[str, list[str]]:
-    """Return why the copy cannot be opened now, or else the sentences of the task's preview."""
+    """Return (why the copy cannot be opened now, []), or ("", the task's preview sentences)."""
     reports = candidates(zone, observed)
     named = [report for report in reports if task.spec.server in (None, report.name)]
     if not named:

@@ -1,4 +1,7 @@
-"""Checks the target of a point-in-time Restore task before the servers are stopped."""
+"""Checks the target of a point-in-time Restore task before the servers are stopped.
+
+The archive of a zone's log can hold several *histories* (timelines): each restore begins a new one.
+"""
 
 from __future__ import annotations
 
@@ -14,9 +17,10 @@ _ADVICE = '"onedb archive-list" in a server\'s pod shows what can be restored'
 def find_unreachable(
     target: RecoveryTarget, leader: ServerReport | None, now: datetime
 ) -> str | None:
-    """Return why the archive cannot contain the target, judging by the leader's report.
+    """Return why the archive cannot contain the target, or None if no reason is known.
 
-    A restore that fails leaves the zone stopped, so the task waits instead.
+    The leader's report describes the archive. A failed restore leaves the zone stopped, so the task
+    waits instead.
     """
     time = None if target.time is None else datetime.fromisoformat(target.time)
     if time is not None and time > now:
@@ -40,7 +44,7 @@ def find_unreachable(
 
 
 def describe_loss(target: RecoveryTarget) -> str:
-    """A sentence of the task's preview."""
+    """Return the warning for the task's preview that changes after ``target`` are lost."""
     point = target.time or (f"entry {target.index}" if target.index else "the end of the archive")
     return (
         f"Everything that was changed after {point} is lost. VMs that were created since keep"
@@ -49,13 +53,16 @@ def describe_loss(target: RecoveryTarget) -> str:
 
 
 def pinned_history(task: OneZoneTask, leader: ServerReport | None) -> str | None:
-    """The history that the task starts with: that of the running zone, unless it names one."""
+    """Return the history to restore from: the one that the task names, or else the leader's.
+
+    Return None if the task restores no archive, or neither is known.
+    """
     if (target := task.spec.archive) is None:
         return None
     return target.history or (leader.archive.history if leader and leader.archive else None)
 
 
 def target_of(task: OneZoneTask) -> RecoveryTarget | None:
-    """The target of a task that has started."""
+    """Return a started task's spec.archive with the history in its status, or None without one."""
     target = task.spec.archive
     return target and target.model_copy(update={"history": task.status.history})

@@ -31,7 +31,10 @@ def is_restored(zone: OneZone) -> bool:
 
 
 def plan_missing_backup(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Wait for the backup before any of the zone's objects is created."""
+    """Return a ``Wait`` while a new zone's backup is unavailable, or old volumes are in the way.
+
+    Otherwise return None. This precedes the creation of any of the zone's objects.
+    """
     if not is_restored(zone) or is_bootstrapped(zone, observed):
         return None
     if any(volume.zone_uuid for volume in observed.volumes) and observed.authority is None:
@@ -59,12 +62,12 @@ def forced_bootstrap_text(zone: OneZone, observed: ObservedZone) -> str:
     origin = zone_origin(zone, observed)
     if is_bootstrapped(zone, observed):
         try:
-            found = json.loads(text or "{}")
+            fields = json.loads(text or "{}")
         except ValueError:
             return text
-        if found.get("id") == origin and found.get("server"):
+        if fields.get("id") == origin and fields.get("server"):
             # The restore is done. Clear the server, so that it is not carried out again.
-            return ForcedBootstrap(origin, "", found.get("source")).text()
+            return ForcedBootstrap(origin, "", fields.get("source")).text()
         return text
     source = source_of_zone(zone, observed)
     if source is None:

@@ -29,12 +29,15 @@ class Source:
 
     @property
     def is_sealed(self) -> bool:
-        """Whether its name shows that it needs a recovery key."""
+        """Whether the file name shows that the backup is encrypted, and needs a recovery key."""
         return self.location.endswith(SEALED_SUFFIX)
 
 
 def source_of_zone(zone: OneZone, observed: ObservedZone) -> Source | None:
-    """Resolve spec.bootstrap. Return None while the backup that it names has not succeeded."""
+    """Return the source that a new zone starts from, by spec.bootstrap or spec.standby.
+
+    Return None if there is none, or while the backup that it names has not succeeded.
+    """
     if zone.pending_import is not None:
         return Source(CONVERTED, None)
     restore = zone.restore
@@ -52,7 +55,7 @@ def source_of_zone(zone: OneZone, observed: ObservedZone) -> Source | None:
 
 
 def source_of_task(zone: OneZone, observed: ObservedZone, task: OneZoneTask) -> Source | None:
-    """Resolve a task's source. Return None while the backup that it names has not succeeded.
+    """Return the source that a task restores; None if it has none, or its backup has not succeeded.
 
     A location uses the zone's own backup storage, if both are S3 or both are volumes.
     """
@@ -72,6 +75,7 @@ def source_of_task(zone: OneZone, observed: ObservedZone, task: OneZoneTask) -> 
 
 
 def _stored(observed: ObservedZone, name: str, key: SecretReference | None) -> Source | None:
+    """Return the source for the OneZoneBackup of this name, or None unless it has succeeded."""
     backup = observed.backup(name)
     if backup is None or not backup.has_succeeded or backup.status.location is None:
         return None

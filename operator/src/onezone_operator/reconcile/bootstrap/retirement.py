@@ -1,8 +1,8 @@
-"""Decides when servers no longer get to read the request of a finished rebuild.
+"""Decides when the request of a finished rebuild is retired, so that servers no longer read it.
 
-A server sets its database aside if the request is not the last one that its volume carried out. So
-a request that stayed for good would empty the zone once volumes and ConfigMap come back from
-different times.
+The request is in the servers' ConfigMap. A server renames its database and starts empty if the
+request is not the last one that its volume carried out. So a permanent request would empty the zone
+if volumes and ConfigMap were restored from different times.
 """
 
 from __future__ import annotations

@@ -1,6 +1,7 @@
-"""Decides what a new zone takes from the spec in its sealed backup.
+"""Merges the spec that is saved in a sealed (encrypted) backup into a new zone's spec.
 
-Specs are plain JSON here, as the API server has them. A path is the keys below ``spec``.
+Specs are plain JSON here, as the API server has them. A *path* is the keys below ``spec``. A
+*stated* field is one that the new OneZone's author has written, and it overrides the saved value.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ _NEVER_SAVED = (
     *(("bootstrap",), ("standby",), ("paused",), ("hibernated",), ("fencedServers",)),
     ("networkPolicy", "operatorNamespace"),
 )
-"""How a zone began, and its passing state."""
+"""The fields that backups omit: how a zone was created, and its temporary state."""
 
 _EXCLUSIVE = (*ADDRESSES, ("backup", "schedule"))
 """What a zone cannot share with its original."""
@@ -38,7 +39,7 @@ _WHOLE = (
     *(("endpoint",), ("database",), ("scheduling", "affinity")),
     *(("backup", "storage"), ("archive", "storage")),
 )
-"""Fields whose parts are never mixed. The same holds for lists, and for attributes of config."""
+"""Fields that are never merged key by key. The same holds for lists and attributes of config."""
 
 _ALTERNATIVES = (("tls", "secretRef"), ("tls", "issuerRef"))
 
@@ -76,7 +77,10 @@ def saved_part(spec: Manifest) -> Manifest:
 
 
 def named_objects(spec: OneZoneSpec) -> Iterator[tuple[str, ObjectKey]]:
-    """Yield the Secrets, ConfigMaps and PVCs that the saved part names, each with its section."""
+    """Yield (spec section, (kind, name)) for each Secret, ConfigMap and PVC that ``spec`` names.
+
+    Sections that backups omit are skipped.
+    """
     for path, name, kind in evaluate(ZONE_RULES, {"spec": spec}):
         section = path.split(".")[1]
         if kind in _KINDS and (section,) not in _NEVER_SAVED:
@@ -93,7 +97,7 @@ def inherit(
     *,
     missing_claims: Collection[tuple[str, str]] = (),
 ) -> Inheritance:
-    """Complete a new zone's spec from its backup.
+    """Return a new zone's spec completed from its backup, and what is postponed or left out.
 
     Args:
         zone: the new zone.
@@ -162,6 +166,10 @@ def merge_patch(before: Manifest, after: Manifest) -> Manifest:
 
 
 def _merge(spec: Manifest, stated: Manifest, saved: Manifest, parent: Path) -> Manifest:
+    """Return ``spec`` with the ``saved`` value of each field that is not ``stated``, recursively.
+
+    ``parent`` is the path of this section. A section that its author has disabled is left as it is.
+    """
     if "enabled" in stated and spec.get("enabled") is False:
         return spec
     merged = dict(spec)
@@ -197,6 +205,7 @@ def _stated(live: Manifest) -> Manifest:
 
 
 def _add_keys(tree: Manifest, document: Any) -> None:
+    """Add a document's nested keys to ``tree`` in place, without managedFields' prefix "f:"."""
     if isinstance(document, dict):
         for key, value in document.items():
             _add_keys(tree.setdefault(key.removeprefix("f:"), {}), value)
@@ -212,10 +221,12 @@ def parse(spec: Manifest, *, extra: Literal["ignore", "forbid"]) -> OneZoneSpec:
 
 
 def _at(document: Any, path: Path) -> Any:
+    """Return the value at ``path`` in nested dicts, or None if it is absent."""
     for key in path:
         document = document.get(key) if isinstance(document, dict) else None
     return document
 
 
 def _name(path: Iterable[object]) -> str:
+    """Format a path for messages, such as "spec.backup.storage"."""
     return ".".join(map(str, ("spec", *path)))

@@ -35,7 +35,10 @@ from onezone_operator.resources.metadata import is_foreign
 def plan_secrets(
     zone: OneZone, observed: ObservedZone, *, servers: int, now: datetime
 ) -> Step | None:
-    """Create the missing CA, credentials, SSH key, and certificates for ``servers`` servers."""
+    """Return the next step for the zone's CA, credentials, SSH key and certificates, or None.
+
+    ``servers`` is the number of servers that need a certificate.
+    """
     if observed.authority is None or observed.authority.fingerprint is None:
         return _plan_authority(zone, observed)
     credentials = _plan_credentials(zone, observed) or _plan_ssh_key(zone, observed)
@@ -49,7 +52,7 @@ def plan_secrets(
 
 
 def _plan_adoption(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Adopt a Secret with certificates that was restored without its owner.
+    """Plan to make the OneZone own a certificate Secret that was restored without its owner.
 
     A CA that outlived its OneZone would keep the next zone of this name from bootstrapping.
     """
@@ -64,9 +67,10 @@ def _plan_adoption(zone: OneZone, observed: ObservedZone) -> Step | None:
 
 
 def plan_record(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Record that the zone's database exists, before any other step.
+    """Plan to record in the CA's Secret that the zone's database exists, or return None.
 
-    Until then, a seed that loses its volume would create a second zone.
+    This is urgent: until then, a seed that loses its volume would create a second zone. If the seed
+    has another zone's database, return a ``Wait``.
     """
     authority = observed.authority
     if authority is None or authority.fingerprint is None or authority.bootstrapped:
@@ -86,7 +90,7 @@ def plan_record(zone: OneZone, observed: ObservedZone) -> Step | None:
 
 
 def plan_bootstrap(zone: OneZone, observed: ObservedZone, shape: Shape) -> Step | None:
-    """Run only the seed's pod, and wait until its database is recorded."""
+    """Plan to run only the seed's pod, and wait for it. Return None once the database exists."""
     assert observed.statefulset is not None
     if is_bootstrapped(zone, observed):
         return None
@@ -106,26 +110,31 @@ def plan_bootstrap(zone: OneZone, observed: ObservedZone, shape: Shape) -> Step 
 
 
 def _plan_authority(zone: OneZone, observed: ObservedZone) -> Step:
-    known = zone_uuid(zone, observed)
-    kept = sorted({volume.zone_uuid for volume in observed.volumes if volume.zone_uuid})
-    if known is None and len(kept) > 1:
+    """Plan to create the CA, reusing the known zone UUID or that of retained volumes, if any.
+
+    Return a ``Wait`` if the UUID is unknown, and the volumes belong to several zones.
+    """
+    known_uuid = zone_uuid(zone, observed)
+    uuids = sorted({volume.zone_uuid for volume in observed.volumes if volume.zone_uuid})
+    if known_uuid is None and len(uuids) > 1:
         return Wait(
             "VolumesOfDifferentZones",
-            f"Volumes of several earlier zones exist: {', '.join(kept)}. Delete those not needed",
+            f"Volumes of several earlier zones exist: {', '.join(uuids)}. Delete those not needed",
             is_trouble=True,
         )
     # Adopt retained volumes without a CA: they are from an earlier OneZone of this name.
-    adopted = known is None and bool(kept)
+    adopted = known_uuid is None and bool(uuids)
     # If that zone never got past its seed's unbound PVC, the database is still to be created.
     seed = f"{naming.DATA_VOLUME}-{naming.server_name(zone.name, 0)}"
-    has_data = any(each.is_bound or each.name != seed for each in observed.volumes)
+    has_data = any(volume.is_bound or volume.name != seed for volume in observed.volumes)
     return CreateAuthority(
-        kept[0] if adopted else known,
+        uuids[0] if adopted else known_uuid,
         bootstrapped=(adopted and has_data) or is_bootstrapped(zone, observed),
     )
 
 
 def _plan_credentials(zone: OneZone, observed: ObservedZone) -> Step | None:
+    """Plan to create oneadmin's Secret or correct its owner, or to wait for the user's Secret."""
     reference = zone.spec.credentials_secret_ref
     if reference is not None:
         if observed.has_credentials:
@@ -141,7 +150,10 @@ def _plan_credentials(zone: OneZone, observed: ObservedZone) -> Step | None:
 
 
 def _plan_ssh_key(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Hosts trust the key, so it is never replaced. A Secret of the user's is not even adopted."""
+    """Plan to create the missing SSH Secret or to correct its owner, or return None.
+
+    Hosts trust the key, so it is never replaced. A Secret that the user has created is left alone.
+    """
     name = naming.ssh_secret_name(zone.name)
     live = observed.objects.get(("Secret", name))
     if live is None:
@@ -150,7 +162,10 @@ def _plan_ssh_key(zone: OneZone, observed: ObservedZone) -> Step | None:
 
 
 def _plan_owner(zone: OneZone, observed: ObservedZone, secret: str) -> Step | None:
-    """Keep a Secret exactly as long as the volumes."""
+    """Plan to set or remove a Secret's owner, so that it is kept exactly as long as the volumes.
+
+    Return None if the owner is correct, or if Kubernetes has refused the change.
+    """
     live = observed.objects.get(("Secret", secret))
     owners = (live or {}).get("metadata", {}).get("ownerReferences") or []
     is_owned = any(owner.get("uid") == zone.metadata.uid for owner in owners)
@@ -160,4 +175,5 @@ def _plan_owner(zone: OneZone, observed: ObservedZone, secret: str) -> Step | No
 
 
 def _deletes_volumes(zone: OneZone) -> bool:
+    """Return True if the servers' volumes are deleted together with the OneZone."""
     return zone.spec.storage.persistent_volume_claim_retention_policy.when_deleted == "Delete"

@@ -1,4 +1,8 @@
-"""Plans the verification of a restore's source, before a zone is stopped or created."""
+"""Plans the Job that verifies a restore's source, before a zone is stopped or created.
+
+This *check* is for backups and archives that may be *sealed*: encrypted, and readable only with a
+recovery key.
+"""
 
 from __future__ import annotations
 
@@ -61,7 +65,7 @@ def checked_storages(zone: OneZone, observed: ObservedZone) -> tuple[BackupStora
 def plan_task_check(
     zone: OneZone, observed: ObservedZone, task: OneZoneTask, leader: ServerReport | None
 ) -> CreateObject | Wait | None:
-    """Plan the check that a task needs before it stops the zone. None once it may go on."""
+    """Plan to start or await a task's check. Return None if it has passed, or is not needed."""
     if (source := checked_source(zone, observed, task)) is None:
         return None
     if source.target is not None:
@@ -71,7 +75,10 @@ def plan_task_check(
 
 
 def check_job_name(zone: OneZone, observed: ObservedZone, source: Source, request: str) -> str:
-    """Return the Job's name. It changes with all that a user can correct, such as the key."""
+    """Return the check's Job name, with a hash of ``request``, the key's version and the pod.
+
+    So a user's correction, such as a new key, starts a new Job.
+    """
     version = observed.sealing.recovery_keys.get(source.key.name) if source.key else None
     pod = _build_job(zone, "", source).manifest["spec"]["template"]
     return naming.check_job_name(zone.name, digest([request, version, pod])[:8])
@@ -80,7 +87,10 @@ def check_job_name(zone: OneZone, observed: ObservedZone, source: Source, reques
 def plan_check(
     zone: OneZone, observed: ObservedZone, source: Source, request: str
 ) -> CreateObject | Wait | None:
-    """Start the check for the request with this uid, or wait for it. None once it has passed."""
+    """Plan to create the check's Job for the UID ``request``, or to wait. Return None on success.
+
+    After a failure, the ``Wait`` has the reason ``REFUSED``.
+    """
     name = check_job_name(zone, observed, source, request)
     job = observed.job(name, backup="")
     if job is None:

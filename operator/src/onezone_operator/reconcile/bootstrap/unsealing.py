@@ -1,8 +1,9 @@
-"""Plans the start of a new zone from a sealed backup or an encrypted archive.
+"""Plans the start of a new zone from a sealed (encrypted) backup or an encrypted archive.
 
-A Job verifies the source, and copies a backup's bundle into a Secret. The operator completes the
-OneZone's spec from it, and creates the Secrets. Until then, the zone has neither keys nor volumes.
-The original's addresses follow once the zone is active, and so has found its original gone.
+A Job verifies the source, and copies a backup's *bundle* (the saved spec and Secrets) into a
+Secret. The operator completes the OneZone's spec from it, and creates the Secrets. Until then, the
+zone has neither keys nor volumes. The original's addresses are restored only once the zone is
+active, which shows that the original is gone.
 """
 
 from __future__ import annotations
@@ -32,7 +33,10 @@ from onezone_operator.resources.services import build_access
 
 
 def plan_unsealing(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Plan what precedes the creation of a zone whose source needs a recovery key."""
+    """Plan to wait for the recovery key, verify the source, and then restore its settings.
+
+    Return None once that is done, or if the zone needs no recovery key.
+    """
     if is_bootstrapped(zone, observed) or (source := source_of_zone(zone, observed)) is None:
         return None
     if problem := find_key_problem(source, observed):
@@ -49,7 +53,7 @@ def plan_unsealing(zone: OneZone, observed: ObservedZone) -> Step | None:
 
 
 def plan_after_bundle(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Delete a bundle that is no longer needed, and give an active zone its addresses."""
+    """Plan to delete the used bundle's Secret, then to restore an active zone's addresses."""
     if observed.sealing.bundle_uid:
         name = naming.bundle_secret_name(zone.name)
         return DeleteObject("Secret", name, observed.sealing.bundle_uid, "which has been used")
@@ -60,6 +64,10 @@ def plan_after_bundle(zone: OneZone, observed: ObservedZone) -> Step | None:
 
 
 def _plan_job(zone: OneZone, observed: ObservedZone, source: Source) -> Step | None:
+    """Plan to create the bundle's empty Secret if needed, then to start or await the Job.
+
+    Return None once the Job has succeeded, if no bundle is expected.
+    """
     secret = naming.bundle_secret_name(zone.name)
     if zone.is_unsealing and not observed.sealing.bundle_uid:
         manifest = {"apiVersion": "v1", "kind": "Secret", "metadata": build_metadata(zone, secret)}

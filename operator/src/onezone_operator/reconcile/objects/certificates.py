@@ -64,7 +64,11 @@ _CERT_MANAGER_MISSING = (
 def plan_peers_certificates(
     zone: OneZone, observed: ObservedZone, *, servers: int, now: datetime
 ) -> Step | None:
-    """Issue missing or expiring certificates for ``servers`` servers, and update the CA bundle."""
+    """Plan to issue missing or expiring certificates for the first ``servers`` servers.
+
+    The step also updates the trusted CAs and the key that encrypts attributes. Return None if all
+    are current, or a ``Wait`` if the CA has expired.
+    """
     assert observed.authority is not None
     wanted = [naming.server_name(zone.name, ordinal) for ordinal in range(servers)]
     ends = observed.certificates
@@ -92,34 +96,34 @@ def plan_peers_certificates(
 
 
 def plan_api_certificate(zone: OneZone, observed: ObservedZone, now: datetime) -> Step | None:
-    """Issue the API's certificate, or wait for an external one before the first servers start.
+    """Plan to issue the API's certificate if due, or to await an external one for a new zone.
 
     Running servers already have a certificate, and waiting would block more important steps.
     """
-    found = observed.api_certificate
-    if found is None or observed.authority is None:
+    certificate = observed.api_certificate
+    if certificate is None or observed.authority is None:
         return None
     if zone.spec.tls.is_own:
         hosts = _hosts(zone, observed)
-        reason = _why_issue(found, observed.authority, hosts, now)
-        if is_future(found.not_before, now) and is_confirmed(observed, now):
+        reason = _why_issue(certificate, observed.authority, hosts, now)
+        if is_future(certificate.not_before, now) and is_confirmed(observed, now):
             reason = "it is not valid yet"
-        if not found.problem and find_skew(observed, now):
+        if not certificate.problem and find_skew(observed, now):
             return None  # clients might find the new one not valid yet
         return None if reason is None else IssueApiCertificate(hosts, reason)
-    if not found.problem or observed.statefulset is not None:
+    if not certificate.problem or observed.statefulset is not None:
         return None
     if observed.lacks_cert_manager:
         return Wait("CertManagerMissing", _CERT_MANAGER_MISSING, is_trouble=True)
     return plan_certificate_request(zone, observed) or Wait(
         "ApiCertificateMissing",
-        f"Waiting for the API's certificate: {_problem(found, observed)}",
+        f"Waiting for the API's certificate: {_problem(certificate, observed)}",
         is_trouble=True,
     )
 
 
 def plan_certificate_request(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Create or update the cert-manager Certificate."""
+    """Plan to apply the cert-manager Certificate, if the spec needs one and it differs."""
     if zone.spec.tls.issuer_ref is None or observed.lacks_cert_manager:
         return None
     manifest = build_certificate(zone, _hosts(zone, observed))
@@ -157,14 +161,14 @@ def plan_rotation(
 
 
 def plan_spare_certificates(zone: OneZone, observed: ObservedZone, *, servers: int) -> Step | None:
-    """Remove the certificates of servers beyond the first ``servers``, once their pods are gone."""
+    """Plan to remove certificates of servers beyond the first ``servers`` whose pods are gone."""
     wanted = {naming.server_name(zone.name, ordinal) for ordinal in range(servers)}
     spare = sorted(name for name in observed.peers.servers - wanted if observed.pod(name) is None)
     return DropCertificates(tuple(spare)) if spare else None
 
 
 def certificate_ends(observed: ObservedZone) -> list[CertificateStatus]:
-    """Return the expiry dates for the status."""
+    """Return the expiry of the CA, the earliest server certificate and the API's certificate."""
     ends = {
         "authority": observed.authority.not_after if observed.authority is not None else None,
         "peers": min(observed.certificates.values(), default=None),
@@ -179,18 +183,18 @@ def certificate_ends(observed: ObservedZone) -> list[CertificateStatus]:
 
 def certificate_trouble(observed: ObservedZone, now: datetime) -> tuple[str, str] | None:
     """Return reason and message of the most urgent problem with certificates, if any."""
-    found = observed.api_certificate
+    api = observed.api_certificate
     if observed.lacks_cert_manager:
         return "CertManagerMissing", _CERT_MANAGER_MISSING
-    if found is not None and found.problem:
-        return "ApiCertificateMissing", f"The API's certificate: {_problem(found, observed)}"
+    if api is not None and api.problem:
+        return "ApiCertificateMissing", f"The API's certificate: {_problem(api, observed)}"
     if skew := find_skew(observed, now):
         return "ClockSkew", f"{skew}: no certificate is renewed"
     refused = sorted(
-        f"{name} ({which})"
+        f"{name} ({port})"
         for name, report in observed.reports.items()
-        for which, each in report.certificates.items()
-        if each.is_refused
+        for port, certificate in report.certificates.items()
+        if certificate.is_refused
     )
     if refused:
         text = "New certificate files were rejected; the previous certificates stay in use"
@@ -199,10 +203,10 @@ def certificate_trouble(observed: ObservedZone, now: datetime) -> tuple[str, str
     if observed.authority is not None and observed.authority.not_after is not None:
         ends["the CA"] = observed.authority.not_after
     soon = [(end, what) for what, end in ends.items() if end - ENDS_SOON <= now]
-    if found is not None and found.not_after is not None and found.not_before is not None:
-        life = found.not_after - found.not_before
-        if found.not_after - min(ENDS_SOON, life / ENDS_SOON_PART) <= now:
-            soon.append((found.not_after, "the API's certificate"))
+    if api is not None and api.not_after is not None and api.not_before is not None:
+        life = api.not_after - api.not_before
+        if api.not_after - min(ENDS_SOON, life / ENDS_SOON_PART) <= now:
+            soon.append((api.not_after, "the API's certificate"))
     if soon:
         end, what = min(soon)
         return "CertificateExpiresSoon", f"{what[0].upper()}{what[1:]} expires on {_day(end)}"
@@ -210,12 +214,12 @@ def certificate_trouble(observed: ObservedZone, now: datetime) -> tuple[str, str
 
 
 def find_unused_certificate(observed: ObservedZone) -> str | None:
-    """Return why the servers do not present the API certificate that the spec asks for yet."""
+    """Return why the servers do not present the desired API certificate yet, or None."""
     for (kind, name), live in observed.objects.items():
         if kind == naming.CERTIFICATE_KIND and not any(
-            (each.get("type"), each.get("status")) == ("Ready", "True")
-            and each.get("observedGeneration") == live["metadata"].get("generation")
-            for each in (live.get("status") or {}).get("conditions") or []
+            (condition.get("type"), condition.get("status")) == ("Ready", "True")
+            and condition.get("observedGeneration") == live["metadata"].get("generation")
+            for condition in (live.get("status") or {}).get("conditions") or []
         ):
             return f"Waiting until cert-manager has issued Certificate {name}"
     wanted = observed.api_certificate
@@ -229,48 +233,55 @@ def find_unused_certificate(observed: ObservedZone) -> str | None:
     return _wait(waiting, "uses the new API certificate").message if waiting else None
 
 
-def _problem(found: ObservedApiCertificate, observed: ObservedZone) -> str:
+def _problem(certificate: ObservedApiCertificate, observed: ObservedZone) -> str:
     """What is wrong with the API's certificate, and what cert-manager says of it."""
-    told = [
-        str(each.get("message", ""))
+    messages = [
+        str(condition.get("message", ""))
         for (kind, _), live in observed.objects.items()
         if kind == naming.CERTIFICATE_KIND
-        for each in (live.get("status") or {}).get("conditions") or []
-        if each.get("type") == "Ready" and each.get("status") != "True"
+        for condition in (live.get("status") or {}).get("conditions") or []
+        if condition.get("type") == "Ready" and condition.get("status") != "True"
     ]
-    return f"{found.problem} (cert-manager: {told[0]})" if told and told[0] else found.problem
+    return (
+        f"{certificate.problem} (cert-manager: {messages[0]})"
+        if messages and messages[0]
+        else certificate.problem
+    )
 
 
 def _hosts(zone: OneZone, observed: ObservedZone) -> tuple[str, ...]:
+    """Return the DNS names and IP addresses that the API's certificate must cover."""
     service = observed.objects.get(("Service", naming.leader_service_name(zone.name)))
     return api_hosts(zone, service)
 
 
 def _why_issue(
-    found: ObservedApiCertificate,
+    certificate: ObservedApiCertificate,
     authority: ObservedAuthority,
     hosts: tuple[str, ...],
     now: datetime,
 ) -> str | None:
     """Return why the API needs a new certificate, or None."""
-    if found.problem:
-        return found.problem
-    if not found.is_of_authority:
+    if certificate.problem:
+        return certificate.problem
+    if not certificate.is_of_authority:
         return "it was issued by another CA"
-    if found.trusted != authority.trusted:
+    if certificate.trusted != authority.trusted:
         return "the trusted CAs changed"
-    missing = [host for host in hosts if host not in found.names]
+    missing = [host for host in hosts if host not in certificate.names]
     if missing:
         return f"it does not name {missing[0]}"
-    if found.not_after is None or _is_due(found.not_after, authority, now + API_RENEW_BEFORE):
+    if certificate.not_after is None or _is_due(
+        certificate.not_after, authority, now + API_RENEW_BEFORE
+    ):
         return "it expires soon"
     return None
 
 
 def _is_due(end: datetime, authority: ObservedAuthority, horizon: datetime) -> bool:
-    """Whether a certificate ends by ``horizon``, and a new one would last longer.
+    """Return True if a certificate expires by ``horizon``, and a new one would last longer.
 
-    None outlasts its CA. Renewing it again and again would keep the plan from the CA's rotation.
+    No certificate outlasts its CA. Renewing such a one repeatedly would block the CA's rotation.
     """
     return end <= horizon and end != authority.not_after
 
@@ -278,6 +289,7 @@ def _is_due(end: datetime, authority: ObservedAuthority, horizon: datetime) -> b
 def _plan_promotion(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> Step:
+    """Plan to let the next CA issue, or to wait until servers and clients can trust it."""
     authority = observed.authority
     assert authority is not None
     assert authority.next is not None
@@ -301,15 +313,19 @@ _Check = Callable[[str, ServerReport], bool]
 
 
 def _ports(zone: OneZone) -> tuple[str, ...]:
+    """Return the names of the ports that use the zone's CA: "peer", and possibly "api"."""
     return (_PEER, _API) if zone.spec.tls.is_own and zone.api.protocols != "HTTP" else (_PEER,)
 
 
 def _trusts_next(zone: OneZone, authority: ObservedAuthority) -> _Check:
+    """Return a predicate for whether a server trusts all the zone's CAs, including the next."""
+
     def check(_: str, report: ServerReport) -> bool:
+        """Return True if the server trusts all the zone's CAs on each port that uses them."""
         return all(
-            which in report.certificates
-            and report.certificates[which].authorities >= set(authority.trusted)
-            for which in _ports(zone)
+            port in report.certificates
+            and report.certificates[port].authorities >= set(authority.trusted)
+            for port in _ports(zone)
         )
 
     return check
@@ -320,10 +336,11 @@ def _uses_new(zone: OneZone, observed: ObservedZone) -> _Check:
     api = observed.api_certificate.fingerprint if observed.api_certificate is not None else ""
 
     def check(name: str, report: ServerReport) -> bool:
+        """Return True if each port that uses the zone's CA presents its Secret's certificate."""
         wanted = {_PEER: observed.peers.fingerprints.get(name), _API: api}
         return all(
-            which in report.certificates and report.certificates[which].fingerprint == wanted[which]
-            for which in _ports(zone)
+            port in report.certificates and report.certificates[port].fingerprint == wanted[port]
+            for port in _ports(zone)
         )
 
     return check
@@ -339,8 +356,10 @@ def _lagging(observed: ObservedZone, diagnosis: Diagnosis, check: _Check) -> lis
 
 
 def _wait(names: list[str], awaited: str) -> Wait:
+    """Return a ``Wait`` with the message "Waiting until <names> <awaited>"."""
     return Wait("CertificatesSpreading", f"Waiting until {', '.join(names)} {awaited}")
 
 
 def _day(moment: datetime) -> str:
+    """Format a date as YYYY-MM-DD."""
     return f"{moment:%Y-%m-%d}"

@@ -1,6 +1,7 @@
-"""Plans FireEdge and OneFlow. They come last, so that their trouble blocks nothing else.
+"""Plans the *companions*, FireEdge and OneFlow, which are separate workloads beside a zone.
 
-They run only beside an active zone. While the zone has no leader, they are left as they are.
+They are planned after the servers, so that their failures block nothing else. They run only beside
+an active zone. While the zone has no leader, they are left as they are.
 """
 
 from __future__ import annotations
@@ -32,18 +33,27 @@ PlanDrift = Callable[[Iterable[Manifest]], Step | None]
 
 
 def companion_keys(zone: OneZone) -> frozenset[ObjectKey]:
-    """All objects that companions may have."""
+    """Return the (kind, name) of every Kubernetes object that the companions may have."""
     secret = ("Secret", naming.companion_keys_name(zone.name))
-    return frozenset([secret, *(key for it in COMPANIONS for key in it.object_keys(zone))])
+    return frozenset(
+        [secret, *(key for companion in COMPANIONS for key in companion.object_keys(zone))]
+    )
 
 
 def build_companions_status(zone: OneZone, observed: ObservedZone) -> CompanionsStatus | None:
-    """Report their URLs. Only zones with this status are searched for leftovers."""
+    """Build ``status.companions`` with their URLs; None if none is configured or left over.
+
+    Only zones with this status are searched for leftover objects.
+    """
     if not zone.spec.has_companions and (
         zone.status.companions is None or companion_keys(zone).isdisjoint(observed.objects)
     ):
         return None
-    urls = {it.field: it.url(zone) for it in COMPANIONS if it.spec(zone) is not None}
+    urls = {
+        companion.field: companion.url(zone)
+        for companion in COMPANIONS
+        if companion.spec(zone) is not None
+    }
     return CompanionsStatus.model_validate(urls)
 
 
@@ -58,7 +68,7 @@ def is_ready(workload: Manifest) -> bool:
     status = workload.get("status") or {}
     wanted = workload["spec"].get("replicas", 1)
     is_seen = status.get("observedGeneration", -1) >= workload["metadata"].get("generation", 0)
-    counts = (status.get(each, 0) for each in ("replicas", "updatedReplicas", "readyReplicas"))
+    counts = (status.get(field, 0) for field in ("replicas", "updatedReplicas", "readyReplicas"))
     return is_seen and all(count == wanted for count in counts)
 
 
@@ -68,7 +78,7 @@ def plan_companions(
     """Yield the steps that companions need, and what they wait for."""
     runs = _should_run(zone, diagnosis)
     yield from _plan_spare(zone, observed, runs=runs)
-    wanted = [it for it in COMPANIONS if it.spec(zone) is not None and runs]
+    wanted = [companion for companion in COMPANIONS if companion.spec(zone) is not None and runs]
     access = observed.companions.access
     leader = diagnosis.leader
     if not wanted or access is None or leader is None:
@@ -102,7 +112,7 @@ def plan_companions(
 
 
 def _plan_spare(zone: OneZone, observed: ObservedZone, *, runs: bool) -> Iterator[Step]:
-    """Delete what the spec no longer asks for, and the workloads of a zone that is not active."""
+    """Yield steps that delete objects the spec no longer needs, and workloads unless ``runs``."""
     spare: dict[ObjectKey, str] = {}
     for companion in COMPANIONS:
         for kind, name in companion.object_keys(zone):
@@ -120,6 +130,7 @@ def _plan_spare(zone: OneZone, observed: ObservedZone, *, runs: bool) -> Iterato
 
 
 def _find_taken(zone: OneZone, observed: ObservedZone, keys: Iterable[ObjectKey]) -> Wait | None:
+    """Return the wait NameTaken if one of these objects belongs to something else, or None."""
     for kind, name in keys:
         if (live := observed.objects.get((kind, name))) is not None and is_foreign(zone, live):
             message = f"{kind} {name} exists and does not belong to this OneZone"
@@ -130,6 +141,7 @@ def _find_taken(zone: OneZone, observed: ObservedZone, keys: Iterable[ObjectKey]
 def _find_problem(
     zone: OneZone, observed: ObservedZone, companion: Companion, link: Link
 ) -> Wait | None:
+    """Return a ``Wait`` if a companion's settings or its API endpoint are unusable, or None."""
     spec = companion.spec(zone)
     path = f"spec.{companion.field}.settings"
     assert spec is not None
@@ -155,6 +167,7 @@ def _find_problem(
 
 
 def _bad_names(settings: dict[str, object]) -> Iterator[str]:
+    """Yield the keys in ``settings`` and its nested maps that are not valid identifiers."""
     for name, value in settings.items():
         if not _SETTING.fullmatch(name):
             yield name
@@ -165,6 +178,7 @@ def _bad_names(settings: dict[str, object]) -> Iterator[str]:
 def _plan_ready(
     zone: OneZone, observed: ObservedZone, companion: Companion, now: datetime
 ) -> Wait | None:
+    """Return a ``Wait`` that says why a companion's pods are not ready, or None if they are."""
     workload = observed.objects.get((companion.kind, companion.object_name(zone)))
     if workload is not None and is_ready(workload):
         return None

@@ -19,9 +19,10 @@ from onezone_operator.resources.mysql import check_mysql_settings
 
 
 def choose_config(zone: OneZone, observed: ObservedZone) -> tuple[OneZone, Wait | None]:
-    """The zone with ``oned_conf`` filled in, and why its spec.config is refused, if it is.
+    """Return the zone with ``oned_conf`` filled in, and a ``Wait`` if spec.config is refused.
 
-    After a refusal, ``oned_conf`` is None if there is no earlier one to keep.
+    After a refusal, ``oned_conf`` is the ConfigMap's current text, or None if there is none. A zone
+    without spec.config is returned unchanged.
     """
     if not zone.spec.config:
         return zone, None
@@ -40,13 +41,19 @@ def choose_config(zone: OneZone, observed: ObservedZone) -> tuple[OneZone, Wait 
 
 
 def plan_config_secret(observed: ObservedZone) -> Step | None:
-    """Write the Secret before any pod template names it. Only for an accepted spec.config."""
+    """Plan to write the Secret that holds oned.conf with its secret values, if it is outdated.
+
+    Call this only for an accepted spec.config, and before any pod template names the Secret.
+    """
     config = observed.config
     return WriteConfigSecret(config.version) if config.version and not config.is_written else None
 
 
 def plan_spare_config_secret(observed: ObservedZone) -> Step | None:
-    """Empty the Secret once no pod mounts it; the operator may not delete Secrets."""
+    """Plan to empty the Secret with oned.conf, once neither spec.config nor any pod needs it.
+
+    The operator may not delete that Secret.
+    """
     if observed.config.version or observed.config.is_written:
         return None
     is_current = observed.statefulset is not None and observed.statefulset.is_current
@@ -60,6 +67,7 @@ def with_live_config(zone: OneZone, observed: ObservedZone) -> OneZone:
 
 
 def _invalid(problem: str) -> Wait:
+    """Return the wait InvalidConfig, which says why spec.config is not applied."""
     return Wait(
         "InvalidConfig", f"spec.config is not applied: {problem}", is_trouble=True, is_slow=True
     )

@@ -16,10 +16,10 @@ from onezone_operator.resources.metadata import is_foreign
 
 
 def is_dispensable(zone: OneZone, key: ObjectKey) -> bool:
-    """Whether the zone can leave this name to a foreign object.
+    """Return True for the console's Service and Ingress, if the spec asks for no Ingress.
 
-    The console is enabled by default, so a clash with its Service's name must not block a zone that
-    never asked for it.
+    The zone then tolerates someone else's object of that name. The console is enabled by default,
+    so a name clash must not block a zone that never asked for it.
     """
     kind, name = key
     is_console = kind in {"Service", INGRESS} and name == naming.console_name(zone.name)
@@ -38,7 +38,7 @@ def wants_ready_only(observed: ObservedZone) -> bool:
 
 
 def plan_spare_console(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Delete the Ingress or the Service that spec.console no longer asks for."""
+    """Plan to delete the Ingress or Service that spec.console no longer asks for, if any."""
     console = zone.spec.console
     for kind, is_wanted in ((INGRESS, console.ingress is not None), ("Service", console.enabled)):
         live = _own(zone, observed, kind)
@@ -61,5 +61,6 @@ def build_console_status(zone: OneZone, observed: ObservedZone) -> ConsoleStatus
 
 
 def _own(zone: OneZone, observed: ObservedZone, kind: str) -> Manifest | None:
+    """Return the console's object of this kind, or None if it is missing or not this zone's."""
     live = observed.objects.get((kind, naming.console_name(zone.name)))
     return None if live is None or is_foreign(zone, live) else live

@@ -17,10 +17,11 @@ _WORKLOADS = frozenset({"Deployment", "StatefulSet"})
 
 
 def plan_drift(zone: OneZone, observed: ObservedZone, wanted: Iterable[Manifest]) -> Step | None:
-    """Write the objects that differ from their manifests.
+    """Plan to apply the objects that differ from their ``wanted`` manifests, or return None.
 
-    Refused ones are left out while there are others. If only those are left, the step is one of
-    them, so that no caller takes the objects for written.
+    Objects that another controller keeps reverting are skipped. Those that Kubernetes has refused
+    are left out while there are others. If only refused ones remain, the step applies one of them,
+    so that no caller assumes that everything is written.
     """
     differing: list[Manifest] = []
     reasons: list[str] = []

@@ -1,4 +1,4 @@
-"""Waits for foreign objects that have one of a zone's names."""
+"""Detects *foreign* objects, which have a name that a zone needs but do not belong to it."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def plan_foreign(zone: OneZone, observed: ObservedZone) -> Step | None:
 
 
 def _is_provided(zone: OneZone, name: str, secret: Manifest) -> bool:
-    """Whether somebody else creates this Secret for the zone, or may."""
+    """Return True if the user or cert-manager may supply this Secret, so that it is no conflict."""
     tls = zone.spec.tls
     credentials = zone.spec.credentials_secret_ref
     if zone.has_api_certificate and not tls.is_own and name == api_secret_name(zone):

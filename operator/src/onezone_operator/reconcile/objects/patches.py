@@ -25,11 +25,12 @@ class PatchObject(Step):
 
     @property
     def sentence(self) -> str:
+        """The step's description for users."""
         return f"Updating the {self.part} of {self.kind} {self.name}"
 
 
 def plan_labels(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Give the next Secret or PVC the labels of the spec. Refused ones are skipped."""
+    """Plan to patch spec.labels onto the next Secret or PVC that differs, skipping refused ones."""
     for key, patch in sorted(observed.label_patches.items()):
         if step := unless_refused(zone, observed, PatchObject(*key, "labels", {"metadata": patch})):
             return step
@@ -37,10 +38,11 @@ def plan_labels(zone: OneZone, observed: ObservedZone) -> Step | None:
 
 
 def plan_second_route(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Point the second IP family's slice at the same pod as the first, or delete it if unused.
+    """Plan to point the second IP family's EndpointSlice at the same pod as the first one.
 
-    It has no term of its own, so whatever repairs or clears the first slice also reaches this one.
-    The leader's hook normally copies the route before the operator does.
+    If that family is unused, plan to delete its slice. It records no Raft term of its own, so any
+    repair or reset of the first slice also reaches it. The leader's hook normally copies the
+    endpoint before the operator does.
     """
     name = second_slice_name(zone)
     second = observed.objects.get((_SLICE, name))

@@ -12,15 +12,15 @@ from onezone_operator.resources.policies import POLICY, policy_names
 def backup_storages(zone: OneZone, observed: ObservedZone) -> tuple[BackupStorage, ...]:
     """Return the storages that backup Jobs need: of future backups, and of those to be deleted."""
     schedule = zone.spec.backup
-    found = [schedule.storage if schedule is not None else None]
+    storages = [schedule.storage if schedule is not None else None]
     for backup in observed.backups:
         if backup.zone == zone.name:
-            found += [backup.spec.storage, backup.status.storage]
-    return tuple(each for each in found if each is not None)
+            storages += [backup.spec.storage, backup.status.storage]
+    return tuple(storage for storage in storages if storage is not None)
 
 
 def plan_spare_policy(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Delete the next leftover policy of a zone that has disabled them."""
+    """Plan to delete the next leftover NetworkPolicy of a zone that has disabled them, if any."""
     if zone.spec.network_policy.enabled:
         return None
     for name in policy_names(zone.name):

@@ -1,4 +1,4 @@
-"""Evaluates the status conditions of a zone."""
+"""Evaluates the status conditions of a zone. A ``Verdict`` is one's status, reason and message."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ CONDITIONS = (
 def judge(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, step: Step, now: datetime
 ) -> dict[str, Verdict]:
-    """All conditions, in the order in which they are shown."""
+    """Evaluate all conditions, and return them by type, in the order in which they are shown."""
     verdicts = _judge_health(zone, observed, diagnosis, step, now)
     optional = _activated(zone, diagnosis) | judge_federation(zone, observed, diagnosis)
     optional |= judge_admission(zone, observed, now)
@@ -77,7 +77,10 @@ def judge(
 
 
 def _watched(zone: OneZone, observed: ObservedZone) -> dict[str, Verdict]:
-    """Only zones in whose namespace a kind was ever missing have this condition."""
+    """Return the condition KindsWatched: whether the operator can watch all resource kinds.
+
+    The result is empty if no kind was ever missing in the zone's namespace.
+    """
     if observed.unwatched:
         return {"KindsWatched": Verdict("False", "KindsMissing", observed.unwatched)}
     if zone.status.condition("KindsWatched") is None:
@@ -88,6 +91,7 @@ def _watched(zone: OneZone, observed: ObservedZone) -> dict[str, Verdict]:
 def _judge_health(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, step: Step, now: datetime
 ) -> dict[str, Verdict]:
+    """Return the conditions that every zone has, except Reconciled, Reconciling and Stalled."""
     zone, refusal = choose_config(zone, observed)
     quorate = _quorate(zone, observed, diagnosis)
     routing = _routing(zone, observed, diagnosis)
@@ -115,7 +119,10 @@ def _judge_health(
 
 
 def _activated(zone: OneZone, diagnosis: Diagnosis) -> dict[str, Verdict]:
-    """Only zones that were ever seen inactive, or have spec.bootstrap, have this condition."""
+    """Return the condition Activated: whether the zone manages its hosts.
+
+    The result is empty for a zone that was neither restored, imported, nor ever seen inactive.
+    """
     known = zone.status.condition("Activated")
     phase = diagnosis.leader.activation if diagnosis.leader is not None else ""
     if zone.is_closed_copy:
@@ -138,15 +145,17 @@ def _activated(zone: OneZone, diagnosis: Diagnosis) -> dict[str, Verdict]:
 
 
 def _ready(quorate: Verdict, routing: Verdict, servers: Verdict) -> Verdict:
-    for each in (quorate, routing):
-        if not each.holds:
-            return Verdict("False", each.reason, each.message)
+    """Evaluate Ready: True if all three conditions are. The first that is not gives the reason."""
+    for verdict in (quorate, routing):
+        if not verdict.holds:
+            return Verdict("False", verdict.reason, verdict.message)
     if not servers.holds:
         return Verdict("False", servers.reason, f"The zone is available. {servers.message}")
     return Verdict("True", "AllServersReady", servers.message)
 
 
 def _quorate(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Verdict:
+    """Evaluate Quorate: whether a quorum follows one leader. The reason is the zone's health."""
     finding = explain(zone, observed, diagnosis)
     match finding.health:
         case Health.HEALTHY | Health.PARTIAL:
@@ -159,6 +168,7 @@ def _quorate(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Ver
 
 
 def _leader_elected(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Verdict:
+    """Evaluate LeaderElected: whether the zone has a leader that a quorum confirms."""
     if diagnosis.leader is not None:
         leader = diagnosis.leader
         return Verdict("True", "Elected", f"{leader.name} leads in term {leader.term}")
@@ -172,6 +182,7 @@ def _leader_elected(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis)
 
 
 def _routing(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Verdict:
+    """Evaluate RoutingInSync: whether the leader Service points at the current leader."""
     if diagnosis.leader is None:
         reason = "NoLeader" if is_bootstrapped(zone, observed) else "NotBootstrapped"
         return Verdict("Unknown", reason, "There is no leader to route to")
@@ -184,6 +195,9 @@ def _routing(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Ver
 
 
 def _all_servers_ready(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Verdict:
+    """Evaluate AllServersReady: whether there are spec.replicas members, all healthy, ready
+    voters.
+    """
     desired = zone.spec.replicas
     if zone.spec.hibernated:
         return Verdict("False", "Hibernated", "The zone is hibernated (spec.hibernated)")
@@ -200,7 +214,10 @@ def _all_servers_ready(zone: OneZone, observed: ObservedZone, diagnosis: Diagnos
 
 
 def _hibernated(zone: OneZone, observed: ObservedZone) -> Verdict:
-    """Unknown during the shutdown, so that neither alerts nor `kubectl wait` take it as final."""
+    """Evaluate Hibernated: whether spec.hibernated is set, and all servers have stopped.
+
+    It is Unknown during the shutdown, so that neither alerts nor `kubectl wait` take it as final.
+    """
     if not zone.spec.hibernated:
         return Verdict("False", "NotHibernated")
     if is_asleep(zone, observed):
@@ -209,10 +226,12 @@ def _hibernated(zone: OneZone, observed: ObservedZone) -> Verdict:
 
 
 def _is_good(observed: ObservedZone, diagnosis: Diagnosis, name: str) -> bool:
+    """Return True if the server's pod is ready, and the server is a healthy member."""
     return name in observed.ready_servers and name in diagnosis.healthy
 
 
 def _progressing(step: Step) -> Verdict:
+    """Evaluate Progressing: True unless the planned step is ``Nothing``."""
     if isinstance(step, Nothing):
         return Verdict("False", step.reason, step.message)
     if isinstance(step, Wait):
@@ -221,7 +240,11 @@ def _progressing(step: Step) -> Verdict:
 
 
 def _degraded(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, step: Step) -> Verdict:
-    """True if a voter or the leader is missing, or the operator is stuck; not while scaling up."""
+    """Evaluate Degraded: whether a voter or the leader is missing, or the operator is stuck.
+
+    It is also True if a host reports a takeover by another zone. A new server that is still
+    catching up does not count.
+    """
     if reported := takeover(diagnosis, zone.namespace):
         return Verdict("True", "TakeoverReported", reported)
     if isinstance(step, Wait) and step.is_trouble:
@@ -245,6 +268,7 @@ def _degraded(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, step:
 
 
 def _certificates_ready(observed: ObservedZone, now: datetime) -> Verdict:
+    """Evaluate CertificatesReady: whether all certificates are usable, and none expires soon."""
     if observed.authority is None or observed.authority.fingerprint is None:
         return Verdict("Unknown", "NotCreated", "There is no CA yet")
     trouble = certificate_trouble(observed, now)
@@ -254,6 +278,7 @@ def _certificates_ready(observed: ObservedZone, now: datetime) -> Verdict:
 
 
 def _config_in_sync(zone: OneZone, observed: ObservedZone) -> Verdict:
+    """Evaluate ConfigInSync: whether the StatefulSet and all its pods match the spec."""
     statefulset = observed.statefulset
     live = observed.objects.get(("StatefulSet", zone.name))
     if statefulset is None or live is None:

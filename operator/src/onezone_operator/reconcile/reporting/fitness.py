@@ -1,4 +1,8 @@
-"""Evaluates the condition AllServersFit, which no other condition and no step depends on."""
+"""Evaluates the condition AllServersFit, which no other condition and no step depends on.
+
+A server is *fit* to lead unless it has an *impairment*, a fault such as a wrong clock or a slow
+disk.
+"""
 
 from __future__ import annotations
 
@@ -19,14 +23,18 @@ _FIGURE = re.compile(r"(?<![^\s(])\d+(?:\.\d+)?(?![.:-]?\w)")
 
 
 def without_figures(text: str) -> str:
-    """Remove the measurements from a text, so that their jitter causes no write of the status."""
+    """Return the text without its standalone numbers, to compare messages despite jitter."""
     return _FIGURE.sub("", text)
 
 
 def judge_fitness(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis
 ) -> dict[str, Verdict]:
-    """Return the condition, if the zone has it. Changed figures alone do not change its message."""
+    """Return AllServersFit by its type, or {} if no server has ever reported its fitness.
+
+    If only numbers in the message have changed, the old message is kept, to avoid a write of the
+    status.
+    """
     if (verdict := explain_fitness(zone, observed, diagnosis)) is None:
         return {}
     message = " ".join(verdict.message.splitlines())
@@ -42,11 +50,11 @@ def judge_fitness(
 
 
 def explain_fitness(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Verdict | None:
-    """Judge the servers with their present figures. The message has a line for each finding.
+    """Evaluate AllServersFit with current measurements. The message has a line for each finding.
 
     Returns None for a zone in which no server has ever reported its fitness.
     """
-    is_reported = any(each.fitness is not None for each in observed.reports.values())
+    is_reported = any(report.fitness is not None for report in observed.reports.values())
     if not is_reported and zone.status.condition(CONDITION) is None:
         return None
     if zone.spec.hibernated:
@@ -55,12 +63,16 @@ def explain_fitness(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis)
     leader = diagnosis.leader
     if not servers:
         return Verdict("Unknown", "FitnessUnknown", "No server reports its fitness")
-    lines = [line for name, each in servers.items() for line in _lines(name, each)]
-    impaired = [name for name, each in servers.items() if each.impairing]
-    heirs = {it.name for it in diagnosis.voters} - {leader.name} if leader else set()
-    if leader and heirs and all(servers[it].state in {"impaired", "unreachable"} for it in heirs):
+    lines = [line for name, fitness in servers.items() for line in _lines(name, fitness)]
+    impaired = [name for name, fitness in servers.items() if fitness.impairing]
+    successors = {voter.name for voter in diagnosis.voters} - {leader.name} if leader else set()
+    if (
+        leader
+        and successors
+        and all(servers[name].state in {"impaired", "unreachable"} for name in successors)
+    ):
         lines.append(f"No fit server could take over from {leader.name}.")
-    if leader and heirs and leader.fitness and not leader.fitness.is_automatic:
+    if leader and successors and leader.fitness and not leader.fitness.is_automatic:
         lines.append("Automatic transfers are turned off (spec.raft.autoTransfer).")
     if leader is not None and leader.name in impaired:
         stays = leader.fitness.leader_stays if leader.fitness else ""
@@ -70,15 +82,19 @@ def explain_fitness(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis)
         return Verdict("False", "LeaderImpaired", "\n".join([head, *lines]))
     if impaired:
         return Verdict("False", "ServersImpaired", "\n".join(lines))
-    if any(each.state != "fit" for each in servers.values()):
+    if any(fitness.state != "fit" for fitness in servers.values()):
         return Verdict("Unknown", "FitnessUnknown", "\n".join(lines))
-    names = {it.name for each in servers.values() for it in each.impairments}
+    names = {impairment.name for fitness in servers.values() for impairment in fitness.impairments}
     reason = "SettingsDiffer" if "settings" in names else "AllFit"
     return Verdict("True", reason, "\n".join(["Every server is fit to lead.", *lines]))
 
 
 def _lines(name: str, fitness: Fitness) -> list[str]:
-    lines = [f"{name} {it.detail} ({it.name}). {it.remedy}" for it in fitness.impairments]
+    """Return one server's message lines: its impairments, missing report, or pinned leadership."""
+    lines = [
+        f"{name} {impairment.detail} ({impairment.name}). {impairment.remedy}"
+        for impairment in fitness.impairments
+    ]
     if fitness.state == "unreachable":
         lines.append(f"{name} is unreachable.")
     elif fitness.state not in {"fit", "impaired"}:

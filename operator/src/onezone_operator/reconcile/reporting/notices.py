@@ -37,6 +37,10 @@ _BAD_WHEN_TRUE = frozenset({"Degraded"})
 
 
 def notices_of_change(before: OneZoneStatus, after: OneZoneStatus) -> tuple[Notice, ...]:
+    """Return the Events for a new leader and for the changed conditions between two statuses.
+
+    During hibernation, only its completion is reported.
+    """
     notices = []
     asleep = after.condition("Hibernated")
     if asleep is not None and asleep.status != "False":

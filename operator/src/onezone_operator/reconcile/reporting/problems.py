@@ -1,4 +1,4 @@
-"""Builds ``status.problems``: the zone's list of standing problems, as its servers report it."""
+"""Builds ``status.problems``: the zone's unresolved problems, as its servers report them."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _BACKUP_FAULTS = frozenset({"BadSchedule", "Failing", "Stale"})
 def build_problems_status(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> list[ProblemStatus]:
-    """Return the most severe problems. Changed figures alone do not change the list."""
+    """Return the most severe problems, or the status's old list if only numbers have changed."""
     problems = list_problems(zone, observed, diagnosis, now)[:PROBLEMS_MAX]
     before = zone.status.problems
     return before if list(map(_essence, before)) == list(map(_essence, problems)) else problems
@@ -73,7 +73,11 @@ def list_problems(
 def _choose_witness(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis
 ) -> ServerReport | None:
-    """Return the leader if it has a list, or else the first server that shares its view."""
+    """Return the report to take the list of problems from, or None if no suitable one has a list.
+
+    It is the leader's, or else that of the first unfenced server of this zone, which must be
+    healthy if there is a leader.
+    """
     leader = diagnosis.leader
     if leader is not None and leader.problems is not None:
         return leader
@@ -89,7 +93,10 @@ def _choose_witness(
 
 
 def _derive_from_fitness(observed: ObservedZone, diagnosis: Diagnosis) -> Iterator[ProblemStatus]:
-    """Yield what is known of servers that have no list: those of release 0.5 and earlier."""
+    """Yield a problem for each unreachable server, and for each fault in a server's fitness.
+
+    This is the fallback for releases up to 0.5, which report no list of problems.
+    """
     for server, fitness in read_fitness(observed, diagnosis).items():
         if fitness.state == "unreachable":
             yield ProblemStatus(
@@ -112,5 +119,6 @@ def _derive_from_fitness(observed: ObservedZone, diagnosis: Diagnosis) -> Iterat
 
 
 def _essence(problem: ProblemStatus) -> tuple[str, ...]:
+    """Return a key for comparing and sorting problems, which ignores the numbers in their text."""
     words = without_figures(f"{problem.text} {problem.remedy}")
     return problem.server, problem.name, problem.severity, words

@@ -1,8 +1,9 @@
-"""Decides whether a zone's spec is in force, on its way, or stalled.
+"""Decides a zone's *standing*: whether its spec is Reconciled, Reconciling or Stalled.
 
 A spec is stalled if the operator refuses it, or if somebody has to correct something first. It is
-in force only if the plan has nothing left to do, so every unknown wait counts as work in progress.
-Refusals are derived from the facts, not from the step: a repair must not hide one.
+reconciled only if the plan has nothing left to do, so every unknown wait counts as work in
+progress. Refusals are derived from the observed state, not only from the step, so that a repair
+cannot hide one.
 """
 
 from __future__ import annotations
@@ -92,7 +93,7 @@ def judge_standing(
     conditions: _Conditions,
     now: datetime,
 ) -> Standing:
-    """Judge the spec, given the planned step and the zone's other conditions."""
+    """Return the zone's standing, given the planned step and its other conditions."""
     step = _step_for_spec(zone, observed, step, now)
     if refusal := next(_refusals(zone, observed, diagnosis, step, conditions, now), None):
         return Standing.stalled(*refusal)
@@ -102,7 +103,7 @@ def judge_standing(
 
 
 def _step_for_spec(zone: OneZone, observed: ObservedZone, step: Step, now: datetime) -> Step:
-    """Return the step that the spec needs, even if the zone is paused or a backup comes first."""
+    """Return the step that would be planned if the zone were not paused and had no backup work."""
     if zone.spec.paused:
         zone = _with_spec(zone, paused=False)
         step = plan(zone, observed, now)
@@ -120,6 +121,7 @@ def _step_for_spec(zone: OneZone, observed: ObservedZone, step: Step, now: datet
 
 
 def _with_spec(zone: OneZone, **fields: object) -> OneZone:
+    """Return a copy of the zone with these fields of its spec replaced."""
     return zone.model_copy(update={"spec": zone.spec.model_copy(update=fields)})
 
 
@@ -131,12 +133,12 @@ def _refusals(  # noqa: PLR0917 - the arguments of judge_standing
     conditions: _Conditions,
     now: datetime,
 ) -> Iterator[_Cause]:
-    """Yield what keeps the spec from coming into force, the most specific cause first."""
+    """Yield (reason, message) for each cause that stalls the spec, the most specific first."""
     if isinstance(step, Wait) and _is_stalling(zone, observed, step, conditions):
         yield step.reason, step.message
-    for each in conditions.values():
-        if each.status == "False" and each.reason in STALLING:
-            yield each.reason, each.message
+    for verdict in conditions.values():
+        if verdict.status == "False" and verdict.reason in STALLING:
+            yield verdict.reason, verdict.message
     certificates = conditions["CertificatesReady"]
     if certificates.reason == "ApiCertificateMissing" and zone.spec.tls.secret_ref is not None:
         yield certificates.reason, certificates.message
@@ -152,6 +154,7 @@ def _refusals(  # noqa: PLR0917 - the arguments of judge_standing
 def _is_stalling(
     zone: OneZone, observed: ObservedZone, wait: Wait, conditions: _Conditions
 ) -> bool:
+    """Return True if this wait blocks the spec until a user corrects something."""
     match wait.reason:
         case "BackupMissing":
             reference = zone.restore.backup_ref if zone.restore else None
@@ -170,11 +173,15 @@ def _is_stalling(
 
 
 def _has_template(zone: OneZone, conditions: _Conditions) -> bool:
+    """Return True unless ConfigInSync is False in a zone that is not hibernated."""
     return zone.spec.hibernated or conditions["ConfigInSync"].status != "False"
 
 
 def _invalid_fields(zone: OneZone, observed: ObservedZone, now: datetime) -> Iterator[_Cause]:
-    """Yield the fields that can have no effect, although the plan does not wait for them."""
+    """Yield (reason, message) for spec fields that cannot work, but do not block the plan.
+
+    These are missing references, maintenance windows that never open, and unknown fenced servers.
+    """
     if observed.missing_reference:
         yield "ReferenceMissing", observed.missing_reference
     for window in zone.spec.update_strategy.maintenance_windows:
@@ -182,7 +189,7 @@ def _invalid_fields(zone: OneZone, observed: ObservedZone, now: datetime) -> Ite
         if not opening.is_open and opening.following is None:
             trouble = opening.trouble or f"no date fits {window.schedule!r}"
             yield "WindowNeverOpens", f"A maintenance window never opens: {trouble}"
-    servers = {naming.server_name(zone.name, each) for each in range(zone.spec.replicas)}
+    servers = {naming.server_name(zone.name, ordinal) for ordinal in range(zone.spec.replicas)}
     for name in zone.spec.fenced_servers:
         if name not in servers and observed.pod(name) is None:
             yield "FenceRefused", f"Cannot fence {name}: the zone has no such server"
@@ -191,6 +198,7 @@ def _invalid_fields(zone: OneZone, observed: ObservedZone, now: datetime) -> Ite
 def _overdue_servers(
     zone: OneZone, observed: ObservedZone, step: Step, now: datetime
 ) -> Iterator[_Cause]:
+    """Yield (reason, message) for each server that has not started by ``PROGRESS_DEADLINE``."""
     known = zone.status.condition("AllServersReady")
     if known is None or known.status == "True" or zone.spec.hibernated:
         return
@@ -214,7 +222,7 @@ def _pending(
     step: Step,
     conditions: _Conditions,
 ) -> Iterator[_Cause]:
-    """Yield what is still to happen: the operator's own work, then what others do for it."""
+    """Yield (reason, message) for all unfinished work, starting with the operator's own."""
     if not isinstance(step, Nothing) and step.awaited != "ServerFenced":
         yield step.reason if isinstance(step, Wait) else type(step).__name__, step.sentence
     if zone.spec.hibernated:
@@ -235,9 +243,10 @@ def _pending(
 def _pending_elsewhere(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, conditions: _Conditions
 ) -> Iterator[_Cause]:
-    for each in conditions.values():
-        if each.reason in {"ApiCertificateMissing", "Activating", "MasterRecovering"}:
-            yield each.reason, each.message
+    """Yield (reason, message) for unfinished work of servers, cert-manager or the load balancer."""
+    for verdict in conditions.values():
+        if verdict.reason in {"ApiCertificateMissing", "Activating", "MasterRecovering"}:
+            yield verdict.reason, verdict.message
     if unused := find_unused_certificate(observed):
         yield "CertificatesSpreading", unused
     archive = diagnosis.leader.archive if diagnosis.leader else None

@@ -100,7 +100,10 @@ def build_unreadable_status(live: Manifest, message: str, now: datetime) -> Mani
 
 
 def build_unobserved_status(live: Manifest, message: str, now: datetime) -> Manifest | None:
-    """Likewise, for a zone whose objects cannot be read. Its health is unknown as well."""
+    """Build the status patch for a zone whose objects cannot be read; None if it is up to date.
+
+    It reports the zone as Stalled and Degraded, with unknown readiness and health.
+    """
     verdicts = {
         "Ready": Verdict("Unknown", _UNREADABLE, message),
         "Degraded": Verdict("True", _UNREADABLE, message),
@@ -111,19 +114,20 @@ def build_unobserved_status(live: Manifest, message: str, now: datetime) -> Mani
 
 
 def _build_patch(live: Manifest, verdicts: dict[str, Verdict], now: datetime) -> Manifest | None:
+    """Return a status patch that sets these conditions and keeps the others; None if unchanged."""
     generation = live["metadata"]["generation"]
     status = live.get("status") or {}
-    known = {each["type"]: each for each in status.get("conditions") or []}
+    known = {condition["type"]: condition for condition in status.get("conditions") or []}
     before = [Condition.model_validate(known[kind]) for kind in verdicts if kind in known]
     after = as_conditions(verdicts, before, generation, now)
     if after == before:
         return None
-    known |= {each.type: each.model_dump(by_alias=True) for each in after}
+    known |= {condition.type: condition.model_dump(by_alias=True) for condition in after}
     return {"observedGeneration": generation, "conditions": list(known.values())}
 
 
 def _history(before: OneZoneStatus, planned: PlanStatus, now: datetime) -> list[PastStep]:
-    """Append the step to the history, unless it is a retry."""
+    """Return the last ``HISTORY_MAX`` steps with ``planned`` appended, unless it is a retry."""
     if planned == before.plan:
         return before.history
     message = planned.message[:_MESSAGE_MAX]
@@ -134,24 +138,27 @@ def _history(before: OneZoneStatus, planned: PlanStatus, now: datetime) -> list[
 def _servers(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> list[ServerStatus]:
-    """List members and pods. If no server reports members, keep those of the last status."""
+    """Build ``status.servers``, with an entry for each member or pod, sorted by ordinal.
+
+    If no server reports the members, those of the last status are kept.
+    """
     before = {server.name: server for server in zone.status.servers}
-    told = {member.name: member for member in diagnosis.members}
-    names = set(told) | {pod.name for pod in observed.pods}
-    if not told:
+    members = {member.name: member for member in diagnosis.members}
+    names = set(members) | {pod.name for pod in observed.pods}
+    if not members:
         names |= {name for name, server in before.items() if server.id is not None}
-    found = [
+    entries = [
         _server(
             name,
             observed=observed,
             diagnosis=diagnosis,
-            told=told,
+            members=members,
             before=before.get(name),
             now=now,
         )
         for name in names
     ]
-    return sorted(found, key=lambda server: _order(zone, server.name))
+    return sorted(entries, key=lambda server: _order(zone, server.name))
 
 
 def _server(
@@ -159,24 +166,30 @@ def _server(
     *,
     observed: ObservedZone,
     diagnosis: Diagnosis,
-    told: dict[str, Member],
+    members: dict[str, Member],
     before: ServerStatus | None,
     now: datetime,
 ) -> ServerStatus:
+    """Build one entry of ``status.servers``.
+
+    If ``members`` is empty, its ID and vote are taken from ``before``, its previous entry.
+    """
     pod = observed.pod(name)
     report = observed.reports.get(name)
-    member = told.get(name)
-    kept = before if not told else None
+    member = members.get(name)
+    fallback = before if not members else None
     role = "unreachable"
     if report is not None:
         role = report.state if report.initialised else "starting"
-    elif pod is not None and not pod.ready and member is None and kept is None:
+    elif pod is not None and not pod.ready and member is None and fallback is None:
         role = "starting"
     return ServerStatus(
         name=name,
-        id=member.id if member is not None else (kept.id if kept is not None else None),
+        id=member.id if member is not None else (fallback.id if fallback is not None else None),
         role=role,
-        voter=member.voter if member is not None else (kept.voter if kept is not None else False),
+        voter=member.voter
+        if member is not None
+        else (fallback.voter if fallback is not None else False),
         ready=name in observed.ready_servers,
         term=report.term if report is not None and report.initialised else None,
         lag=rounded_lag(member.lag) if member is not None and member.lag is not None else None,
@@ -188,7 +201,10 @@ def _server(
 def _last_contact(
     member: Member | None, diagnosis: Diagnosis, before: ServerStatus | None, now: datetime
 ) -> str | None:
-    """Return the last contact with an unreachable member, keeping the old value despite jitter."""
+    """Return when the leader last reached a member; None if it is in contact, or never was.
+
+    The previous value is kept if it differs only by jitter, or if there is no leader or member.
+    """
     known = before.last_contact if before is not None else None
     if diagnosis.leader is None or member is None:
         return known
@@ -202,12 +218,15 @@ def _last_contact(
 
 
 def _order(zone: OneZone, name: str) -> tuple[int, str]:
+    """Return the key that sorts servers by ordinal, and those without one last."""
     ordinal = naming.server_ordinal(zone.name, name)
     return (naming.NAME_MAX if ordinal is None else ordinal, name)
 
 
 def _endpoint(zone: OneZone, observed: ObservedZone) -> str:
-    """The load balancer's address where there is one, else the Service's name."""
+    """Return the zone's XML-RPC URL, with the load balancer's address or else the Service's
+    name.
+    """
     service = observed.objects.get(("Service", naming.leader_service_name(zone.name)), {})
     ingress = service.get("status", {}).get("loadBalancer", {}).get("ingress") or [{}]
     host = ingress[0].get("ip") or ingress[0].get("hostname")

@@ -1,7 +1,8 @@
-"""Plans a zone's join to a federation, and reports its place there.
+"""Plans a zone's join to a federation, and reports its role and state there.
 
 The operator never makes a zone leave, never promotes one, and never resumes a master that waits:
-those need a person's decision. So does a second join, and a new token in the Secret is that.
+those need a person's decision. So does a second join, which a user requests by putting a new token
+into the Secret.
 """
 
 from __future__ import annotations
@@ -21,7 +22,11 @@ NEEDS_A_PERSON = frozenset({"MasterWaiting", "OutOfFederation"})
 
 
 def plan_join(zone: OneZone, diagnosis: Diagnosis, token: str = "") -> JoinFederation | None:
-    """Join with the token of spec.federation, whose hash is ``token``, unless it was used."""
+    """Plan to join with the token of spec.federation, whose hash is ``token``.
+
+    Return None if there is no unused token, or if the zone is already a member, is inactive, has no
+    leader or is changing its servers.
+    """
     wanted = zone.spec.federation
     leader = diagnosis.leader
     if wanted is None or wanted.token_secret_ref is None or token == zone.status.used_token:
@@ -37,11 +42,12 @@ def used_token(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> s
     """The hash of the token that the Secret had when the zone was last known to be a member."""
     known = zone.status.used_token
     leader = diagnosis.leader
-    if leader is None or (place := leader.federation) is None or place.is_out:
+    if leader is None or (federation := leader.federation) is None or federation.is_out:
         return known
-    # A zone that hears no master may be out already, and the token may be meant for its return.
-    has_no_master = place.role == "master" or leader.standby is not None
-    is_used = place.is_in_step or (known is None and has_no_master)
+    # A zone without contact to its master may have been expelled, and the token may be meant for
+    # its return.
+    has_no_master = federation.role == "master" or leader.standby is not None
+    is_used = federation.is_in_step or (known is None and has_no_master)
     is_readable = observed.token and not plan_not_allowed(zone, observed)
     return observed.token if is_used and is_readable else known
 
@@ -49,7 +55,11 @@ def used_token(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> s
 def judge_federation(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis
 ) -> dict[str, Verdict]:
-    """Return the condition, unless the zone stands alone and is meant to."""
+    """Return the condition FederationReady by its type, or {} for a standalone zone.
+
+    Without a leader, the previous value is kept. A zone that has left but still names a token keeps
+    the condition.
+    """
     if (leader := diagnosis.leader) is None:
         known = zone.status.condition(CONDITION)
         return {CONDITION: Verdict(known.status, known.reason, known.message)} if known else {}
@@ -59,6 +69,7 @@ def judge_federation(
 
 
 def _verdict(zone: OneZone, leader: ServerReport) -> Verdict:
+    """Evaluate FederationReady from the leader's report: True for an active, working member."""
     place = leader.federation
     if zone.spec.federation is None:
         text = "The zone is in a federation, but other zones cannot call it: set spec.federation"
@@ -84,26 +95,32 @@ def _verdict(zone: OneZone, leader: ServerReport) -> Verdict:
 
 
 def explain_federation(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Wait | None:
-    """Say what the zone needs from a person. This blocks nothing, so it comes last."""
-    found = judge_federation(zone, observed, diagnosis).get(CONDITION)
-    if found is None or found.reason not in NEEDS_A_PERSON or diagnosis.leader is None:
+    """Return a ``Wait`` if a restored master or a zone that is out needs a user's action, or None.
+
+    This must block no other step, so the plan checks it last.
+    """
+    verdict = judge_federation(zone, observed, diagnosis).get(CONDITION)
+    if verdict is None or verdict.reason not in NEEDS_A_PERSON or diagnosis.leader is None:
         return None
-    is_slow = found.reason == "OutOfFederation"
-    return Wait(found.reason, found.message, is_trouble=True, is_slow=is_slow)
+    is_slow = verdict.reason == "OutOfFederation"
+    return Wait(verdict.reason, verdict.message, is_trouble=True, is_slow=is_slow)
 
 
 def build_federation_status(zone: OneZone, diagnosis: Diagnosis) -> FederationStatus | None:
-    """What the leader reports. Without a leader, the last status is kept."""
+    """Build ``status.federation`` from the leader's report, or return None for a standalone zone.
+
+    Without a leader, the last status is kept.
+    """
     if (leader := diagnosis.leader) is None:
         return zone.status.federation
-    if (place := leader.federation) is None:
+    if (federation := leader.federation) is None:
         return None
     return FederationStatus(
         zone_id=leader.zone_id,
-        role=place.role,
-        lag=rounded_lag(place.lag),
-        silence_seconds=rounded_lag(int(place.silence_seconds)),
-        recovering=place.is_recovering or None,
-        waiting=place.waiting or None,
-        out=place.is_out or None,
+        role=federation.role,
+        lag=rounded_lag(federation.lag),
+        silence_seconds=rounded_lag(int(federation.silence_seconds)),
+        recovering=federation.is_recovering or None,
+        waiting=federation.waiting or None,
+        out=federation.is_out or None,
     )

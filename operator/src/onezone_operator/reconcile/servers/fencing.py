@@ -19,7 +19,7 @@ def fenced_servers(observed: ObservedZone) -> frozenset[str]:
 
 
 def plan_fence(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Step | None:
-    """Fence or unfence the next server, if that is requested and allowed."""
+    """Plan to unfence or fence the next server as spec.fencedServers asks, if that is allowed."""
     pods = [pod for pod in observed.pods if not pod.is_terminating]
     for pod in pods:
         if pod.is_fenced and pod.name not in zone.spec.fenced_servers:
@@ -33,7 +33,7 @@ def plan_fence(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> S
 
 
 def explain_fences(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Wait | None:
-    """Report which servers are fenced, or why one cannot be."""
+    """Return a ``Wait`` that says why a server cannot be fenced, or which are fenced; else None."""
     marked = fenced_servers(observed)
     for server in sorted(set(zone.spec.fenced_servers) - marked):
         reason = _refusal(zone, observed, diagnosis, server)
@@ -46,28 +46,30 @@ def explain_fences(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) 
 
 
 def foresee_refusal(zone: OneZone, server: str) -> str | None:
-    """Say why a server will not be fenced now, judging by the zone's spec and status alone."""
-    voters = [each for each in zone.status.servers if each.voter]
-    if any(each.name == server and each.role == "fenced" for each in zone.status.servers):
+    """Predict from spec and status alone why a server cannot be fenced now. None if it can."""
+    voters = [entry for entry in zone.status.servers if entry.voter]
+    if any(entry.name == server and entry.role == "fenced" for entry in zone.status.servers):
         return None
     lost = {server, *zone.spec.fenced_servers}
-    others = sum(each.ready and each.name not in lost for each in voters)
+    others = sum(voter.ready and voter.name not in lost for voter in voters)
     return None if others >= majority(len(voters)) else _reason(zone, server, len(voters), others)
 
 
 def _refusal(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, server: str
 ) -> str | None:
+    """Return why the quorum cannot spare this server, or None if it may be fenced."""
     voters = diagnosis.voters
     # A fenced server may still look healthy, because it only polls its fence file.
     lost = {server, *fenced_servers(observed)}
-    others = sum(each.name in diagnosis.healthy - lost for each in voters)
+    others = sum(voter.name in diagnosis.healthy - lost for voter in voters)
     if diagnosis.is_quorate and others >= majority(len(voters)):
         return None
     return _reason(zone, server, len(voters), others)
 
 
 def _reason(zone: OneZone, server: str, voters: int, others: int) -> str | None:
+    """Return the message that too few ``others`` are healthy; None if the override is annotated."""
     if zone.metadata.annotations.get(naming.FENCE_ANY_ANNOTATION) == "true":
         return None
     return (

@@ -1,7 +1,9 @@
 """Reads the servers' fitness to lead, and chooses a successor by it.
 
-The servers judge themselves, and an impaired leader hands over without the operator. Fitness
-never delays a step: it only decides who goes first, and who leads next.
+An *impairment* is a fault, such as a wrong clock, that makes a server less fit. The servers detect
+these themselves, and an impaired leader transfers leadership without the operator, unless an
+administrator *keeps* it as the leader despite them. Fitness never delays a step: it only decides
+which pod is replaced first, and which server leads next.
 """
 
 from __future__ import annotations
@@ -24,26 +26,31 @@ _EVERYTHING = "all"
 
 def read_fitness(observed: ObservedZone, diagnosis: Diagnosis) -> dict[str, Fitness]:
     """Return each member's fitness as the leader sees it, completed by the member's own view."""
-    found = {}
+    by_server = {}
     for name in sorted(member.name for member in diagnosis.members):
         own = observed.reports.get(name)
         if own is not None and own.state == "fenced":
             own = None
-        views = (it.fitness.servers for it in (diagnosis.leader, own) if it and it.fitness)
-        untold = Fitness("unreachable" if own is None else "unknown")
-        told = [view[name] for view in views if name in view] or [untold]
-        found[name] = told[0]
-        if told[0].state == "unreachable":
-            found[name] = replace(told[0], impairments=told[-1].impairments)
-    return found
+        views = (
+            report.fitness.servers
+            for report in (diagnosis.leader, own)
+            if report and report.fitness
+        )
+        fallback = Fitness("unreachable" if own is None else "unknown")
+        reported = [view[name] for view in views if name in view] or [fallback]
+        by_server[name] = reported[0]
+        if reported[0].state == "unreachable":
+            by_server[name] = replace(reported[0], impairments=reported[-1].impairments)
+    return by_server
 
 
 def build_hand_over(
     task: OneZoneTask | None, observed: ObservedZone, diagnosis: Diagnosis
 ) -> HandOver:
-    """Transfer leadership to the fittest follower.
+    """Return the step that transfers leadership to the fittest follower.
 
-    The leader chooses best, unless its release does not know that the followers' fitness differs.
+    The leader chooses its successor itself, unless its release reports no fitness and the
+    followers' fitness differs.
     """
     leader = diagnosis.leader
     assert leader is not None
@@ -51,13 +58,18 @@ def build_hand_over(
     if leader.fitness is not None or len(set(ranks.values())) <= 1:
         return HandOver(task, leader.name, None, BEST_SERVER)
     fittest = min(
-        (it for it in diagnosis.voters if it.name in ranks), key=lambda it: ranks[it.name]
+        (voter for voter in diagnosis.voters if voter.name in ranks),
+        key=lambda voter: ranks[voter.name],
     )
     return HandOver(task, leader.name, fittest.name, fittest.id)
 
 
 def would_hand_back(observed: ObservedZone, diagnosis: Diagnosis) -> bool:
-    """Whether the leader is fitter than every follower, so that a transfer may not last."""
+    """Return True if a transfer of leadership might be undone automatically.
+
+    That is so if automatic transfers are on, and all healthy voting followers are impaired and less
+    fit than the leader.
+    """
     leader = diagnosis.leader
     assert leader is not None
     ranks = _ranks_of_followers(observed, diagnosis)
@@ -68,13 +80,16 @@ def would_hand_back(observed: ObservedZone, diagnosis: Diagnosis) -> bool:
 
 
 def can_keep(diagnosis: Diagnosis) -> bool:
-    """Whether the zone can record that it keeps a leader."""
+    """Return True if the zone's level supports keeping a leader despite its impairments."""
     level = diagnosis.leader.level if diagnosis.leader else None
     return level is not None and level.zone >= KEEPING_LEVEL
 
 
 def find_objection(server: str, fitness: Fitness, despite: Collection[str]) -> str:
-    """Return why a server should not be made the leader; empty if ``despite`` covers all of it."""
+    """Return why an impaired server should not lead, or "" if all its impairments are accepted.
+
+    Accepted are those in ``despite``, or if that is empty, those that it is already kept despite.
+    """
     accepted = despite or fitness.despite
     if _EVERYTHING in accepted or set(fitness.impairing) <= set(accepted):
         return ""
@@ -86,7 +101,9 @@ def find_objection(server: str, fitness: Fitness, despite: Collection[str]) -> s
 
 
 def qualify(leader: str, fitness: Fitness, *, is_asked_to_stay: bool) -> str:
-    """Return what to add to "zone-1 leads" after a switchover; empty for a fit server."""
+    """Return the caveat to append to "zone-1 leads": that it is kept, not kept, or impaired; or
+    "".
+    """
     if fitness.despite:
         return f", and is kept despite {', '.join(fitness.despite)}"
     if is_asked_to_stay:
@@ -95,20 +112,28 @@ def qualify(leader: str, fitness: Fitness, *, is_asked_to_stay: bool) -> str:
 
 
 def _describe(server: str, fitness: Fitness) -> str:
-    found = (it for it in fitness.impairments if it.name in fitness.impairing)
-    return "; ".join(f"{server} {it.detail} ({it.name})" for it in found)
+    """Return a text that lists the server's impairments, without mere notices."""
+    serious = (
+        impairment for impairment in fitness.impairments if impairment.name in fitness.impairing
+    )
+    return "; ".join(f"{server} {impairment.detail} ({impairment.name})" for impairment in serious)
 
 
 def _ranks_of_followers(observed: ObservedZone, diagnosis: Diagnosis) -> dict[str, tuple[int, int]]:
+    """Return the fitness rank of each healthy voting follower, by name. Lower is fitter."""
     assert diagnosis.leader is not None
     fitness = read_fitness(observed, diagnosis)
     followers = diagnosis.healthy - {diagnosis.leader.name}
-    return {it.name: _rank(fitness[it.name]) for it in diagnosis.voters if it.name in followers}
+    return {
+        voter.name: _rank(fitness[voter.name])
+        for voter in diagnosis.voters
+        if voter.name in followers
+    }
 
 
 def _rank(fitness: Fitness) -> tuple[int, int]:
-    """Order servers as ``oned`` does: the fit ones, those of unknown fitness, the impaired."""
+    """Return a sort key that orders servers as ``oned`` does: fit, unknown, impaired, critical."""
     if not fitness.impairing:
         return 0, int(fitness.state != "fit")
-    is_critical = any(it.severity == "critical" for it in fitness.impairments)
-    return 1 + is_critical, len(fitness.impairing)
+    is_critical = any(impairment.severity == "critical" for impairment in fitness.impairments)
+    return (2 if is_critical else 1), len(fitness.impairing)

@@ -28,7 +28,7 @@ def is_asleep(zone: OneZone, observed: ObservedZone) -> bool:
 
 
 def plan_hibernation(zone: OneZone, observed: ObservedZone, shape: Shape) -> Step | None:
-    """Stop the next pod, or wait. Return None unless spec.hibernated is set.
+    """Plan to stop the next pod, wait, or do nothing. Return None unless spec.hibernated is set.
 
     This needs neither a quorum nor a leader: it is reversible, and the volumes do not change.
     """

@@ -1,7 +1,8 @@
 """Plans and reports the hold on the zone's level, which keeps a downgrade possible.
 
-The hold is stored in the zone, not in oned.conf. So it applies to every leader and to servers that
-were down, and can be released without a restart.
+The *level* is the version of the zone's stored formats. Unless it is held, it rises once all
+servers support the next one. The hold is stored in the zone, not in oned.conf. So it applies to
+every leader and to servers that were down, and can be released without a restart.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ _FIRST = 1
 
 
 def plan_level(zone: OneZone, diagnosis: Diagnosis) -> HoldLevel | None:
-    """Hold or release the level if that differs from the spec.
+    """Plan to hold or release the level if the hold differs from the spec, or return None.
 
     This must be planned before a rollout. A leader without levels cannot hold one, but it is
     replaced last, after its successor has set the hold, and until then the level cannot rise.
@@ -32,7 +33,10 @@ def plan_level(zone: OneZone, diagnosis: Diagnosis) -> HoldLevel | None:
 
 
 def plan_lone_server(zone: OneZone, diagnosis: Diagnosis) -> Wait | None:
-    """Block the rollout of a single server that cannot hold the level before it would rise."""
+    """Return a ``Wait`` if the spec asks for a hold that the leader's release lacks, or None.
+
+    This blocks the rollout of a single server, whose level would rise before it could be held.
+    """
     leader = diagnosis.leader
     if not zone.spec.update_strategy.hold_level or leader is None or leader.level is not None:
         return None
@@ -45,11 +49,11 @@ def plan_lone_server(zone: OneZone, diagnosis: Diagnosis) -> Wait | None:
 
 
 def build_level_status(observed: ObservedZone, diagnosis: Diagnosis) -> LevelStatus | None:
-    """Summarize the levels that the members report."""
+    """Build ``status.level`` from the members' reports; None if no leader reports a level."""
     leader = diagnosis.leader
     if leader is None or leader.level is None:
         return None
-    reports = {each.name: observed.reports.get(each.name) for each in diagnosis.members}
+    reports = {member.name: observed.reports.get(member.name) for member in diagnosis.members}
     known = {
         name: _FIRST if report.level is None else report.level.known
         for name, report in reports.items()

@@ -17,7 +17,11 @@ from onezone_operator.reconcile.servers.membership import own_members
 
 
 def is_node_lost(observed: ObservedZone, pod: ObservedPod) -> bool:
-    """Whether the pod's node is down or deleted, or else every node that could mount its volume."""
+    """Return True if the pod's node is down or deleted.
+
+    For an unscheduled pod, that must hold for all nodes that its volume is tied to. If Nodes cannot
+    be read, the control plane must have marked the pod as not ready.
+    """
     if not observed.nodes:
         return pod.is_abandoned
     alive = [node for node in observed.nodes if node.is_ready]

@@ -25,7 +25,7 @@ class Opening:
 
 
 def find_opening(windows: Sequence[MaintenanceWindow], now: datetime) -> Opening:
-    """Evaluate all windows. Without any, maintenance is always allowed."""
+    """Return whether a window is open now, or else when the next opens. No windows means open."""
     if not windows:
         return Opening(True)
     following: list[datetime] = []

@@ -27,13 +27,16 @@ from onezone_operator.resources.children import Shape, build_sized_stateful_set
 
 
 def own_members(zone: OneZone, members: tuple[Member, ...]) -> dict[int, Member]:
-    """Return the members that this operator runs, by ordinal. Others count, but are not changed."""
-    found: dict[int, Member] = {}
+    """Return the members that are named like this zone's pods, by their ordinals.
+
+    Other members count for the quorum, but the operator does not change them.
+    """
+    by_ordinal: dict[int, Member] = {}
     for member in members:
         ordinal = naming.server_ordinal(zone.name, member.name)
         if ordinal is not None:
-            found[ordinal] = member
-    return found
+            by_ordinal[ordinal] = member
+    return by_ordinal
 
 
 def known_size(zone: OneZone, diagnosis: Diagnosis) -> int:
@@ -60,7 +63,7 @@ def initial_replicas(zone: OneZone, observed: ObservedZone) -> int:
     if zone.spec.hibernated:
         # Keep the running pods: neither wake stopped servers, nor stop the rest at once.
         running = [naming.server_ordinal(zone.name, pod.name) for pod in observed.pods]
-        return max((each for each in running if each is not None), default=-1) + 1
+        return max((ordinal for ordinal in running if ordinal is not None), default=-1) + 1
     ordinals = [
         naming.server_ordinal(zone.name, server.name)
         for server in zone.status.servers
@@ -77,7 +80,7 @@ def initial_replicas(zone: OneZone, observed: ObservedZone) -> int:
         for pod in observed.pods
         if not pod.is_terminating
     ]
-    return max((each for each in ordinals if each is not None), default=0) + 1
+    return max((ordinal for ordinal in ordinals if ordinal is not None), default=0) + 1
 
 
 def lacks_pods(zone: OneZone, diagnosis: Diagnosis, replicas: int) -> bool:
@@ -94,9 +97,9 @@ def lacks_pods(zone: OneZone, diagnosis: Diagnosis, replicas: int) -> bool:
 def plan_lost_quorum(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, shape: Shape
 ) -> Step | None:
-    """Restore the pods of members, which is the only scaling that is done without a quorum.
+    """Plan to scale the StatefulSet up so that every member has a pod, or return None.
 
-    It is safe, because it does not change who votes.
+    This is safe without a quorum, because it does not change who votes.
     """
     assert observed.statefulset is not None
     needed = known_size(zone, diagnosis)
@@ -111,7 +114,7 @@ def plan_lost_quorum(
 def plan_membership(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, shape: Shape
 ) -> Step | None:
-    """Finish a pending change, or else take one step towards ``spec.replicas``.
+    """Plan to finish a pending change, or else to take one step towards ``spec.replicas``.
 
     Requires a quorum. Returns None if the zone has the desired size.
     """
@@ -144,7 +147,7 @@ def plan_membership(
 def _unfinished(
     zone: OneZone, observed: ObservedZone, members: dict[int, Member], diagnosis: Diagnosis
 ) -> Step | None:
-    """Wait for a learner to catch up, or for a pod to start or terminate.
+    """Return a wait for a learner to catch up, or for a pod to start or terminate; else None.
 
     A learner that is about to be removed is not waited for.
     """
@@ -175,13 +178,14 @@ def _unfinished(
 
 
 def _grow(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, size: int) -> Step:
-    """Add the next server, if the healthy voters are a quorum of the larger zone.
+    """Plan to add the next server, or wait for enough healthy voters or its old PVC's deletion.
 
-    The new server counts as healthy, because it votes only once it has caught up.
+    The healthy voters must be a quorum of the larger zone. The new server counts as healthy,
+    because it votes only once it has caught up.
     """
     name = naming.server_name(zone.name, size)
     volume = naming.volume_name(zone.name, size)
-    if any(each.name == volume and each.is_terminating for each in observed.volumes):
+    if any(claim.name == volume and claim.is_terminating for claim in observed.volumes):
         return Wait("VolumeTerminating", f"Waiting until the old volume of {name} is gone")
     voters = len(diagnosis.voters)
     if diagnosis.healthy_voters + 1 < majority(voters + 1):
@@ -190,7 +194,7 @@ def _grow(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, size: int
 
 
 def _shrink(observed: ObservedZone, diagnosis: Diagnosis, last: Member) -> Step:
-    """Remove the highest server, if those that remain and are healthy are a quorum."""
+    """Plan to remove ``last``, or wait while it is fenced or the rest have no healthy quorum."""
     assert diagnosis.leader is not None
     pod = observed.pod(last.name)
     if pod is not None and pod.is_fenced:
@@ -203,7 +207,10 @@ def _shrink(observed: ObservedZone, diagnosis: Diagnosis, last: Member) -> Step:
 
 
 def _unsafe(act: str, diagnosis: Diagnosis, needed: int) -> Wait:
-    away = sorted(each.name for each in diagnosis.members if each.name not in diagnosis.healthy)
+    """Return the ``Wait`` that says that the action ``act`` needs more healthy servers."""
+    away = sorted(
+        member.name for member in diagnosis.members if member.name not in diagnosis.healthy
+    )
     return Wait(
         "TooFewHealthyServers",
         f"Cannot {act} yet: {needed} other servers must be healthy. Waiting for {', '.join(away)}",
@@ -224,5 +231,6 @@ def build_registration(zone: OneZone, diagnosis: Diagnosis, ordinal: int) -> Reg
 
 
 def _resize(zone: OneZone, before: int, after: int, shape: Shape) -> SetReplicas:
+    """Return the step that scales the StatefulSet from ``before`` to ``after`` pods."""
     manifest = build_sized_stateful_set(zone, replace(shape, replicas=after))
     return SetReplicas(manifest, before, after)

@@ -1,4 +1,9 @@
-"""Chooses the server that leaves a failure domain with a majority, and says when it may."""
+"""Chooses a server to move out of a failure domain that holds a majority, and decides when.
+
+A failure domain is a value of a node label (the *key*), such as one node or availability zone. A
+*move* deletes a pod so that it is scheduled elsewhere. Each *attempt* is recorded on the
+StatefulSet first.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +35,7 @@ class Move:
 def choose_move(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> Move | None:
-    """Return a move towards a placement without a majority, preferably of a follower."""
+    """Return a move that helps to break up a majority, preferably of a follower, or else None."""
     topology = Topology(zone, observed)
     scheduling = zone.spec.scheduling
     if scheduling.spread == "Off" or topology.size < DOMAINS_MIN or not topology.is_complete:
@@ -87,7 +92,7 @@ def hash_nodes(topology: Topology) -> str:
 
 
 def is_move_announced(topology: Topology) -> bool:
-    """Whether an attempt is recorded whose pod has yet to go."""
+    """Return True if an attempt is recorded, and the pod that it is to delete still exists."""
     attempt = topology.recorded.attempt if topology.recorded else None
     return attempt is not None and any(pod.uid == attempt.pod for pod in topology.pods)
 
@@ -102,6 +107,11 @@ def has_tried_in_vain(topology: Topology, now: datetime) -> bool:
 
 
 def _can_move(topology: Topology, server: str, key: str) -> bool:
+    """Return True if a usable node can mount the server's volume without exceeding a limit.
+
+    There must be three domains of ``key``. If Nodes cannot be read, return True only if the spec
+    requires a spread over ``key``, and a placement is recorded.
+    """
     if not topology.nodes:
         # A zone with a record has been on three nodes before, which is worth one attempt.
         is_required = (topology.scheduling.spread, topology.scheduling.topology_key) == (

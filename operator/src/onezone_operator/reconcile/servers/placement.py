@@ -1,5 +1,8 @@
 """Plans the limits with which the scheduler keeps a majority out of one failure domain.
 
+A *limit* is a topology spread constraint on the number of servers per value of a node label (the
+*key*). The *placement* is the set of limits, as recorded in an annotation of the StatefulSet.
+
 A limit is set once there are three domains and the servers satisfy it, so it strands no volume. It
 stays while nodes come and go, and is lifted only after a server has waited for a node in vain.
 The scheduler enforces it even while the operator is down.
@@ -54,11 +57,16 @@ class SetPlacement(Step):
 
     @property
     def sentence(self) -> str:
+        """The step's description for users."""
         return f"Updating the placement of servers: {self.reason}"
 
 
 def initial_placement(zone: OneZone, observed: ObservedZone) -> Placement | None:
-    """Return the limits of a new StatefulSet, unless an idle volume may be tied to a domain."""
+    """Return the placement for a StatefulSet that does not exist yet, or else None.
+
+    It is also None if no limit applies, if an unmounted volume may be tied to a domain, or if more
+    than three volumes are unmounted.
+    """
     if observed.statefulset is not None:
         return None
     mounted = {f"{naming.DATA_VOLUME}-{pod.name}" for pod in observed.pods}
@@ -75,7 +83,10 @@ def initial_placement(zone: OneZone, observed: ObservedZone) -> Placement | None
 def plan_limits(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, shape: Shape, now: datetime
 ) -> Step | None:
-    """Set, adjust or lift the limits. This needs no quorum, since it may bring one back."""
+    """Plan to set, adjust or lift the limits, or return None.
+
+    This needs no quorum, since lifting a limit may bring one back.
+    """
     topology = Topology(zone, observed)
     if zone.spec.hibernated or not _is_steady(observed, topology):
         return None
@@ -100,7 +111,11 @@ def plan_limits(
 def plan_move(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, shape: Shape, now: datetime
 ) -> Step | None:
-    """Move one server out of a majority: record the attempt with its limit, then delete the pod."""
+    """Plan the next step of moving a server out of a domain with a majority, or return None.
+
+    A leader first transfers leadership. Then the attempt is recorded with its limit, and the pod is
+    deleted.
+    """
     move = choose_move(zone, observed, diagnosis, now)
     if move is None or find_delay(zone, observed, diagnosis, move, now):
         return None
@@ -122,7 +137,10 @@ def plan_move(
 
 
 def _is_steady(observed: ObservedZone, topology: Topology) -> bool:
-    """Whether no pod is about to be created, which a change of the limits would make outdated."""
+    """Return True if the StatefulSet's controller is up to date, and all its pods exist.
+
+    A change of the limits would make a pod that is about to be created outdated.
+    """
     is_observed = observed.statefulset is not None and observed.statefulset.is_current
     return is_observed and 0 < len(topology.pods) == topology.replicas
 
@@ -131,6 +149,7 @@ def _choose_keys(topology: Topology, current: Placement, *, is_moving: bool) -> 
     """Return the labels whose domains are to be limited."""
 
     def is_wanted(key: str) -> bool:
+        """Return True if this node label should get or keep a limit."""
         if not topology.is_complete or is_moving:
             return key in current.keys
         # A server that gets a new volume can leave a majority, if a limit makes it.
@@ -145,6 +164,7 @@ def _choose_keys(topology: Topology, current: Placement, *, is_moving: bool) -> 
 
 
 def _build(topology: Topology, keys: Collection[str], attempt: Attempt | None) -> Placement:
+    """Build the placement that limits those of ``keys`` that the spec permits, with ``attempt``."""
     ordered = tuple(key for key in limitable_keys(topology.scheduling) if key in keys)
     is_pinned = _is_pinned(topology)
     if not ordered:
@@ -163,6 +183,7 @@ def _build(topology: Topology, keys: Collection[str], attempt: Attempt | None) -
 
 
 def _is_pinned(topology: Topology) -> bool:
+    """Return True if an even spread is required, but a volume's node affinity rules it out."""
     if topology.scheduling.spread != "Required":
         return False
     if topology.is_complete and topology.nodes:
@@ -192,6 +213,10 @@ def _find_overdue_limits(
 
 
 def _choose_wait(topology: Topology, pod: ObservedPod, keys: list[str], now: datetime) -> timedelta:
+    """Return how long an unscheduled pod must wait before limits are lifted for it.
+
+    The wait is shortest if the quorum is lost, and longest if a cordoned node may return.
+    """
     absent = sum(
         _is_waiting(other, now)
         or (other.node in topology.nodes and not topology.nodes[other.node].is_ready)
@@ -208,9 +233,11 @@ def _choose_wait(topology: Topology, pod: ObservedPod, keys: list[str], now: dat
 
 
 def _is_waiting(pod: ObservedPod, now: datetime) -> bool:
+    """Return True if the pod has been unscheduled for longer than ``SCHEDULER_WAIT``."""
     is_pending = pod.node is None and not pod.ready and not pod.is_terminating
     return is_pending and now - pod.created > SCHEDULER_WAIT
 
 
 def _set(zone: OneZone, shape: Shape, placement: Placement, reason: str) -> SetPlacement:
+    """Return the step that applies the StatefulSet with this placement."""
     return SetPlacement(build_sized_stateful_set(zone, replace(shape, placement=placement)), reason)

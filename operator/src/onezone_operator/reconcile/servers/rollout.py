@@ -40,7 +40,7 @@ def outdated_pods(observed: ObservedZone) -> tuple[ObservedPod, ...]:
 
 
 def plan_broken_pod(observed: ObservedZone, now: datetime) -> Step | None:
-    """Replace an outdated pod that is neither ready nor answering.
+    """Plan to replace an outdated pod that is neither ready nor answering after ``BROKEN_AFTER``.
 
     That costs no availability, so it needs no quorum. It is how a zone recovers after most of its
     servers got a template that cannot run.
@@ -48,8 +48,8 @@ def plan_broken_pod(observed: ObservedZone, now: datetime) -> Step | None:
     for pod in outdated_pods(observed):
         if pod.is_fenced:
             continue
-        takes_part = pod.ready or pod.name in observed.reports
-        if not takes_part and now - pod.created > BROKEN_AFTER:
+        is_alive = pod.ready or pod.name in observed.reports
+        if not is_alive and now - pod.created > BROKEN_AFTER:
             trouble = pod.trouble or "it does not answer"
             return ReplacePod(pod.name, pod.uid, False, f"its template changed, and {trouble}")
     return None
@@ -58,19 +58,23 @@ def plan_broken_pod(observed: ObservedZone, now: datetime) -> Step | None:
 def plan_rollout(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> Step | None:
-    """Replace the next outdated pod, if any, once every other member is healthy.
+    """Return the next step of the rollout, or None if no unfenced pod is outdated.
 
-    Unlike a repair, this waits for a maintenance window, and for the leader's approval if the spec
-    requires it.
+    A pod is replaced only while every other member is healthy. Unlike a repair, this waits for a
+    maintenance window, and for a user's approval of the leader's replacement if the spec requires
+    it.
     """
     assert diagnosis.leader is not None
     outdated = [pod for pod in outdated_pods(observed) if not pod.is_fenced]
     if not outdated:
         return None
     leader = diagnosis.leader.name
-    impaired = {name for name, it in read_fitness(observed, diagnosis).items() if it.impairing}
+    impaired = {
+        name for name, fitness in read_fitness(observed, diagnosis).items() if fitness.impairing
+    }
     chosen = min(
-        outdated, key=lambda it: (it.ready, it.name == leader, it.name not in impaired, it.name)
+        outdated,
+        key=lambda pod: (pod.ready, pod.name == leader, pod.name not in impaired, pod.name),
     )
     for member in diagnosis.members:
         pod = observed.pod(member.name)
@@ -85,7 +89,7 @@ def plan_rollout(
                 f"Waiting until {member.name} is healthy before {chosen.name} is replaced",
             )
     voters = diagnosis.voters
-    others = sum(each.name in diagnosis.healthy and each.name != chosen.name for each in voters)
+    others = sum(voter.name in diagnosis.healthy and voter.name != chosen.name for voter in voters)
     if len(voters) > 1 and others < majority(len(voters)):
         return Wait(
             "TooFewServers",
@@ -107,15 +111,16 @@ def plan_rollout(
         if stuck is not None:
             return stuck
     elif chosen.ready and observed.route and chosen.address in observed.route.addresses:
-        # Its last two seconds are for kube-proxy, which begins only once the route has changed.
+        # A stopping server serves for two more seconds, so that kube-proxy can catch up. But
+        # kube-proxy begins only once the route has changed.
         return Wait("RolloutWaiting", f"Waiting until the leader Service has left {chosen.name}")
     return ReplacePod(chosen.name, chosen.uid, is_leader, "its template changed")
 
 
 def _wait_for_window(zone: OneZone, server: str, now: datetime) -> Wait | None:
-    """Wait for a maintenance window.
+    """Return a ``Wait`` for the next maintenance window, or None if a rollout is allowed now.
 
-    Only rollouts do: every other step is a repair, restarts nothing, or was explicitly requested.
+    Repairs, requested tasks and steps that restart nothing do not wait for a window.
     """
     opening = find_opening(zone.spec.update_strategy.maintenance_windows, now)
     if opening.is_open:
@@ -133,7 +138,9 @@ def _wait_for_window(zone: OneZone, server: str, now: datetime) -> Wait | None:
 
 
 def _plan_approval(zone: OneZone, observed: ObservedZone, leader: str) -> Step | None:
-    """What the leader's replacement waits for; None when it is approved or needs no approval."""
+    """Return a ``Wait`` for a user to approve the leader's restart; None if approved or not
+    needed.
+    """
     assert observed.statefulset is not None
     revision = str(observed.statefulset.update_revision)
     approved = zone.metadata.annotations.get(naming.APPROVE_LEADER_ANNOTATION)

@@ -1,7 +1,8 @@
 """Checks that the leader Service routes to the leader, and plans its repair.
 
-Normally the leader writes the route itself, within moments. The operator only repairs a route that
-stays wrong. Unlike a leader, it may also lower the route's term, after volumes went back in time.
+The *route* is the Service's EndpointSlice, which also records the Raft term of its writer. Normally
+the leader writes it itself, within moments. The operator only repairs a route that stays wrong.
+Unlike a leader, it may also lower the route's term, after the volumes were rolled back.
 """
 
 from __future__ import annotations
@@ -26,10 +27,12 @@ class ResetRoute(Step):
 
     @property
     def sentence(self) -> str:
+        """The step's description for users."""
         return f"{self.repair.sentence}: the zone has gone back from the route's later term"
 
     @property
     def notice(self) -> Notice:
+        """The warning Event to record after the step."""
         return Notice("Warning", "RouteRepaired", self.sentence)
 
 
@@ -54,7 +57,7 @@ def route_difference(observed: ObservedZone, diagnosis: Diagnosis) -> str | None
 def plan_route(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> Step | None:
-    """Repair a route that has been wrong for longer than ``GRACE``."""
+    """Plan to repair a route that has been wrong for ``GRACE``, or return None. Needs a quorum."""
     assert diagnosis.leader is not None
     leader = diagnosis.leader
     pod = observed.pod(leader.name)

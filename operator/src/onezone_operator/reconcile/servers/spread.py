@@ -30,7 +30,11 @@ _DOMAINS = {HOSTNAME: "node", AVAILABILITY_ZONE: "availability zone"}
 def judge_spread(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> Verdict:
-    """Judge the placement. A majority in one of fewer than three wider domains is only noted."""
+    """Evaluate ServersSpread, which is False if one node or domain holds a majority of servers.
+
+    For a wider kind of domain, such as availability zones, it is only noted if there are fewer than
+    three.
+    """
     topology = Topology(zone, observed)
     if zone.spec.hibernated:
         return Verdict("Unknown", "Hibernated", "The zone is hibernated (spec.hibernated)")
@@ -56,7 +60,7 @@ def judge_spread(
 
 
 def note_majority(zone: OneZone, observed: ObservedZone) -> str:
-    """Return a sentence to append to "all healthy" if there are domains enough to do better."""
+    """Return a message suffix if one of three or more domains holds a majority, or else ""."""
     topology = Topology(zone, observed)
     for key in reversed(domain_keys(topology.scheduling)):
         is_crowded = topology.size >= DOMAINS_MIN and topology.find_majority(key)
@@ -66,6 +70,7 @@ def note_majority(zone: OneZone, observed: ObservedZone) -> str:
 
 
 def _describe(topology: Topology, key: str) -> str:
+    """Return a sentence that names the majority of servers that share a value of label ``key``."""
     servers = topology.find_majority(key)
     domain = topology.placed[servers[0]].labels[key]
     return f"A majority ({', '.join(servers)}) shares the {_DOMAINS.get(key, key)} {domain}"
@@ -74,6 +79,7 @@ def _describe(topology: Topology, key: str) -> str:
 def _advise(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, topology: Topology, now: datetime
 ) -> str:
+    """Return a sentence on when a server moves to break up the majority, or why none can."""
     if not topology.is_complete:
         return "Not every server has a node yet"
     if (move := choose_move(zone, observed, diagnosis, now)) is not None:

@@ -1,4 +1,8 @@
-"""Says in which failure domains the servers run, and where else they could."""
+"""Computes in which failure domains the servers run, and where else they could.
+
+A *domain* is the set of nodes with the same value of a label, the *key*. The *limit* is the most
+servers that one domain may hold.
+"""
 
 from __future__ import annotations
 
@@ -47,7 +51,7 @@ class Topology:
 
     @property
     def limit(self) -> int:
-        """The most servers that are no majority."""
+        """The most servers that one domain may hold: half of ``size``, but at least one."""
         return max(self.size // 2, 1)
 
     @property
@@ -75,7 +79,10 @@ class Topology:
 
     @property
     def excess(self) -> int:
-        """How many servers are beyond the limit, summed over the kinds of domain that count."""
+        """The number of servers above the limit, summed over the keys.
+
+        Keys other than the host name count only if they have at least three domains.
+        """
         return sum(
             max(len(self.find_majority(key)) - self.limit, 0)
             for key in domain_keys(self.scheduling)
@@ -83,7 +90,7 @@ class Topology:
         )
 
     def has_enough(self, key: str, nodes: Iterable[ObservedNode]) -> bool:
-        """Whether these nodes and the servers' own have enough domains to avoid a majority."""
+        """Return True if ``nodes`` and the servers' own span at least three domains of ``key``."""
         return count_domains(key, [*nodes, *self.placed.values()]) >= DOMAINS_MIN
 
     def servers_beside(self, node: ObservedNode, key: str) -> list[str]:

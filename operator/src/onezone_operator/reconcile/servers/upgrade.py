@@ -90,6 +90,7 @@ def judge_path(running: Version, wanted: Version) -> str | None:
 
 
 def _judge_downgrade(running: Version, wanted: Version) -> str | None:
+    """Return why the downgrade is refused, or None if both versions have the same log format."""
     known = LOG_FORMATS.get((running.major, running.minor))
     if known is not None and known == LOG_FORMATS.get((wanted.major, wanted.minor)):
         return None
@@ -100,7 +101,7 @@ def _judge_downgrade(running: Version, wanted: Version) -> str | None:
 
 
 def find_blocked(zone: OneZone, observed: ObservedZone) -> str | None:
-    """Why the image that the spec asks for is not rolled out, None when it is."""
+    """Return why the spec's image must not be rolled out, or None if it may be."""
     live = observed.objects.get(("StatefulSet", zone.name))
     wanted = Version.of_image(zone.spec.image or "")
     if live is None or wanted is None or applied_image(live) == zone.spec.image:
@@ -119,10 +120,14 @@ def find_blocked(zone: OneZone, observed: ObservedZone) -> str | None:
 
 
 def _judge_level(observed: ObservedZone, wanted: Version) -> str | None:
-    """Refuse a release that cannot open the level which the zone has reached."""
+    """Return a refusal if ``wanted`` is too old for the zone's level (data format), or else
+    None.
+    """
     release = _RELEASE_0_2 if wanted == _AMBIGUOUS else wanted
     known = ZONE_LEVELS.get((release.major, release.minor))
-    reached = max((it.level.zone for it in observed.reports.values() if it.level), default=0)
+    reached = max(
+        (report.level.zone for report in observed.reports.values() if report.level), default=0
+    )
     if known is None or reached <= known:
         return None
     return (
@@ -140,13 +145,13 @@ def hold_image(zone: OneZone, observed: ObservedZone) -> OneZone:
 
 
 def _running(observed: ObservedZone, live: Manifest) -> list[Version]:
-    """Return the oldest and the newest running version."""
-    told = [_release(report) for report in observed.reports.values()]
-    known = sorted(version for version in told if version is not None)
+    """Return the oldest and newest reported versions, or else that of ``live``'s image, if any."""
+    reported = [_release(report) for report in observed.reports.values()]
+    known = sorted(version for version in reported if version is not None)
     if known:
         return [known[0], known[-1]]
-    given = Version.of_image(applied_image(live))
-    return [] if given is None else [given]
+    image_version = Version.of_image(applied_image(live))
+    return [] if image_version is None else [image_version]
 
 
 def _release(report: ServerReport) -> Version | None:
@@ -157,5 +162,7 @@ def _release(report: ServerReport) -> Version | None:
 
 def _is_patch(observed: ObservedZone, wanted: Version) -> bool:
     """Whether all servers report the wanted minor version, as 0.2 does for a tag of 0.1.x."""
-    told = [Version.parse(report.version) for report in observed.reports.values()]
-    return {(each.major, each.minor) for each in told if each} == {(wanted.major, wanted.minor)}
+    reported = [Version.parse(report.version) for report in observed.reports.values()]
+    return {(version.major, version.minor) for version in reported if version} == {
+        (wanted.major, wanted.minor)
+    }

@@ -49,10 +49,14 @@ def _template(zone: OneZone, observed: ObservedZone) -> tuple[str, str | None] |
 
 
 def _template_difference(zone: OneZone, observed: ObservedZone) -> str | None:
+    """Describe how the PVC template's size, class or labels differ from the spec, or return
+    None.
+    """
     template = _template(zone, observed)
     if template is None:
         return None
-    storage, (size, name) = zone.spec.storage, template
+    storage = zone.spec.storage
+    size, name = template
     if not are_equal(size, storage.size):
         return f"new volumes get {size}, storage.size is {storage.size}"
     if name != storage.storage_class_name:
@@ -70,13 +74,13 @@ def _template_difference(zone: OneZone, observed: ObservedZone) -> str | None:
 def _servers_volumes(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis
 ) -> dict[str, ObservedVolume]:
-    """Return each server's volume by its name, except unbound and terminating ones."""
-    found = {}
+    """Return the members' PVCs by server name, except unbound and terminating ones."""
+    volumes = {}
     for ordinal in range(known_size(zone, diagnosis)):
         volume = observed.volume(naming.volume_name(zone.name, ordinal))
         if volume is not None and volume.is_bound and not volume.is_terminating:
-            found[naming.server_name(zone.name, ordinal)] = volume
-    return found
+            volumes[naming.server_name(zone.name, ordinal)] = volume
+    return volumes
 
 
 def _size(volume: ObservedVolume) -> str:
@@ -85,22 +89,28 @@ def _size(volume: ObservedVolume) -> str:
 
 
 def _is_less(size: str, than: str) -> bool:
+    """Return True if both are valid Kubernetes quantities, and ``size`` is the smaller."""
     left = amount(size)
     right = amount(than)
     return left is not None and right is not None and left < right
 
 
 def _has_other_class(zone: OneZone, volume: ObservedVolume) -> bool:
+    """Return True if the spec and the PVC both name a storage class, and these differ."""
     wanted = zone.spec.storage.storage_class_name
     return wanted is not None and volume.storage_class not in {None, wanted}
 
 
 def _must_grow(zone: OneZone, volume: ObservedVolume) -> bool:
-    """Whether it is too small. One of another storage class is replaced, not expanded."""
+    """Return True if the volume is smaller than the spec's size, and has no other storage class.
+
+    A volume of another class is replaced, not expanded.
+    """
     return _is_less(_size(volume), zone.spec.storage.size) and not _has_other_class(zone, volume)
 
 
 def _is_requested(zone: OneZone, volume: ObservedVolume) -> bool:
+    """Return True if the PVC already requests the spec's size."""
     return are_equal(volume.requested, zone.spec.storage.size)
 
 
@@ -117,9 +127,9 @@ def _shrink_refusal(
     if template is None or not _is_less(size, template[0]):
         return None
     sizes = [known for volume in volumes if (known := _size(volume))]
-    if not all(_is_less(size, each) for each in sizes):
+    if not all(_is_less(size, existing) for existing in sizes):
         return None
-    smallest = min(sizes, key=lambda each: amount(each) or 0, default=template[0])
+    smallest = min(sizes, key=lambda existing: amount(existing) or 0, default=template[0])
     return (
         f"Volumes cannot shrink: each server has {smallest} or more, storage.size is {size}. Set "
         f"storage.size to {smallest}; for smaller volumes create another OneZone from a backup"
@@ -127,7 +137,7 @@ def _shrink_refusal(
 
 
 def _refusal(zone: OneZone, observed: ObservedZone) -> str:
-    """Return why Kubernetes refused to expand a volume, just now or according to the status.
+    """Return why Kubernetes refused to expand a volume, just now or by the status; else "".
 
     A refusal in the status applies only to the spec's generation that caused it.
     """
@@ -140,7 +150,7 @@ def _refusal(zone: OneZone, observed: ObservedZone) -> str:
 
 
 def plan_terminating_stateful_set(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Wait until a terminating StatefulSet is gone, since any change to it would be lost."""
+    """Return a ``Wait`` while the StatefulSet is terminating, since any change would be lost."""
     live = observed.objects.get(("StatefulSet", zone.name))
     if live is None or not live["metadata"].get("deletionTimestamp"):
         return None
@@ -148,7 +158,7 @@ def plan_terminating_stateful_set(zone: OneZone, observed: ObservedZone) -> Step
 
 
 def plan_full_volume(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Step | None:
-    """Expand the volume of a server whose disk is full.
+    """Plan to expand a full server's volume, if the spec's size is larger. Otherwise return None.
 
     That server is out of service anyway, so this waits for neither a quorum nor other servers. Full
     disks may be the reason why there is no quorum.
@@ -211,13 +221,14 @@ def releases_volumes(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis
 def _growing(
     zone: OneZone, volumes: dict[str, ObservedVolume], diagnosis: Diagnosis
 ) -> dict[str, ObservedVolume]:
-    """Volumes that are too small: followers' first, the leader's last."""
+    """Return the volumes that must be expanded, by server name, with the leader's last."""
     leader = diagnosis.leader.name if diagnosis.leader is not None else None
-    small = [each for each in volumes.items() if _must_grow(zone, each[1])]
-    return dict(sorted(small, key=lambda each: (each[0] == leader, each[0])))
+    small = [entry for entry in volumes.items() if _must_grow(zone, entry[1])]
+    return dict(sorted(small, key=lambda entry: (entry[0] == leader, entry[0])))
 
 
 def _is_healthy(observed: ObservedZone, diagnosis: Diagnosis) -> bool:
+    """Return True if all members are healthy, ready voters, and no scaling is in progress."""
     statefulset = observed.statefulset
     if diagnosis.health is not Health.HEALTHY or statefulset is None:
         return False
@@ -231,11 +242,13 @@ def _is_healthy(observed: ObservedZone, diagnosis: Diagnosis) -> bool:
 
 
 def _expand(zone: OneZone, server: str, volume: ObservedVolume) -> ExpandVolume:
+    """Return the step that expands a server's PVC to the spec's size."""
     size = zone.spec.storage.size
     return ExpandVolume(server, volume.name, volume.uid, volume.version, _size(volume), size)
 
 
 def _await_growth(zone: OneZone, server: str, volume: ObservedVolume) -> Wait:
+    """Return the ``Wait`` for a volume's expansion, with its state in the message."""
     state = f" ({volume.resize})" if volume.resize else ""
     text = (
         f"Waiting for the volume of {server} to grow from {_size(volume)} to "
@@ -252,6 +265,10 @@ def _await_growth(zone: OneZone, server: str, volume: ObservedVolume) -> Wait:
 def _plan_template(
     zone: OneZone, observed: ObservedZone, volumes: Iterable[ObservedVolume], shape: Shape
 ) -> Step | None:
+    """Plan to recreate the StatefulSet if its PVC template differs from the spec, or return None.
+
+    Return a ``Wait`` instead while it still owns a PVC.
+    """
     difference = _template_difference(zone, observed)
     if difference is None:
         return None
@@ -283,17 +300,21 @@ def judge_volumes(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -
     growing = _growing(zone, volumes, diagnosis)
     if growing:
         refused = _refusal(zone, observed)
-        asked = [each for each in growing.values() if _is_requested(zone, each)]
+        asked = [volume for volume in growing.values() if _is_requested(zone, volume)]
         if refused and not asked:
             return Verdict("False", REFUSED, refused)
-        small = ", ".join(f"{server} {_size(each)}" for server, each in growing.items())
-        failed = "; ".join(each.resize for each in asked if each.is_resize_failing)
+        small = ", ".join(f"{server} {_size(volume)}" for server, volume in growing.items())
+        failed = "; ".join(volume.resize for volume in asked if volume.is_resize_failing)
         trouble = f" ({failed})" if failed else ""
         return Verdict("False", "Growing", f"Expanding to {size}: {small}{trouble}")
     difference = _template_difference(zone, observed)
     if difference is not None:
         return Verdict("False", "OlderTemplate", difference)
-    moving = [f"{s} {v.storage_class}" for s, v in volumes.items() if _has_other_class(zone, v)]
+    moving = [
+        f"{server} {volume.storage_class}"
+        for server, volume in volumes.items()
+        if _has_other_class(zone, volume)
+    ]
     if moving:
         return Verdict(
             "False",
