@@ -32,7 +32,7 @@ async def ask_older_peer(
     try:
         async with asyncio.timeout(READ_VIEW.seconds):
             response = await forwarder.forward(url, body, hops=0, writes=False)
-        return msgspec.json.decode(response, type=READ_VIEW.reply)
+        return msgspec.json.decode(response, type=dict[str, Any])
     except (TimeoutError, Failure, msgspec.DecodeError):
         failure = lost(f"server {peer.member.name} did not send the view", writes=False)
         raise PeerFailure(Cause.UNAVAILABLE, failure) from None

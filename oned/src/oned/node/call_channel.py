@@ -112,7 +112,8 @@ class CallChannel:
         number = next(self._numbers)
         request_id = MessageId(number, is_reply=False)
         message = (_WRITE if writes else _READ) + request
-        reply = calls.replies[number] = asyncio.get_running_loop().create_future()
+        reply: asyncio.Future[bytes | None] = asyncio.get_running_loop().create_future()
+        calls.replies[number] = reply
         calls.stream.send(request_id, message)
         try:
             await _wait_for_reply(link, calls, request_id, seconds, is_replaced)
