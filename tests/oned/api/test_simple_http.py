@@ -37,12 +37,12 @@ async def response(reader: asyncio.StreamReader) -> tuple[int, dict[str, str], b
     if "Content-Length" in headers:
         body = await reader.readexactly(int(headers["Content-Length"]))
     else:
-        body = b""
+        body = bytearray()
         while size := int(await reader.readline(), 16):
             body += (await reader.readexactly(size + 2))[:-2]
         await reader.readexactly(2)
     kept = {name: value for name, value in headers.items() if name not in ("Date", "Server")}
-    return int(first.split()[1]), kept, body
+    return int(first.split()[1]), kept, bytes(body)
 
 
 @asynccontextmanager

@@ -86,6 +86,22 @@ def test_a_ping_that_is_answered_in_time_is_not_reported(loop, ssh):
     assert not quiet
 
 
+def test_the_end_of_a_connection_is_reported_also_to_a_late_listener(loop):
+    reports = []
+
+    async def close():
+        agent, _ = connect(lambda _: None)
+        agent.on_close(lambda: reports.append("early"))
+        await asyncio.sleep(1)
+        assert not reports
+        agent.close()
+        await asyncio.sleep(1)
+        agent.on_close(lambda: reports.append("late"))
+
+    loop.run(close(), 3)
+    assert reports == ["early", "late"]
+
+
 def test_a_flood_of_replies_is_throttled_and_a_lone_one_is_not(loop, monkeypatch):
     times, parse = [], replies.parse
     monkeypatch.setattr(replies, "parse", lambda line: times.append(loop.time()) or parse(line))

@@ -158,8 +158,8 @@ class Logins:
                 own = services.tickets.issue(holder._replace(token=None), seconds)
                 address = services.clients.address(request)
                 record = self._record(own, ticket.login_id, address)
-                self._unrecorded.spawn("logout", record, key=record)
-                await asyncio.wait([self._unrecorded[record]], timeout=RETRY_SECONDS)
+                self._unrecorded.spawn("logout", record, key=ticket.login_id)
+                await asyncio.wait([self._unrecorded[ticket.login_id]], timeout=RETRY_SECONDS)
         response = guards.json_response({})
         response.del_cookie(COOKIE, path=guards.PATH)
         return response

@@ -92,11 +92,11 @@ class Steps:
 
     def spawn(self, work: Coroutine[Any, Any, None]) -> None:
         """Start a background job that shutdown waits for. An error in it is only reported."""
-        self._tasks.spawn(work.__qualname__, work)
+        self._tasks.spawn(getattr(work, "__qualname__", "job"), work)
 
     def spawn_essential(self, work: Coroutine[Any, Any, None]) -> None:
         """Start a background job that shutdown waits for. An error in it stops the server."""
-        self._tasks.essential(work.__qualname__, work, self._status.fail)
+        self._tasks.essential(getattr(work, "__qualname__", "job"), work, self._status.fail)
 
     def stop(self) -> None:
         """Cancel the timer. The STOPPED status prevents further steps."""

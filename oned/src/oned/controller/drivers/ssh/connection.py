@@ -75,7 +75,8 @@ class AgentConnection:
         self._failure: Callable[[], Unreachable] | None = None
         self._tasks = Supervisor()
         self._stderr = self._tasks.awaited("agent's errors", last_line(process.stderr))
-        self._tasks.spawn("agent's replies", self._read(), host=host)
+        self._tasks.spawn("agent's replies", self._read(), key="reader", host=host)
+        self._reader = self._tasks["reader"]
         self._tasks.keep("agent's pings", self._ping, host=host)
 
     async def accept(self, token: Token) -> None:
