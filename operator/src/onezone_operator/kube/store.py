@@ -1,7 +1,8 @@
 """The in-memory cache of watched objects, and the latest resourceVersion of each kind.
 
-It holds only the custom resources, and objects with a zone's label. ``kube.informer`` fills it;
-there is no I/O here.
+It holds only the custom resources, and objects with a zone's label. A ``Place`` is a kind with the
+namespace in which it is watched. A change *wakes* the object's zone: a callback queues its
+reconciliation. ``kube.informer`` fills the cache; there is no I/O here.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ Place = tuple[str, str | None]
 """A kind, and the namespace that is watched: None for all."""
 
 WITH_LOGIN = "*"
-"""Stands for the zone of a fixture with a login: a namespace's are all reconciled together."""
+"""The queue key, instead of a zone's name, for all of a namespace's fixtures with a login."""
 
 
 def version_of(manifest: Manifest) -> int:
@@ -90,7 +91,7 @@ class Store:
         return place in self._silent
 
     def unmute(self, place: Place) -> None:
-        """Wake zones for a silent kind from now on: kopf's watch of it may have failed too."""
+        """Let changes in a place wake zones from now on, since kopf's watch may have failed too."""
         self._silent.discard(place)
 
     def watches(self, kind: str, namespace: str) -> bool:
@@ -98,7 +99,10 @@ class Store:
         return self.place(kind, namespace) in self._known
 
     def replace(self, place: Place, items: Iterable[Manifest], version: str) -> None:
-        """Replace the cached objects with a list. An empty version marks the kind as absent."""
+        """Replace a place's cached objects, and wake the zones of those that changed.
+
+        An empty ``version`` marks the kind as absent.
+        """
         known = self._known[place]
         known.is_absent = not version
         before = known.objects
@@ -118,7 +122,7 @@ class Store:
             self._notify(place, live)
 
     def handle(self, place: Place, event: Manifest) -> None:
-        """Apply a watch event."""
+        """Apply a watch event to the cache, and wake the object's zone."""
         known = self._known[place]
         live = event["object"]
         if event["type"] in {"ADDED", "MODIFIED"}:
@@ -130,10 +134,11 @@ class Store:
             self._notify(place, live)
 
     def get(self, kind: str, namespace: str, name: str) -> Manifest | None:
+        """Return a cached object, or None. The kind must be watched in this namespace."""
         return self._known[self.place(kind, namespace)].objects.get((namespace, name))
 
     def of_zone(self, kind: str, namespace: str, zone: str) -> list[Manifest]:
-        """Objects with this zone's label."""
+        """Return the cached objects of a kind whose label or ``zoneRef`` names this zone."""
         known = self._known[self.place(kind, namespace)]
         return list(known.zones.get((namespace, zone), {}).values())
 
@@ -144,11 +149,12 @@ class Store:
 
     def all_of(self, kind: str) -> Iterator[Manifest]:
         """Every object of a kind."""
-        for (each, _), known in self._known.items():
-            if each == kind:
+        for (watched_kind, _), known in self._known.items():
+            if watched_kind == kind:
                 yield from known.objects.values()
 
     def count(self) -> int:
+        """Return the number of cached objects of all kinds."""
         return sum(len(known.objects) for known in self._known.values())
 
     def version(self, kind: str, namespace: str) -> int:
@@ -156,7 +162,7 @@ class Store:
         return self._known[self.place(kind, namespace)].version
 
     def is_absent(self, kind: str, namespace: str) -> bool:
-        """Whether this kind counts as empty, so that no write of it will be heard of."""
+        """Return True if the kind cannot be listed, so that no write will appear in the cache."""
         return self._known[self.place(kind, namespace)].is_absent
 
     def heard(self, place: Place) -> str:
@@ -182,6 +188,7 @@ class Store:
                 await self._changed.setdefault(place, asyncio.Event()).wait()
 
     def _put(self, known: _Known, live: Manifest) -> None:
+        """Add or replace a compact copy of an object in ``known``, and index it by zone."""
         live = compacted(live)
         metadata = live["metadata"]
         key = (metadata.get("namespace", ""), metadata["name"])
@@ -192,6 +199,7 @@ class Store:
             known.zones.setdefault((key[0], zone), {})[key[1]] = live
 
     def _remove(self, known: _Known, key: tuple[str, str]) -> None:
+        """Remove the object (namespace, name) from ``known`` and its index, if it is there."""
         old = known.objects.pop(key, None)
         zone = _zone_of(old) if old is not None else None
         of_zone = known.zones.get((key[0], zone)) if zone is not None else None
@@ -201,12 +209,14 @@ class Store:
                 del known.zones[key[0], zone]
 
     def _advance(self, place: Place, known: _Known, version: int) -> None:
+        """Raise a place's version to at least ``version``, and resume the tasks waiting for it."""
         known.version = max(known.version, version)
         event = self._changed.pop(place, None)
         if event is not None:
             event.set()
 
     def _notify(self, place: Place, live: Manifest) -> None:
+        """Wake the zone or the fixtures that an object belongs to, unless the place is silent."""
         kind = place[0]
         if (zone := zone_of(kind, live)) and not self.is_silent(place):
             wake = self._wake_fixtures if kind in naming.FIXTURE_PLURALS else self._wake
@@ -214,7 +224,10 @@ class Store:
 
 
 def zone_of(kind: str, live: Manifest) -> str | None:
-    """Return the name of an object's zone. ``kind`` is needed because list items have none."""
+    """Return the name of an object's zone, ``WITH_LOGIN`` for a fixture with a login, or None.
+
+    ``kind`` is needed because list items have none.
+    """
     if kind in naming.FIXTURE_PLURALS:
         return WITH_LOGIN if has_login(live) else str(live["spec"]["zoneRef"]["name"])
     return str(live["metadata"]["name"]) if kind == naming.KIND else _zone_of(live)

@@ -26,9 +26,10 @@ _Reader = Callable[[KubeReader, str], Awaitable[list[CompletionItem]]]
 def zones(
     context: click.Context, _parameter: click.Parameter, incomplete: str
 ) -> list[CompletionItem]:
-    """OneZones of the namespace, each with its health."""
+    """Return the namespace's OneZones that start with ``incomplete``, each with its health."""
 
     async def read(kube: KubeReader, namespace: str) -> list[CompletionItem]:
+        """Return a completion for each OneZone of the namespace."""
         return [_item(OneZone.model_validate(raw)) for raw in await kube.list_zones(namespace)]
 
     return _starting_with(incomplete, _read(context, read))
@@ -37,12 +38,13 @@ def zones(
 def servers(
     context: click.Context, _parameter: click.Parameter, incomplete: str
 ) -> list[CompletionItem]:
-    """Servers of the zone that was typed before, each with its role."""
+    """Return the typed zone's servers that start with ``incomplete``, each with its role."""
     name = context.params.get("zone") or context.params.get("name")
     if not name:
         return []
 
     async def read(kube: KubeReader, namespace: str) -> list[CompletionItem]:
+        """Return a completion for each server in the zone's status."""
         zone = OneZone.model_validate(await kube.get(naming.KIND, namespace, name))
         return [CompletionItem(each.name, help=each.role) for each in zone.status.servers]
 
@@ -50,6 +52,7 @@ def servers(
 
 
 def _item(zone: OneZone) -> CompletionItem:
+    """Return a completion with the zone's name, and its health as help text."""
     return CompletionItem(zone.name, help=zone.status.diagnosis.health)
 
 
@@ -58,12 +61,14 @@ def _starting_with(incomplete: str, items: list[CompletionItem]) -> list[Complet
 
 
 def _read(context: click.Context, read: _Reader) -> list[CompletionItem]:
-    given = {
+    """Log in with the options typed so far, and run ``read``. Return [] on error or timeout."""
+    options = {
         key: context.params.get(key) for key in ("kubeconfig", "context", "namespace")
     }  # fmt: skip
-    login = login_from({**given, "request_timeout": SECONDS})
+    login = login_from({**options, "request_timeout": SECONDS})
 
     async def call() -> list[CompletionItem]:
+        """Connect to the cluster and run ``read``, within ``SECONDS``."""
         async with asyncio.timeout(SECONDS), login.open() as (kube, namespace):
             return await read(kube, namespace)
 

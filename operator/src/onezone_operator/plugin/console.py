@@ -47,19 +47,21 @@ def console(zone: str, *, port: int | None, no_browser: bool, **options: Any) ->
     login = login_from(options)
 
     async def call() -> int:
+        """Show the Ingress's URL, or forward a port until interrupted. Return the exit code."""
         async with login.open() as (kube, namespace):
-            found = gather.parse_zone(await gather.read_one(kube, namespace, zone))
-            if not found.spec.console.enabled:
+            parsed = gather.parse_zone(await gather.read_one(kube, namespace, zone))
+            if not parsed.spec.console.enabled:
                 raise click.ClickException(f"zone {zone} has spec.console.enabled set to false")
 
             def show(url: str) -> None:
-                _show(found, url, opens_browser=not no_browser)
+                """Print the URL, and open it unless --no-browser was given."""
+                _show(parsed, url, opens_browser=not no_browser)
 
-            url = found.status.console.url if found.status.console else None
-            if found.spec.console.ingress is not None and url is not None and port is None:
+            url = parsed.status.console.url if parsed.status.console else None
+            if parsed.spec.console.ingress is not None and url is not None and port is None:
                 show(url)
             else:
-                await _forward(kube, login, found, port, show)
+                await _forward(kube, login, parsed, port, show)
             return 0
 
     # kubectl must not outlive this process, also in a script's background, where SIGINT is ignored.
@@ -69,6 +71,7 @@ def console(zone: str, *, port: int | None, no_browser: bool, **options: Any) ->
 
 
 def _show(zone: OneZone, url: str, *, opens_browser: bool) -> None:
+    """Print the console's URL and how to get the password, and optionally open a browser."""
     secret = zone.auth_secret_name
     click.echo(url)
     click.echo(
@@ -84,12 +87,17 @@ def _show(zone: OneZone, url: str, *, opens_browser: bool) -> None:
 async def _forward(
     kube: KubeReader, login: Login, zone: OneZone, port: int | None, show: Callable[[str], None]
 ) -> None:
-    """Keep a local port connected to a server, until interrupted."""
+    """Forward a local port to a running server, and then to the next, until interrupted.
+
+    ``show`` is called once with the URL. Raises ``Unavailable`` if the first attempt fails, or
+    ``FAILURES_MAX`` in a row.
+    """
     is_shown = False
     failures = 0
     last = ""
 
     def listening(number: int) -> None:
+        """Remember kubectl's local port, reset the failure count, and show the URL once."""
         nonlocal port, is_shown, failures
         port = number
         failures = 0
@@ -111,7 +119,10 @@ async def _forward(
 
 
 def _choose_server(zone: OneZone, pods: list[Manifest], *, after: str) -> str:
-    """The next server that runs, ready or not: without a quorum, none is ready."""
+    """Return the next running, unfenced server after ``after``, in cyclic order of names.
+
+    It need not be ready: without a quorum, none is. Raises ``Unavailable`` if there is none.
+    """
     names = sorted(
         pod["metadata"]["name"]
         for pod in pods
@@ -127,7 +138,7 @@ def _choose_server(zone: OneZone, pods: list[Manifest], *, after: str) -> str:
 async def _run_kubectl(
     login: Login, zone: OneZone, pod: str, port: int | None, listening: Callable[[int], None]
 ) -> None:
-    """Run one port-forward until it loses its pod.
+    """Run ``kubectl port-forward`` until it exits, and call ``listening`` with its local port.
 
     Raises:
         Unavailable: it never listened.
@@ -141,9 +152,9 @@ async def _run_kubectl(
     has_listened = False
     try:
         async for line in process.stdout:
-            if found := _LISTENING.match(line):
+            if match := _LISTENING.match(line):
                 has_listened = True
-                listening(int(found[1]))
+                listening(int(match[1]))
     finally:
         with contextlib.suppress(ProcessLookupError):
             process.kill()

@@ -46,7 +46,11 @@ def restored_zone(
 
 
 def _spec_of_copy(spec: Manifest, *, inactive: bool) -> Manifest:
-    """Return the spec for a running copy. One that may become active gets an address of its own."""
+    """Return the spec for a copy of a zone, which is neither paused nor hibernated.
+
+    Unless the copy is ``inactive``, it keeps an ``endpoint`` that has no annotations, but without
+    its fixed address and node port.
+    """
     copy = without(spec_of_copy(spec), [("hibernated",), ("paused",)])
     endpoint = spec.get("endpoint")
     # An annotation may claim the original's address, or be all that keeps a load balancer private.

@@ -1,5 +1,6 @@
 """Calls a zone's servers through the API server's pod proxy, without the operator.
 
+An *impairment* is a problem, such as a wrong clock, for which a leader normally steps down.
 The user must be allowed to read oneadmin's credentials.
 """
 
@@ -34,7 +35,7 @@ async def hand_over(
 ) -> str:
     """Transfer leadership to a server, or to the best one, and return the new leader's name.
 
-    A zone that can keep a leader keeps that server ``despite`` these impairments.
+    If the zone supports it, that server stays the leader ``despite`` the named impairments.
 
     Raises:
         OperatorError: the transfer failed, or its outcome is unknown.
@@ -59,7 +60,7 @@ async def hand_over(
 
 
 def describe_leader(facts: Facts, leader: str, despite: Sequence[str]) -> str:
-    """Say who leads after ``hand_over``, as a task does."""
+    """Return the message after ``hand_over``: who leads, with any remark on its impairments."""
     diagnosis = _diagnose(facts)
     fitness = read_fitness(facts.observed, diagnosis).get(leader, Fitness("unknown"))
     if despite and can_keep(diagnosis):
@@ -68,7 +69,7 @@ def describe_leader(facts: Facts, leader: str, despite: Sequence[str]) -> str:
 
 
 async def release(kube: KubeReader, facts: Facts) -> None:
-    """No longer keep a leader despite its impairments.
+    """Let an impaired leader step down again, which undoes the ``despite`` of ``hand_over``.
 
     Raises:
         OperatorError: the call failed, or its outcome is unknown.
@@ -81,7 +82,7 @@ async def release(kube: KubeReader, facts: Facts) -> None:
 
 
 async def call_leader(kube: KubeReader, facts: Facts, method: str, *parameters: Parameter) -> Any:
-    """Call a method whose first parameter is the zone's ID, and return its answer.
+    """Call the leader as oneadmin, with the zone's ID before ``parameters``. Return the answer.
 
     Raises:
         OperatorError: the call failed, or its outcome is unknown.
@@ -95,12 +96,14 @@ async def call_leader(kube: KubeReader, facts: Facts, method: str, *parameters: 
 
 
 def _diagnose(facts: Facts) -> Diagnosis:
+    """Determine the zone's health, members and leader from the facts."""
     return diagnose(facts.observed, zone_uuid=zone_uuid(facts.zone, facts.observed))
 
 
 async def _call(
     kube: KubeReader, facts: Facts, leader: ServerReport, method: str, *parameters: Parameter
 ) -> Any:
+    """Call ``leader`` with oneadmin's session, the zone's ID and ``parameters``, for its answer."""
     zone = facts.zone
     body = encode_call(method, await _session(kube, facts), leader.zone_id, *parameters)
     reply = await kube.send_call(zone.namespace, leader.name, body, scheme=zone.api.scheme)
@@ -108,6 +111,7 @@ async def _call(
 
 
 async def _session(kube: KubeReader, facts: Facts) -> str:
+    """Read oneadmin's ``user:password`` from the zone's Secret, or raise ``Forbidden``."""
     name = facts.zone.auth_secret_name
     try:
         secret = await kube.get("Secret", facts.zone.namespace, name)

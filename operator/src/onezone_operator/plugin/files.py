@@ -17,7 +17,10 @@ def name_of(file: BinaryIO) -> str:
 
 
 def read_text(file: BinaryIO) -> str:
-    """Decode UTF-8, with or without a BOM, or UTF-16 as PowerShell writes it."""
+    """Read a file as UTF-8, with or without a BOM, or as UTF-16 as PowerShell writes it.
+
+    Raises ``click.UsageError`` if it is larger than ``SIZE_MAX``, or is not text.
+    """
     name = name_of(file)
     data = file.read(SIZE_MAX + 1)
     if len(data) > SIZE_MAX:

@@ -1,4 +1,7 @@
-"""What ``status``, ``explain`` and ``report`` say about a zone's fixtures. Pure."""
+"""Formats a zone's fixtures for ``status``, ``explain`` and ``report``, without I/O.
+
+A *fixture* is a resource, such as a OneHost, that declares one object of the zone.
+"""
 
 from __future__ import annotations
 
@@ -51,6 +54,7 @@ class FixturesView:
 
     @property
     def summary(self) -> str:
+        """One line such as "3 of 5 reconciled, 1 stalled"."""
         parts = [f"{self.total - len(self.pending)} of {self.total} reconciled"]
         parts += [f"{self.stalled} stalled"] if self.stalled else []
         parts += [f"cannot read {', '.join(self.unread)}"] if self.unread else []
@@ -58,34 +62,41 @@ class FixturesView:
 
 
 def build_view(fixtures: Fixtures) -> FixturesView | None:
-    """None if the zone has no fixtures."""
+    """Count the fixtures, and list those that are not reconciled, stalled ones first.
+
+    Return None if the zone has none, and all kinds could be read.
+    """
     if not fixtures.found and not fixtures.unread:
         return None
-    pending = [_pending(each) for each in fixtures.found if not each.is_reconciled]
-    pending.sort(key=lambda each: _STANDINGS.index(each.standing))
-    stalled = sum(each.standing == "Stalled" for each in pending)
+    pending = [_pending(fixture) for fixture in fixtures.found if not fixture.is_reconciled]
+    pending.sort(key=lambda view: _STANDINGS.index(view.standing))
+    stalled = sum(view.standing == "Stalled" for view in pending)
     return FixturesView(len(fixtures.found), stalled, tuple(pending), fixtures.unread)
 
 
 def _pending(fixture: AnyFixture) -> FixtureView:
+    """Describe why a fixture is not reconciled, from its Stalled or Reconciling condition."""
     place = (fixture.kind, fixture.metadata.namespace, fixture.name)
     status = fixture.status
     if status.observed_generation == fixture.metadata.generation:
-        for each in status.conditions:
-            if each.type in _STANDINGS and each.status == "True":
-                return FixtureView(*place, each.type, each.reason, each.message)
+        for condition in status.conditions:
+            if condition.type in _STANDINGS and condition.status == "True":
+                return FixtureView(*place, condition.type, condition.reason, condition.message)
     return FixtureView(*place, "Reconciling", "NotObserved", "The operator has not seen this spec")
 
 
 def rows(view: FixturesView, namespace: str) -> list[tuple[str, ...]]:
-    """The table of the pending fixtures of a zone in this namespace."""
-    found: list[tuple[str, ...]] = [("KIND", "FIXTURE", "STATUS", "REASON", "MESSAGE")]
-    for each in view.pending[:SHOWN_MAX]:
-        name = each.name if each.namespace == namespace else f"{each.namespace}/{each.name}"
-        found.append((each.kind, name, each.standing, each.reason, _printable(each.message)))
+    """Return the table of unreconciled fixtures, with a header and at most ``SHOWN_MAX`` entries.
+
+    Names outside ``namespace`` are prefixed with their own.
+    """
+    table: list[tuple[str, ...]] = [("KIND", "FIXTURE", "STATUS", "REASON", "MESSAGE")]
+    for entry in view.pending[:SHOWN_MAX]:
+        name = entry.name if entry.namespace == namespace else f"{entry.namespace}/{entry.name}"
+        table.append((entry.kind, name, entry.standing, entry.reason, _printable(entry.message)))
     if (more := len(view.pending) - SHOWN_MAX) > 0:
-        found.append(("…", f"{more} more", "", "", ""))
-    return found
+        table.append(("…", f"{more} more", "", "", ""))
+    return table
 
 
 @dataclass(frozen=True, slots=True)
@@ -100,6 +111,7 @@ class Preview:
 
 
 def build_preview(fixture: AnyFixture, plan: Plan) -> Preview:
+    """Summarize a fixture's plan: its steps, or the reason why it has none."""
     if plan.change is not None:
         stops = [f"Stop. {it.reason}: {it.message}" for it in plan.held]
         steps = (plan.change.sentence, *plan.later, *stops)
@@ -109,16 +121,17 @@ def build_preview(fixture: AnyFixture, plan: Plan) -> Preview:
 
 
 def render_previews(previews: Sequence[Preview]) -> str:
+    """Format each fixture with its numbered steps, or with the reason why nothing changes."""
     lines = []
-    for each in previews:
-        steps = [f"{number:>3}. {step}" for number, step in enumerate(each.steps, 1)]
-        why = ": ".join(filter(None, (each.reason, each.message)))
-        lines += [f"{each.kind} {each.name}", *(steps or [f"  No change. {why}"])]
+    for preview in previews:
+        steps = [f"{number:>3}. {step}" for number, step in enumerate(preview.steps, 1)]
+        why = ": ".join(filter(None, (preview.reason, preview.message)))
+        lines += [f"{preview.kind} {preview.name}", *(steps or [f"  No change. {why}"])]
     return "\n".join(map(_printable, lines))
 
 
 def _printable(text: str) -> str:
-    """A message may quote a tenant."""
+    """Remove unprintable characters, since a message may contain text from a tenant."""
     return "".join(filter(str.isprintable, text))
 
 
@@ -138,15 +151,23 @@ def for_report(fixture: AnyFixture) -> Manifest:
 
 
 def _public(value: Any, *, is_free: bool = False) -> Any:
-    """``is_free``: it is part of a field that takes any names and values."""
+    """Convert a spec value to plain data, and mask everything that may be secret.
+
+    Values in free-form maps (``is_free``) become ``***``, and URLs lose credentials and query.
+    References to Secrets are kept.
+    """
     match value:
         case BaseModel():
             fields = type(value).model_fields
-            return {fields[name].alias or name: _public(it) for name, it in value if it is not None}
+            return {
+                fields[name].alias or name: _public(item)
+                for name, item in value
+                if item is not None
+            }
         case {"secretKeyRef": {"name": str(name), "key": str(key)}}:
             return {_REFERENCE: {"name": name, "key": key}}
         case dict():
-            return {name: _public(it, is_free=True) for name, it in value.items()}
+            return {name: _public(item, is_free=True) for name, item in value.items()}
         case list():
             return [_public(each, is_free=is_free) for each in value]
         case _ if is_free:
@@ -156,7 +177,10 @@ def _public(value: Any, *, is_free: bool = False) -> Any:
 
 
 def _without_login(text: str) -> str:
-    """A URL's password may have any character, so only a URL without @ shows its host and path."""
+    """Strip a URL's query, or all but its scheme if it contains @. Other text is unchanged.
+
+    A password may contain any character, so it cannot be cut out reliably.
+    """
     scheme, separator, rest = text.partition("://")
     if not separator:
         return text
@@ -164,16 +188,17 @@ def _without_login(text: str) -> str:
 
 
 def secrets_of(fixtures: Sequence[AnyFixture]) -> list[tuple[str, str]]:
-    """The namespace and name of each Secret that these name."""
+    """Return the sorted (namespace, name) of all Secrets that the fixtures refer to."""
     named = {(it.metadata.namespace, name) for it in fixtures for name in _named(_public(it.spec))}
     return sorted(named)
 
 
 def _named(value: Any) -> Iterator[str]:
-    for each in value if isinstance(value, list) else ():
-        yield from _named(each)
-    for key, each in value.items() if isinstance(value, dict) else ():
-        if key.endswith(("SecretRef", _REFERENCE)) and isinstance(each, dict) and "name" in each:
-            yield str(each["name"])
+    """Recursively yield the names of the Secrets that a spec, as plain data, refers to."""
+    for child in value if isinstance(value, list) else ():
+        yield from _named(child)
+    for key, child in value.items() if isinstance(value, dict) else ():
+        if key.endswith(("SecretRef", _REFERENCE)) and isinstance(child, dict) and "name" in child:
+            yield str(child["name"])
         else:
-            yield from _named(each)
+            yield from _named(child)

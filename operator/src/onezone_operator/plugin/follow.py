@@ -1,4 +1,7 @@
-"""Creates tasks and backups, prints their progress, and waits for their result."""
+"""Creates OneZoneTasks and OneZoneBackups, prints their progress, and waits for their result.
+
+Both kinds are called *requests*, and have the type ``Asked``.
+"""
 
 from __future__ import annotations
 
@@ -34,7 +37,7 @@ _KINDS: dict[str, type[Asked]] = {
 
 
 async def create(kube: KubeReader, zone: Manifest, kind: str, word: str, **spec: Any) -> Asked:
-    """Create a task or a backup, named after the zone, the operation and the time."""
+    """Create and return a request named ``<zone>-<word>-<time>``, with the ``spec`` fields set."""
     name = zone["metadata"]["name"]
     namespace = zone["metadata"]["namespace"]
     moment = f"{word}-{now():%Y%m%d%H%M%S}"
@@ -57,7 +60,11 @@ async def preview_first(
     kube: KubeReader, zone: Manifest, kind: str, spec: dict[str, Any], *, confirm: bool,
     wait: bool, seconds: float, output: str,
 ) -> int:  # fmt: skip
-    """Show a task's preview, and with ``confirm``, carry it out. Return the exit code."""
+    """Print a task's preview, and with ``confirm``, confirm and follow it. Return the exit code.
+
+    The task of type ``kind`` is created unless an identical unconfirmed one exists. It stays in the
+    cluster without ``confirm``.
+    """
     task: Asked | None = await _unconfirmed(kube, zone, kind, spec)
     if task is None:
         task = await create(kube, zone, naming.TASK_KIND, kind.lower(), type=kind, **spec)
@@ -96,15 +103,15 @@ async def _unconfirmed(
     wanted = {key: value for key, value in spec.items() if value is not None}
     wanted |= {"zoneRef": {"name": name}, "type": kind}
     for live in await kube.list_objects(naming.TASK_KIND, namespace, selector=""):
-        told = {key: each for key, each in live["spec"].items() if key != "confirm"}
+        stored = {key: value for key, value in live["spec"].items() if key != "confirm"}
         task = OneZoneTask.model_validate(live)
-        if told == wanted and not task.spec.confirm and not task.is_finished:
+        if stored == wanted and not task.spec.confirm and not task.is_finished:
             return task
     return None
 
 
 async def follow(kube: KubeReader, asked: Asked, *, wait: bool, seconds: float, output: str) -> int:
-    """Print the progress until the request has finished. Return the exit code."""
+    """Print a request's name and, with ``wait``, its progress and result. Return the exit code."""
     click.echo(f"{_singular(asked)} {asked.name}", err=True)
     if not wait:
         if output != "table":
@@ -132,9 +139,13 @@ async def _poll(
     *,
     tells: bool = False,
 ) -> Asked:
-    """Poll the request until ``holds`` is true or the time is up, and return its last state."""
+    """Poll a request until ``holds`` is true or the monotonic time ``end``, and return it.
+
+    With ``tells``, print its progress. Warns if the operator does not pick it up, and raises
+    ``NotFound`` if it is deleted.
+    """
     begun = time.monotonic()
-    told = ""
+    printed = ""
     warned = False
     while True:
         try:
@@ -143,9 +154,9 @@ async def _poll(
             raise NotFound(f"{_singular(asked)} {asked.name} was deleted") from error
         asked = _parse(_kind(asked), live)
         message = await _progress(kube, asked) if tells else ""
-        if message not in {"", told} and not asked.is_finished:
+        if message not in {"", printed} and not asked.is_finished:
             click.echo(f"  {message}", err=True)
-            told = message
+            printed = message
         if holds(asked) or time.monotonic() >= end:
             return asked
         if not asked.status.conditions and not warned and time.monotonic() > begun + UNSEEN_SECONDS:
@@ -163,12 +174,14 @@ async def _progress(kube: KubeReader, asked: Asked) -> str:
 
 
 def _failed(asked: Asked) -> int:
+    """Print a failed request's error with a hint, and return ``EXIT_FAILED``."""
     look = f"kubectl onezone status {asked.spec.zone_ref.name} -n {asked.metadata.namespace}"
     click.echo(f"error: {asked.status.message}\ntry:   {look}", err=True)
     return EXIT_FAILED
 
 
 def _timed_out(asked: Asked) -> int:
+    """Print that the wait has timed out while the request continues, and return ``EXIT_LATE``."""
     message = asked.status.message or "the operator has not picked it up yet"
     click.echo(
         f"error: timed out waiting; it continues: {message}\ntry:   kubectl -n"
@@ -179,17 +192,21 @@ def _timed_out(asked: Asked) -> int:
 
 
 def _parse(kind: str, live: Manifest) -> Asked:
+    """Parse a manifest as a OneZoneTask or a OneZoneBackup."""
     return _KINDS[kind].model_validate(live)
 
 
 def _kind(asked: Asked) -> str:
+    """Return "OneZoneTask" or "OneZoneBackup"."""
     return naming.BACKUP_KIND if isinstance(asked, OneZoneBackup) else naming.TASK_KIND
 
 
 def _singular(asked: Asked) -> str:
+    """Return the request's kind in lower case, as kubectl takes it."""
     return _kind(asked).lower()
 
 
 def _as_data(asked: Asked) -> dict[str, Any]:
+    """Return the request as a manifest, for JSON or YAML output."""
     data = asked.model_dump(by_alias=True, exclude_none=True)
     return {"apiVersion": naming.API_VERSION, "kind": _kind(asked), **data}

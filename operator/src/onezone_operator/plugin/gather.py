@@ -1,4 +1,8 @@
-"""Reads the data that the commands show."""
+"""Reads the data that ``kubectl onezone`` shows, from Kubernetes and from a zone's servers.
+
+``raw`` is a OneZone's manifest. A *fixture* is a resource, such as a OneHost, that declares one
+object of the zone.
+"""
 
 from __future__ import annotations
 
@@ -63,7 +67,7 @@ def parse_zone(raw: Manifest) -> OneZone:
 
 
 async def gather(kube: KubeReader, raw: Manifest) -> Facts:
-    """Read the facts that the plan and the status need."""
+    """Read a zone's Kubernetes objects and its servers' ``/status``, as input for the planner."""
     zone = parse_zone(raw)
     observation = await observe_kubernetes(kube, zone)
     observed = observation.zone
@@ -90,11 +94,14 @@ async def gather_fixtures(kube: KubeReader, zone: OneZone) -> Fixtures:
     unread = set()
 
     async def read(kind: str, namespace: str) -> list[AnyFixture]:
+        """List the zone's fixtures of one kind and namespace. On error, add it to ``unread``."""
         try:
             async with gate:
                 listed = await kube.list_objects(kind, namespace, selector="")
             parsed = map(FIXTURES[kind].model_validate, listed)
-            return [each for each in parsed if each.zone_key == (zone.namespace, zone.name)]
+            return [
+                fixture for fixture in parsed if fixture.zone_key == (zone.namespace, zone.name)
+            ]
         except NotFound:
             return []  # The CRD is not installed.
         except (KubeError, ValidationError):
@@ -110,11 +117,11 @@ async def gather_fixtures(kube: KubeReader, zone: OneZone) -> Fixtures:
         )
     )
     missing = (kind for kind in FIXTURES if kind in unread or kind in kube.forbidden)
-    return Fixtures(tuple(each for found in lists for each in found), tuple(missing))
+    return Fixtures(tuple(fixture for fixtures in lists for fixture in fixtures), tuple(missing))
 
 
 async def gather_status(kube: KubeReader, raw: Manifest) -> Facts:
-    """Like ``gather``, with the zone's fixtures."""
+    """Read a zone's Kubernetes objects, its servers' ``/status`` and its fixtures."""
     facts = await gather(kube, raw)
     return replace(facts, fixtures=await gather_fixtures(kube, facts.zone))
 
@@ -124,6 +131,7 @@ async def gather_all(kube: KubeReader, raws: list[Manifest]) -> list[Facts]:
     gate = asyncio.Semaphore(ZONES_AT_ONCE)
 
     async def one(raw: Manifest) -> Facts:
+        """Read one zone's facts and fixtures, within the limit on concurrency."""
         async with gate:
             return await gather_status(kube, raw)
 
@@ -151,31 +159,31 @@ async def gather_report(
     kube: KubeReader, zone: OneZone, fixtures: Fixtures | None = None
 ) -> Material:
     """Read objects, events, ``/status`` and logs, and the Secrets whose values must be redacted."""
-    found = Material()
+    material = Material()
     namespace = zone.namespace
     fixtures = fixtures or Fixtures()
     selector = naming.zone_selector(zone.name)
     for kind in _OBJECTS:
         try:
-            found.objects[kind] = await kube.list_objects(kind, namespace, selector=selector)
+            material.objects[kind] = await kube.list_objects(kind, namespace, selector=selector)
         except KubeError as error:
-            found.missing[kind] = str(error)
+            material.missing[kind] = str(error)
         if kind in kube.forbidden:
-            found.missing[kind] = "you may not list them"
+            material.missing[kind] = "you may not list them"
     if fixtures.found:
-        found.objects["Fixture"] = [for_report(each) for each in fixtures.found]
-    found.missing |= dict.fromkeys(fixtures.unread, "they cannot all be read")
-    uids = {each.metadata.uid for each in fixtures.found}
+        material.objects["Fixture"] = [for_report(fixture) for fixture in fixtures.found]
+    material.missing |= dict.fromkeys(fixtures.unread, "they cannot all be read")
+    uids = {fixture.metadata.uid for fixture in fixtures.found}
     try:
-        found.objects["Event"] = [
-            each
-            for each in await kube.list_events(namespace)
-            if _is_about(zone, each) or each.get("involvedObject", {}).get("uid") in uids
+        material.objects["Event"] = [
+            event
+            for event in await kube.list_events(namespace)
+            if _is_about(zone, event) or event.get("involvedObject", {}).get("uid") in uids
         ]
     except KubeError as error:
-        found.missing["Event"] = str(error)
-    for pod in found.objects.get("Pod", []):
-        await _read_server(kube, zone, pod, found)
+        material.missing["Event"] = str(error)
+    for pod in material.objects.get("Pod", []):
+        await _read_server(kube, zone, pod, material)
     own = (
         naming.authority_secret_name(zone.name),
         naming.peers_secret_name(zone.name),
@@ -184,28 +192,33 @@ async def gather_report(
         *_config_secrets(zone),
     )
     for place, name in dict.fromkeys(
-        [*((namespace, it) for it in own), *secrets_of(fixtures.found)]
+        [*((namespace, secret) for secret in own), *secrets_of(fixtures.found)]
     ):
         try:
-            found.secrets.append(await kube.get("Secret", place, name))
+            material.secrets.append(await kube.get("Secret", place, name))
         except KubeError as error:
-            found.missing[f"Secret {name}, to be looked for"] = str(error)
-    return found
+            material.missing[f"Secret {name}, to be looked for"] = str(error)
+    return material
 
 
 def _config_secrets(zone: OneZone) -> list[str]:
+    """Return the names of the Secrets that ``spec.config`` refers to, or [] if it is invalid."""
     try:
         return secret_names(parse_settings(zone.spec.config))
     except BadConfig:
         return []
 
 
-async def _read_server(kube: KubeReader, zone: OneZone, pod: Manifest, found: Material) -> None:
+async def _read_server(kube: KubeReader, zone: OneZone, pod: Manifest, material: Material) -> None:
+    """Add a server's ``/status`` and log to ``material``, or the errors of reading them.
+
+    The previous container's log is added too if the pod has restarted.
+    """
     name = pod["metadata"]["name"]
     try:
-        found.statuses[name] = await kube.read_status(zone.namespace, name)
+        material.statuses[name] = await kube.read_status(zone.namespace, name)
     except KubeError as error:
-        found.missing[f"status of {name}"] = str(error)
+        material.missing[f"status of {name}"] = str(error)
     statuses = pod.get("status", {}).get("containerStatuses") or []
     restarted = any(each.get("restartCount") for each in statuses)
     for previous in (False, True) if restarted else (False,):
@@ -221,13 +234,13 @@ async def _read_server(kube: KubeReader, zone: OneZone, pod: Manifest, found: Ma
                     previous=previous,
                 )
             ]
-            found.logs[key] = b"".join(chunks)
+            material.logs[key] = b"".join(chunks)
         except KubeError as error:
-            found.missing[f"log of {key}"] = str(error)
+            material.missing[f"log of {key}"] = str(error)
 
 
 async def read_report(kube: KubeReader, namespace: str, pod: str) -> ServerReport | str:
-    """Read a server's ``/status``, or say why that failed."""
+    """Return a server's parsed ``/status``, or a string that says why it could not be read."""
     try:
         report = parse_report(await kube.read_status(namespace, pod))
     except (KubeError, ZoneError) as error:
@@ -245,7 +258,7 @@ def _is_about(zone: OneZone, event: Manifest) -> bool:
 
 
 def _completed(zone: OneZone, observed: ObservedZone) -> OneZone:
-    """Infer the operator's defaults from the StatefulSet, NetworkPolicy and EndpointSlice."""
+    """Return the zone with the operator's defaults, as inferred from the zone's live objects."""
     live = observed.objects.get(("StatefulSet", zone.name), {})
     pod = live.get("spec", {}).get("template", {}).get("spec", {})
     image = applied_image(live) or Settings.model_fields["oned_image"].default

@@ -75,6 +75,7 @@ def status(
     login = login_from(options)
 
     async def once(kube: KubeReader, namespace: str) -> int:
+        """Read and print the status of the selected zones once, and return the exit code."""
         if name is not None:
             raws = [await gather.read_one(kube, namespace, name)]
         else:
@@ -90,6 +91,7 @@ def status(
         return view.exit_code(views)
 
     async def call() -> int:
+        """Print the status and return the exit code. With --watch, repeat until interrupted."""
         async with login.open() as (kube, namespace):
             code = await once(kube, namespace)
             while watch:
@@ -105,6 +107,7 @@ def status(
 
 
 def _rendered(views: list[view.ZoneView], output: str, *, single: bool) -> str:
+    """Format zones as a table, JSON or YAML. With ``single``, show one instead of a list."""
     if output == "table":
         return view.render_table(views[0]) if single else view.render_zones(views)
     data: Any = [view.as_data(each) for each in views]
@@ -134,6 +137,7 @@ def explain(file: Any, *, output: str, **options: Any) -> None:
     login = login_from(options)
 
     async def call() -> int:
+        """Validate the manifests with a dry run, print the planned steps, and return 0."""
         data: dict[str, Any]
         async with login.open() as (kube, default):
             checked = [await _checked(kube, each, login.namespace or default) for each in manifests]
@@ -155,15 +159,22 @@ def explain(file: Any, *, output: str, **options: Any) -> None:
 
 
 def _read_manifests(file: Any) -> list[Manifest]:
-    """Read one OneZone, or the fixtures among any objects."""
+    """Parse a YAML file, and return its single OneZone, or else its fixtures, such as OneHosts.
+
+    Other kinds beside fixtures are ignored. Any other input raises ``click.UsageError``.
+    """
     try:
-        documents = [each for each in yaml.safe_load_all(read_text(file)) if each is not None]
+        documents = [
+            document for document in yaml.safe_load_all(read_text(file)) if document is not None
+        ]
         # YAML has dates, sets and cycles, which a request cannot carry.
         documents = json.loads(json.dumps(documents, default=_date_text, allow_nan=False))
     except (yaml.YAMLError, ValueError, TypeError, RecursionError) as error:
         raise click.UsageError(f"{name_of(file)} is no YAML: {error}") from error
-    kinds = [str(each.get("kind")) if isinstance(each, dict) else "" for each in documents]
-    chosen = [each for each, kind in zip(documents, kinds, strict=True) if kind in FIXTURES]
+    kinds = [
+        str(document.get("kind")) if isinstance(document, dict) else "" for document in documents
+    ]
+    chosen = [document for document, kind in zip(documents, kinds, strict=True) if kind in FIXTURES]
     if kinds == [naming.KIND]:
         chosen = documents
     elif not chosen or naming.KIND in kinds:
@@ -171,8 +182,8 @@ def _read_manifests(file: Any) -> list[Manifest]:
             f"{name_of(file)} must hold one object of kind {naming.KIND}, or else fixtures:"
             f" {', '.join(FIXTURES)}"
         )
-    for each in chosen:
-        metadata = each.get("metadata")
+    for manifest in chosen:
+        metadata = manifest.get("metadata")
         if not isinstance(metadata, dict) or not metadata.get("name"):
             raise click.UsageError(f"{name_of(file)} has no metadata.name")
         for key in ("name", "namespace"):
@@ -182,13 +193,14 @@ def _read_manifests(file: Any) -> list[Manifest]:
 
 
 def _date_text(value: object) -> str:
+    """Format a YAML date as ISO 8601 for ``json.dumps``. Raise ``TypeError`` for other values."""
     if not isinstance(value, date):
         raise TypeError(f"a manifest cannot contain a value of type {type(value).__name__}")
     return value.isoformat()
 
 
 async def _checked(kube: KubeReader, wanted: Manifest, namespace: str) -> Manifest:
-    """The object as it would be stored, with its present status."""
+    """Validate and default a manifest with a dry run, and return it with its current status."""
     metadata = {"namespace": namespace, **wanted["metadata"]}
     try:
         live = await kube.get(wanted["kind"], metadata["namespace"], metadata["name"])
@@ -203,6 +215,10 @@ async def _checked(kube: KubeReader, wanted: Manifest, namespace: str) -> Manife
 
 
 async def _explained(kube: KubeReader, checked: Manifest) -> Any:
+    """Return the steps that the operator would take for this OneZone manifest.
+
+    Raises ``Forbidden`` if the user may not read everything that the plan needs.
+    """
     facts = await gather.gather(kube, checked)
     if facts.unread:
         raise Forbidden(f"the plan needs what you may not read: {', '.join(sorted(facts.unread))}")
@@ -228,25 +244,27 @@ def write_report(name: str, *, output: Path | None, **options: Any) -> None:
     login = login_from(options)
 
     async def call() -> int:
+        """Collect and redact the diagnostics, write the zip file, print its name, and return 0."""
         moment = now()
         async with login.open() as (kube, namespace):
             raw = await gather.read_one(kube, namespace, name)
             facts = await gather.gather_status(kube, raw)
-            found = await gather.gather_report(kube, facts.zone, facts.fixtures)
+            material = await gather.gather_report(kube, facts.zone, facts.fixtures)
         files = report.build_files(
             summary=view.render_table(view.build_view(facts, moment)),
             zone=raw,
-            objects=found.objects,
-            statuses=found.statuses,
-            logs=found.logs,
-            missing=found.missing,
+            objects=material.objects,
+            statuses=material.statuses,
+            logs=material.logs,
+            missing=material.missing,
         )
-        cleaned = report.clean(files, report.secret_values(found.secrets))
+        cleaned = report.clean(files, report.secret_values(material.secrets))
         path = output or Path(f"onezone-{name}-{moment:%Y%m%dT%H%M%SZ}.zip")
         _write_zip(path, cleaned.files)
         click.echo(f"{path}: {len(cleaned.files)} files")
         click.echo(
-            report.proof(cleaned, len(found.secrets), is_blind="Secret" in kube.forbidden), err=True
+            report.proof(cleaned, len(material.secrets), is_blind="Secret" in kube.forbidden),
+            err=True,
         )
         return 0
 
@@ -283,6 +301,7 @@ def logs(
     login = login_from(options)
 
     async def call() -> int:
+        """Stream the logs of the selected servers, and return the exit code."""
         async with login.open() as (kube, namespace):
             await gather.read_one(kube, namespace, name)
             selector = naming.zone_selector(name)
@@ -296,6 +315,7 @@ def logs(
                 names = [wanted]
 
             async def show(pod: str) -> None:
+                """Print one pod's log, with its name before each line if there are several pods."""
                 prefix = f"[{pod}] ".encode() if len(names) > 1 else b""
                 stream = kube.stream_log(
                     namespace, pod, follow=follow, tail=tail, previous=previous
@@ -309,7 +329,10 @@ def logs(
 
 
 async def _all_shown(shown: list[Any]) -> int:
-    """Stream all logs. Report those that fail, and continue with the others."""
+    """Run the coroutines that print logs concurrently, then print their errors.
+
+    Return 0, or ``EXIT_UNREAD`` if any log could not be read.
+    """
     code = 0
     for answer in await asyncio.gather(*shown, return_exceptions=True):
         if isinstance(answer, OperatorError):
@@ -327,9 +350,9 @@ for act in (*operations.COMMANDS, *ssh.COMMANDS, reclaim, seal, console):
 def complete() -> None:
     """Run ``kubectl_complete-onezone``, which kubectl calls to complete the plugin's arguments."""
     *words, incomplete = sys.argv[1:] or [""]
-    found = ShellComplete(main, {}, "kubectl onezone", "").get_completions(words, incomplete)
-    for each in found:
-        click.echo(f"{each.value}\t{each.help or ''}".rstrip())
+    completions = ShellComplete(main, {}, "kubectl onezone", "").get_completions(words, incomplete)
+    for item in completions:
+        click.echo(f"{item.value}\t{item.help or ''}".rstrip())
     click.echo(":4")
 
 

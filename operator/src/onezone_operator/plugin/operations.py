@@ -47,6 +47,7 @@ _direct_option = click.option(
 
 
 def _task_options(command: Callable[..., None]) -> Callable[..., None]:
+    """Decorate a command with --output, --timeout, --wait and the login options."""
     for option in (
         output_option,
         click.option(
@@ -67,13 +68,14 @@ def _task_options(command: Callable[..., None]) -> Callable[..., None]:
 
 
 def _server(zone: str, text: str | None) -> str | None:
-    """A server's name, given as name or number."""
+    """Expand a server's number to its name. Return a name or None unchanged."""
     if text is None or not text.isdecimal():
         return text
     return naming.server_name(zone, int(text))
 
 
 def _impairments(_context: click.Context, _option: click.Parameter, text: str | None) -> list[str]:
+    """Parse --despite into a sorted list of names. Raise ``BadParameter`` for an unknown one."""
     if text is None:
         return []
     names = {each.strip().lower() for each in text.split(",")}
@@ -106,6 +108,7 @@ def promote(
     wanted = _server(zone, server)
 
     async def call() -> int:
+        """Transfer leadership, directly or with a HandOver task, and return the exit code."""
         async with login.open() as (kube, namespace):
             raw = await gather.read_one(kube, namespace, zone)
             if direct:
@@ -130,6 +133,7 @@ def release(
     login = login_from(options)
 
     async def call() -> int:
+        """Undo 'promote --despite', directly or with a task, and return the exit code."""
         async with login.open() as (kube, namespace):
             raw = await gather.read_one(kube, namespace, zone)
             if direct:
@@ -153,6 +157,7 @@ def replace(
     login = login_from(options)
 
     async def call() -> int:
+        """Create and follow a ReplaceServer task, and return the exit code."""
         async with login.open() as (kube, namespace):
             raw = await gather.read_one(kube, namespace, zone)
             task = await create(
@@ -184,6 +189,7 @@ def recover(
     login = login_from(options)
 
     async def call() -> int:
+        """Preview a RecoverQuorum task, run it with --confirm, and return the exit code."""
         async with login.open() as (kube, namespace):
             raw = await gather.read_one(kube, namespace, zone)
             return await preview_first(
@@ -207,6 +213,7 @@ def backup(
     login = login_from(options)
 
     async def call() -> int:
+        """Create and follow a OneZoneBackup, and return the exit code."""
         async with login.open() as (kube, namespace):
             raw = await gather.read_one(kube, namespace, zone)
             if not (raw["spec"].get("backup") or {}).get("storage"):
@@ -258,7 +265,9 @@ def restore(
 
     Shows first what would be lost. Afterwards, 'reclaim' takes in what has changed on hosts.
     """
-    point = {key: it for key in ("time", "index", "latest", "history") if (it := options.pop(key))}
+    point = {
+        key: value for key in ("time", "index", "latest", "history") if (value := options.pop(key))
+    }
     points = point.keys() - {"history"}
     if len(points) + (backup is not None) + (location is not None) != 1 or (point and not points):
         raise click.UsageError(
@@ -275,6 +284,10 @@ def restore(
         source = {"archive": point}
 
     async def call() -> int:
+        """Preview a Restore task, run it with --confirm, and return the exit code.
+
+        With --as, only print the new zone's manifest.
+        """
         async with login.open() as (kube, namespace):
             raw = await gather.read_one(kube, namespace, zone)
             if new_name is not None:
@@ -310,9 +323,11 @@ def unfence(zone: str, server: str, **options: Any) -> None:
 
 
 def _fence(zone: str, server: str, login: Login, *, is_fenced: bool) -> None:
+    """Add a server to ``spec.fencedServers`` or remove it, print the result, and exit."""
     name = str(_server(zone, server))
 
     async def call() -> int:
+        """Patch ``spec.fencedServers`` if needed, print the server's state, and return 0."""
         async with login.open() as (kube, namespace):
             raw = await gather.read_one(kube, namespace, zone)
             parsed = gather.parse_zone(raw)
@@ -348,6 +363,7 @@ COMMANDS = (promote, release, replace, recover, backup, restore, fence, unfence)
 async def _promote_directly(
     kube: KubeReader, zone: Manifest, server: str | None, despite: Sequence[str], output: str
 ) -> int:
+    """Transfer leadership without the operator, print the result, and return the exit code."""
     facts = await gather.gather(kube, zone)
     try:
         leader = await direct.hand_over(kube, facts, server, despite)
@@ -359,6 +375,7 @@ async def _promote_directly(
 
 
 async def _release_directly(kube: KubeReader, zone: Manifest, output: str) -> int:
+    """Undo 'promote --despite' without the operator, print the result, and return the exit code."""
     facts = await gather.gather(kube, zone)
     try:
         await direct.release(kube, facts)
@@ -369,6 +386,7 @@ async def _release_directly(kube: KubeReader, zone: Manifest, output: str) -> in
 
 
 def _failed_directly(zone: str, error: OperatorError) -> int:
+    """Print the error of a direct call to the zone with advice, and return ``EXIT_FAILED``."""
     advice = f"kubectl onezone status {zone}"
     if isinstance(error, ZoneBusy):
         advice += "\nNothing was changed. The same command may work in a moment."

@@ -1,4 +1,7 @@
-"""``explain`` for fixtures: runs the operator's planner on the zone's objects, and only reads."""
+"""Implements ``explain`` for *fixtures*, the resources (such as OneHost) that declare objects.
+
+It runs the operator's planner on the zone's objects, and only reads.
+"""
 
 from __future__ import annotations
 
@@ -37,10 +40,14 @@ class _ProxiedApi:
     namespace: str
 
     async def read_reports(self, addresses: Mapping[str, str]) -> dict[str, ServerReport]:
+        """Read the named servers' ``/status``, leaving out those that give no valid answer."""
         answers = {name: await read_report(self.kube, self.namespace, name) for name in addresses}
-        return {name: each for name, each in answers.items() if isinstance(each, ServerReport)}
+        return {
+            name: answer for name, answer in answers.items() if isinstance(answer, ServerReport)
+        }
 
     async def call(self, address: ApiAddress, method: str, *parameters: Parameter) -> Any:
+        """Send an XML-RPC call through the pod proxy. Return its result, or raise ``ZoneError``."""
         pod = address.host.partition(".")[0]
         body = encode_call(method, *parameters)
         scheme = "http" if address.authority is None else "https"
@@ -52,15 +59,15 @@ class _ProxiedApi:
 
 
 async def preview(kube: KubeReader, checked: Sequence[Manifest]) -> list[Preview]:
-    """Plan each of these fixtures as if all were applied. The chart's ``allowed`` is not known.
+    """Plan each of these fixtures as if all were applied, ignoring the operator's allowlist.
 
     Raises:
         OperatorError: something that the plans need cannot be read.
     """
     groups: dict[tuple[str, tuple[str, str], str | None], list[AnyFixture]] = {}
-    for each in (wanted := [_parse(each) for each in checked]):
-        key = (each.metadata.namespace, each.zone_key, each.login_secret)
-        groups.setdefault(key, []).append(each)
+    for fixture in (wanted := [_parse(manifest) for manifest in checked]):
+        key = (fixture.metadata.namespace, fixture.zone_key, fixture.login_secret)
+        groups.setdefault(key, []).append(fixture)
     previews = []
     with redirect_stdout(sys.stderr):  # The operator's code logs failures.
         for (namespace, zone_key, secret), members in groups.items():
@@ -76,7 +83,7 @@ async def preview(kube: KubeReader, checked: Sequence[Manifest]) -> list[Preview
                 )
             zone = replace(zone, is_brief=False) if isinstance(zone, Outage) else zone
             executor = FixtureExecutor(kube, zone, operator.clock, {}, {}, is_brief=False)
-            previews += [build_preview(each, await executor.plan(each)) for each in members]
+            previews += [build_preview(member, await executor.plan(member)) for member in members]
     if kube.forbidden:
         unread = ", ".join(sorted(kube.forbidden))
         raise Forbidden(f"the plan needs what you may not read: {unread}")
@@ -86,7 +93,7 @@ async def preview(kube: KubeReader, checked: Sequence[Manifest]) -> list[Preview
 def _parse(checked: Manifest) -> AnyFixture:
     """Parse a fixture, with the finalizer that the operator would set first."""
     is_needed = checked["spec"].get("deletionPolicy") == "Delete"
-    metadata = checked["metadata"] | {"finalizers": [naming.FIXTURE_FINALIZER] * is_needed}
+    metadata = checked["metadata"] | {"finalizers": [naming.FIXTURE_FINALIZER] if is_needed else []}
     try:
         return FIXTURES[checked["kind"]].model_validate(checked | {"metadata": metadata})
     except ValidationError as error:
@@ -97,13 +104,15 @@ def _parse(checked: Manifest) -> AnyFixture:
 async def _find_peers(
     kube: KubeReader, fixture: AnyFixture, wanted: list[AnyFixture]
 ) -> list[AnyFixture]:
-    """The fixtures of its namespace and zone, as they would be."""
+    """Return all fixtures of ``fixture``'s namespace and zone, as if ``wanted`` were applied."""
     stored = FixtureMemory()
     namespace = fixture.metadata.namespace
     stored.update(await list_all_fixtures(kube, namespace))
     alike = (
-        each for each in (*stored.parsed.values(), *wanted) if each.zone_key == fixture.zone_key
+        peer for peer in (*stored.parsed.values(), *wanted) if peer.zone_key == fixture.zone_key
     )
     return [
-        *{(it.kind, it.name): it for it in alike if it.metadata.namespace == namespace}.values()
+        *{
+            (peer.kind, peer.name): peer for peer in alike if peer.metadata.namespace == namespace
+        }.values()
     ]

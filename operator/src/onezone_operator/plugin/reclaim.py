@@ -1,4 +1,8 @@
-"""``kubectl onezone reclaim``, which does what ``onezone reclaim`` does, through the pod proxy."""
+"""Implements ``kubectl onezone reclaim``: ``onezone reclaim`` through the pod proxy.
+
+After a restore, the zone compares its database with its hosts and datastores. To *reclaim* a VM is
+to update the database with what was found there. ``mode`` is "", "force" or "dismiss".
+"""
 
 from __future__ import annotations
 
@@ -71,6 +75,7 @@ def reclaim(
     login = login_from(options)
 
     async def call() -> int:
+        """Give up the named hosts, or preview and reclaim VMs. Return the exit code."""
         async with login.open() as (kube, namespace):
             leader = _Leader(kube, namespace, zone, seconds)
             try:
@@ -96,6 +101,11 @@ class _Leader:
         self._facts: Facts | None = None
 
     async def call(self, method: str, *parameters: Parameter) -> Any:
+        """Call a zone method on the leader and return its result, retrying until the timeout.
+
+        Each retry looks the leader up again. A refusal or a missing permission is raised
+        immediately.
+        """
         deadline = time.monotonic() + self._seconds
         while True:
             if self._facts is None:
@@ -112,6 +122,7 @@ class _Leader:
             await asyncio.sleep(POLL_SECONDS)
 
     async def reclaim(self, vm_id: int, mode: str, *, check_only: bool) -> ET.Element:
+        """Reclaim one VM, or with ``check_only`` preview that, and return the XML answer."""
         return parse_document(await self.call("one.zone.reclaim", vm_id, check_only, mode))
 
     async def wait_for_comparison(self) -> ET.Element:
@@ -136,7 +147,7 @@ async def _give_up(leader: _Leader, names: tuple[str, ...], *, confirm: bool) ->
 
 
 def _is_confirmed(*, confirm: bool) -> bool:
-    """Ask on a terminal, unless --confirm was given. Say so if nothing is to change."""
+    """Return True with --confirm, or if the user agrees on a terminal. Else print a hint."""
     if confirm or (sys.stdin.isatty() and click.confirm("Go on?", err=True)):
         return True
     click.echo("This was a preview. To carry it out, add --confirm.")
@@ -144,7 +155,10 @@ def _is_confirmed(*, confirm: bool) -> bool:
 
 
 async def _review(leader: _Leader, vm: int | None, mode: str, *, confirm: bool) -> bool:
-    """Show the preview, and carry it out if that is confirmed. Return whether all went well."""
+    """Print the differences of one VM or of all, and reclaim the VMs if that is confirmed.
+
+    Return False if, despite a confirmation, a VM still differs or the comparison is incomplete.
+    """
     listing = await leader.wait_for_comparison()
     listed = (*listing.iterfind("VM/ID"), *listing.iterfind("BACKUPS/VM_ID"))
     ids = sorted({int(element.text or 0) for element in listed}) if vm is None else [vm]
@@ -190,7 +204,10 @@ async def _carry_out(leader: _Leader, ids: Iterable[int], mode: str) -> dict[int
 
 
 def _show(zone: str, answer: ET.Element) -> str:
-    """Print what differs about a VM and what follows, and return the answer's RESULT."""
+    """Print a VM's differences, and the effects of and obstacles to reclaiming it.
+
+    Return the answer's RESULT, such as "ready", "blocked" or "none".
+    """
     if reasons := "; ".join(reason.text or "" for reason in answer.iterfind("REASON")):
         _say(zone, f"VM {answer.findtext('VM_ID')} ({answer.findtext('NAME')}): {reasons}")
     for tag, label in (("EFFECT", ""), ("OBSTACLE", "To do: ")):
@@ -200,7 +217,7 @@ def _show(zone: str, answer: ET.Element) -> str:
 
 
 def _show_sources(zone: str, listing: ET.Element) -> bool:
-    """Print what is not compared, and return whether the zone waits for none of it."""
+    """Print the hosts and datastores that are not compared. Return True if none is awaited."""
     for source in listing.iterfind("SOURCE"):
         kind, name, status, error = map(source.findtext, ("KIND", "NAME", "STATUS", "ERROR"))
         _say(zone, f"Not compared: {kind} {name} ({status}){f': {error}' if error else ''}")
@@ -210,6 +227,9 @@ def _show_sources(zone: str, listing: ET.Element) -> bool:
 
 
 def _say(zone: str, line: str) -> None:
-    """Print a line of the zone's, with this command's name, and without control characters."""
+    """Print a message of the zone, with its suggested commands rewritten for kubectl.
+
+    Unprintable characters become "?".
+    """
     line = line.replace("onezone reclaim --", f"kubectl onezone reclaim {zone} --")
     click.echo("".join(letter if letter.isprintable() else "?" for letter in line))

@@ -48,7 +48,7 @@ def build_files(
     logs: Mapping[str, bytes],
     missing: Mapping[str, str],
 ) -> dict[str, bytes]:
-    """The files by name.
+    """Return the contents of a report's files by name, not yet redacted.
 
     Args:
         summary: what ``status`` shows.
@@ -115,7 +115,10 @@ def clean(files: Mapping[str, bytes], values: frozenset[bytes]) -> Cleaned:
 
 
 def proof(cleaned: Cleaned, secrets: int, *, is_blind: bool) -> str:
-    """Describe the redaction in a sentence."""
+    """Return a message that says how many values of ``secrets`` Secrets were redacted, and where.
+
+    With ``is_blind``, the Secrets could not be read, and the message warns of that instead.
+    """
     files = len(cleaned.files)
     taken = sum(cleaned.removed.values())
     if is_blind:
@@ -137,6 +140,7 @@ def _forms(value: bytes) -> tuple[bytes, ...]:
 
 
 def _without_noise(manifest: Manifest) -> Manifest:
+    """Return a manifest without ``metadata.managedFields``."""
     metadata = {
         key: value for key, value in manifest.get("metadata", {}).items() if key != "managedFields"
     }
@@ -144,4 +148,5 @@ def _without_noise(manifest: Manifest) -> Manifest:
 
 
 def _yaml(data: Any) -> bytes:
+    """Serialize data as UTF-8 YAML, keeping the order of keys."""
     return yaml.safe_dump(data, sort_keys=False, allow_unicode=True, width=1000).encode()

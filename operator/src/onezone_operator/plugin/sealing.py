@@ -1,4 +1,8 @@
-"""The command that turns sealed backups on. The recovery key never reaches the cluster."""
+"""Implements ``kubectl onezone seal``, which turns on *sealed* (encrypted) backups.
+
+The *recovery key* decrypts them, and this command never sends it to the cluster. The cluster gets
+the *sealing key*, which is derived from it and cannot decrypt.
+"""
 
 from __future__ import annotations
 
@@ -49,6 +53,7 @@ def seal(
     login = login_from(options)
 
     async def call() -> int:
+        """Write any new key file, create the Secret, set ``spec.sealing``, and return 0."""
         async with login.open() as (kube, namespace):
             present = gather.parse_zone(await gather.read_one(kube, namespace, zone)).spec.sealing
             if present is not None and present.secret_ref.name != secret and not replace:
@@ -73,6 +78,7 @@ def seal(
 
 
 def _read(path: Path) -> str:
+    """Read a recovery key's file. Raise ``UsageError`` if that fails, or the path is a key."""
     if path.name.upper().startswith("AGE-SECRET-KEY-"):
         raise click.UsageError("give the recovery key as the name of its file, not as text")
     try:
@@ -83,7 +89,10 @@ def _read(path: Path) -> str:
 
 
 def _write(path: Path, text: str) -> None:
-    """Write a new file for its owner alone, durably, before any backup depends on it."""
+    """Create a file with mode 0600, and fsync it. Raise ``UsageError`` if it exists, or on error.
+
+    The key must be on disk before any backup depends on it.
+    """
     try:
         with os.fdopen(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
             file.write(text.encode())
@@ -96,6 +105,7 @@ def _write(path: Path, text: str) -> None:
 
 
 async def _create_secret(kube: KubeReader, namespace: str, name: str, key: bytes) -> None:
+    """Create the Secret with a sealing key. Raise ``Invalid`` if it exists with another key."""
     manifest = {
         "apiVersion": "v1",
         "kind": "Secret",

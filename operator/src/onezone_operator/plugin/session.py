@@ -64,6 +64,7 @@ class Seconds(click.FloatRange):
     """A range of seconds. Click's own range lets nan through."""
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
+        """Parse a number of seconds within the range, and reject nan."""
         seconds = super().convert(value, param, ctx)
         if math.isnan(seconds):
             self.fail("nan is not a number of seconds", param, ctx)
@@ -74,6 +75,7 @@ class Commands(click.Group):
     """A group whose commands end with a message instead of a traceback."""
 
     def invoke(self, ctx: click.Context) -> Any:
+        """Run the command. Print an unexpected exception briefly, and exit with ``EXIT_UNREAD``."""
         try:
             return super().invoke(ctx)
         except (click.ClickException, click.Abort, click.exceptions.Exit, BrokenPipeError):
@@ -87,6 +89,7 @@ def run(call: Callable[[], Awaitable[int]]) -> NoReturn:
     """Run a command and exit with its code. After an expected error, suggest a command to try."""
 
     async def started() -> int:
+        """Await ``call()``, as the coroutine that ``asyncio.run`` requires."""
         return await call()
 
     try:
@@ -101,6 +104,7 @@ def run(call: Callable[[], Awaitable[int]]) -> NoReturn:
 
 
 def login_options(command: Callable[..., None]) -> Callable[..., None]:
+    """Decorate a command with --namespace, --kubeconfig, --context and --request-timeout."""
     for option in (
         click.option(
             "--request-timeout",
@@ -122,12 +126,14 @@ def login_options(command: Callable[..., None]) -> Callable[..., None]:
 
 
 def login_from(options: dict[str, Any]) -> Login:
+    """Build a ``Login`` from the values of the ``login_options``."""
     return Login(
         options["kubeconfig"], options["context"], options["namespace"], options["request_timeout"]
     )
 
 
 def output_option(command: Callable[..., None]) -> Callable[..., None]:
+    """Decorate a command with --output, which takes table, json or yaml."""
     return click.option(
         "-o",
         "--output",
@@ -139,7 +145,7 @@ def output_option(command: Callable[..., None]) -> Callable[..., None]:
 
 
 def rendered(data: Any, output: str) -> str:
-    """Plain data as JSON or YAML."""
+    """Format plain data as JSON if ``output`` is "json", and otherwise as YAML."""
     if output == "json":
         return json.dumps(data, indent=2)
     return yaml.safe_dump(data, sort_keys=False, allow_unicode=True, width=1000).rstrip()

@@ -33,6 +33,7 @@ def ssh_key(zone: str, **options: Any) -> None:
     login = login_from(options)
 
     async def call() -> int:
+        """Print the public key from the zone's SSH Secret, and return 0."""
         async with login.open() as (kube, namespace):
             secret = await _read_secret(kube, namespace, zone)
         lines = _lines(secret, naming.SSH_PUBLIC_KEY)
@@ -65,6 +66,7 @@ def known_hosts(
     login = login_from(options)
 
     async def call() -> int:
+        """Print known_hosts, or update it in the Secret and refresh the pods. Return 0."""
         async with login.open() as (kube, namespace):
             secret = await _read_secret(kube, namespace, zone)
             old = _lines(secret, naming.KNOWN_HOSTS_KEY)
@@ -84,6 +86,7 @@ COMMANDS = (ssh_key, known_hosts)
 
 
 def _read_entries(file: BinaryIO) -> list[str]:
+    """Return a file's known_hosts lines. Raise ``UsageError`` for an invalid one, or for none."""
     entries = []
     for number, line in enumerate(map(str.strip, read_text(file).splitlines()), 1):
         if not line or line.startswith("#"):
@@ -103,6 +106,10 @@ def _hosts(line: str) -> list[str]:
 
 
 def _changed(old: Sequence[str], added: Sequence[str], removed: Sequence[str]) -> list[str]:
+    """Return the known_hosts lines ``old`` without the ``removed`` hosts, plus the ``added`` lines.
+
+    Added lines replace their hosts' earlier keys. Raises ``NotFound`` if a removed host is unknown.
+    """
     if unknown := set(removed).difference(*map(_hosts, old)):
         raise NotFound(f"no key of {', '.join(sorted(unknown))} is known; nothing was changed")
     outdated = set(removed).union(*map(_hosts, added))
@@ -116,15 +123,18 @@ def _changed(old: Sequence[str], added: Sequence[str], removed: Sequence[str]) -
 
 
 def _lines(secret: Manifest, key: str) -> list[str]:
+    """Return the stripped, non-empty lines of one key of a Secret."""
     text = secret_data(secret).get(key, b"").decode(errors="replace")
     return [line for line in map(str.strip, text.splitlines()) if line]
 
 
 def _text(lines: Sequence[str]) -> str:
+    """Join lines, with a newline after each."""
     return "".join(f"{line}\n" for line in lines)
 
 
 async def _read_secret(kube: KubeReader, namespace: str, zone: str) -> Manifest:
+    """Read a zone's SSH Secret. Raise ``NotFound`` or ``Forbidden`` with a message for the user."""
     await gather.read_one(kube, namespace, zone)
     name = naming.ssh_secret_name(zone)
     try:
@@ -138,7 +148,10 @@ async def _read_secret(kube: KubeReader, namespace: str, zone: str) -> Manifest:
 
 
 async def _write_known_hosts(kube: KubeReader, secret: Manifest, lines: Sequence[str]) -> Manifest:
-    """Fails if somebody else has changed the Secret meanwhile."""
+    """Replace known_hosts in the Secret, and return the updated Secret.
+
+    Raises ``Conflict`` if it has changed since it was read.
+    """
     metadata = secret["metadata"]
     change = {
         "metadata": {"resourceVersion": metadata["resourceVersion"]},
@@ -150,7 +163,11 @@ async def _write_known_hosts(kube: KubeReader, secret: Manifest, lines: Sequence
 
 
 async def _refresh_pods(kube: KubeReader, namespace: str, zone: str, version: str) -> None:
-    """The kubelet updates the volumes of a changed pod at once, those of others after a minute."""
+    """Annotate the zone's pods with the Secret's version, so that they see it immediately.
+
+    The kubelet updates the volumes of an unchanged pod only after a minute. Without permission to
+    patch pods, print a notice.
+    """
     change = {"metadata": {"annotations": {naming.SSH_VERSION_ANNOTATION: version}}}
     try:
         for pod in await kube.list_objects("Pod", namespace, selector=naming.zone_selector(zone)):

@@ -100,7 +100,7 @@ class ZoneView:
 
 
 def build_view(facts: Facts, now: datetime) -> ZoneView:
-    """Compute the plan and the status as the operator would."""
+    """Build a zone's displayed state, computing its plan and status as the operator would."""
     zone = facts.zone
     observed = facts.observed
     step: Step = Nothing("NotPlanned", "You may not read all that the plan needs")
@@ -170,7 +170,7 @@ def build_view(facts: Facts, now: datetime) -> ZoneView:
 
 
 def _level(level: LevelStatus | None) -> str | None:
-    """Describe the level, whether it is held, and which servers lag."""
+    """Describe the zone's feature level, whether it is held, and servers of older releases."""
     if level is None:
         return None
     parts = [str(level.current)]
@@ -184,7 +184,7 @@ def _level(level: LevelStatus | None) -> str | None:
 
 
 def _federation(zone: OneZoneStatus) -> str | None:
-    """Describe the zone's role, a slave's lag, and what keeps the zone from taking part."""
+    """Describe the zone's role, lag and any problem in its federation. None without one."""
     if (status := zone.federation) is None:
         return None
     parts = [f"{status.role} with the ID {status.zone_id}"]
@@ -197,12 +197,13 @@ def _federation(zone: OneZoneStatus) -> str | None:
     return "; ".join(parts)
 
 
-def _standby(found: ReportedStandby | None) -> str | None:
-    if found is None:
+def _standby(standby: ReportedStandby | None) -> str | None:
+    """Describe how far a standby zone is behind its primary, and any problem. None otherwise."""
+    if standby is None:
         return None
-    state = found.error or ("it has handed over" if found.is_handed_over else "")
-    text = f"{found.lag_seconds} s behind its primary" + (f": {state}" if state else "")
-    return ". ".join(filter(None, (text, found.warning)))
+    state = standby.error or ("it has handed over" if standby.is_handed_over else "")
+    text = f"{standby.lag_seconds} s behind its primary" + (f": {state}" if state else "")
+    return ". ".join(filter(None, (text, standby.warning)))
 
 
 def _refused(observed: ObservedZone, server: str) -> str | None:
@@ -212,7 +213,7 @@ def _refused(observed: ObservedZone, server: str) -> str | None:
 
 
 def exit_code(views: Sequence[ZoneView]) -> int:
-    """0 when every zone is healthy."""
+    """Return 0 if every zone is healthy, and otherwise ``EXIT_UNHEALTHY``."""
     return 0 if all(view.health == Health.HEALTHY for view in views) else EXIT_UNHEALTHY
 
 
@@ -223,7 +224,7 @@ def as_data(view: ZoneView) -> dict[str, Any]:
 
 
 def render_zones(views: Sequence[ZoneView]) -> str:
-    """One line for each zone."""
+    """Format a table with one line for each zone."""
     head = ("NAMESPACE", "NAME", "HEALTH", "SERVERS", "LEADER", "TERM", "NEXT")
     rows = [
         (
@@ -240,12 +241,13 @@ def render_zones(views: Sequence[ZoneView]) -> str:
     return _table([head, *rows])
 
 
-def _stalled(found: FixturesView | None) -> str:
-    return f". Stalled fixtures: {found.stalled}" if found and found.stalled else ""
+def _stalled(view: FixturesView | None) -> str:
+    """Return the suffix ". Stalled fixtures: N" for a zone's line, or "" if none is stalled."""
+    return f". Stalled fixtures: {view.stalled}" if view and view.stalled else ""
 
 
 def render_table(view: ZoneView) -> str:
-    """One zone with its servers."""
+    """Format one zone: a summary, a table of its servers, and one of any pending fixtures."""
     leader = "none confirmed" if view.leader is None else f"{view.leader}, term {view.term}"
     waiting = f"{view.waiting_for}: " if view.waiting_for else ""
     source = "" if view.planned_by == "plugin" else " (from the operator's last status)"
@@ -322,6 +324,7 @@ def forecast_data(steps: Sequence[Step]) -> list[dict[str, str | None]]:
 
 
 def _table(rows: Sequence[tuple[str, ...]]) -> str:
+    """Format rows as left-aligned columns."""
     widths = [max(len(row[column]) for row in rows) for column in range(len(rows[0]))]
     return "\n".join(
         "  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip()
@@ -330,10 +333,12 @@ def _table(rows: Sequence[tuple[str, ...]]) -> str:
 
 
 def _text(value: object) -> str:
+    """Format a table cell, with "-" for None."""
     return "-" if value is None else str(value)
 
 
 def _camel(value: Any) -> Any:
+    """Recursively convert dict keys to camelCase, and tuples to lists."""
     if isinstance(value, dict):
         return {_camel_word(key): _camel(each) for key, each in value.items()}
     return [_camel(each) for each in value] if isinstance(value, list | tuple) else value

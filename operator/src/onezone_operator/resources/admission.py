@@ -62,7 +62,7 @@ def fits_only_in_place(quotas: Iterable[Manifest], *, old: Manifest, new: Manife
 
 
 def _usage(resource: str, kind: str, *versions: Manifest) -> Decimal:
-    """Return what the last version of an object takes of a quota's resource.
+    """Return how much of a quota's ``resource`` the last of an object's ``versions`` uses.
 
     It inherits what it does not state from earlier versions, such as defaults and sidecars.
     """

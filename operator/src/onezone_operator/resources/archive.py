@@ -1,4 +1,8 @@
-"""What servers need to write spec.archive: a setting, and a mount or the keys of a bucket."""
+"""Builds the setting, mounts and credentials with which servers write to ``spec.archive``.
+
+The archive allows point-in-time recovery. An ``Access`` is a container's variables, mounts and
+volumes for a storage.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +22,7 @@ def archive_location(storage: BackupStorage, zone: str) -> str:
 
 
 def render_archive(zone: OneZone) -> str:
-    """The line of oned.conf; empty without an archive."""
+    """Return the ARCHIVE line of oned.conf, or "" without an archive."""
     if (archive := zone.spec.archive) is None:
         return ""
     encrypt = ', ENCRYPT = "YES"' if archive.encrypted else ""
@@ -31,7 +35,10 @@ def render_archive(zone: OneZone) -> str:
 
 
 def build_archive_access(zone: OneZone) -> Access:
-    """For the server's container. It sees only its own folder of a PVC; the kubelet creates it."""
+    """Return the server container's access to the archive, which is empty without one.
+
+    Of a PVC, only the zone's own folder is mounted. The kubelet creates that folder.
+    """
     if (archive := zone.spec.archive) is None:
         return Access()
     access = build_access_to(archive.storage, volume=_VOLUME)
@@ -43,7 +50,10 @@ def build_archive_access(zone: OneZone) -> Access:
 
 
 def share_claim(restore: Access, archive: Access) -> Access:
-    """Let a restore use an archive's volume: a pod that names one PVC twice may never start."""
+    """Return ``restore``, changed to mount the archive's volume if both use the same PVC.
+
+    A pod that names one PVC twice may never start.
+    """
     claims = [
         [volume.get("persistentVolumeClaim") for volume in each.volumes]
         for each in (restore, archive)

@@ -137,6 +137,7 @@ def _job(  # noqa: PLR0917 - what the two have in common
     command: list[str],
     storage: BackupStorage,
 ) -> Manifest:
+    """Build a Job that ``backup`` owns and that runs ``command``, with the fields in ``spec``."""
     owner = {
         "apiVersion": naming.API_VERSION,
         "kind": naming.BACKUP_KIND,
@@ -168,6 +169,7 @@ def _job(  # noqa: PLR0917 - what the two have in common
 def _template(
     zone: OneZone, backup: OneZoneBackup, command: list[str], storage: BackupStorage
 ) -> dict[str, Any]:
+    """Build the pod template that runs ``command`` with access to the zone and the storage."""
     assert zone.spec.image is not None, "the default image is filled in before planning"
     access = build_access_to(storage) + build_outbound_access(zone.spec.outbound)
     has_tls = zone.api.is_https
@@ -211,7 +213,7 @@ def _template(
 
 
 def _trust_volume(zone: OneZone) -> dict[str, Any]:
-    """The CA of the API's certificate, without its key."""
+    """Build the volume with only the CA bundle from the API's TLS Secret."""
     items = [{"key": naming.AUTHORITY_KEY, "path": naming.AUTHORITY_KEY}]
     secret = {
         "secretName": api_secret_name(zone),

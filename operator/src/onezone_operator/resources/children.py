@@ -66,13 +66,17 @@ class Shape:
     placement: Placement | None = None
 
     def with_new_claims(self) -> Shape:
-        """The shape of a StatefulSet that is recreated, with the PVCs that the spec asks for."""
+        """Return the inputs for recreating the StatefulSet with the spec's PVC template."""
         placement = read_placement(self.live_stateful_set)
         return replace(self, live_stateful_set=None, releases_volumes=False, placement=placement)
 
 
 def build_children(zone: OneZone, shape: Shape) -> tuple[Manifest, ...]:
-    """All but Secrets and the console. The StatefulSet is last: its pods need all the rest."""
+    """Build the servers' StatefulSet and its supporting objects, each annotated with its hash.
+
+    Secrets, the console, FireEdge and OneFlow are not included. The StatefulSet is last, because
+    its pods need all the rest.
+    """
     children = (
         *build_access(zone),
         _build_config_map(zone, shape),
@@ -93,11 +97,12 @@ def build_children(zone: OneZone, shape: Shape) -> tuple[Manifest, ...]:
 
 
 def build_found_config_map(zone: OneZone, shape: Shape) -> Manifest:
-    """The ConfigMap alone, with its hash."""
+    """Build the zone's ConfigMap, annotated with its hash for drift detection."""
     return with_digest(_build_config_map(zone, shape))
 
 
 def _build_config_map(zone: OneZone, shape: Shape) -> Manifest:
+    """Build the ConfigMap. A finished rebuild request moves to a key that no server reads."""
     request = shape.forced_bootstrap
     if not request or request != shape.retired_bootstrap:
         return build_config_map(zone, bootstrap=shape.bootstrap, forced_bootstrap=request)
@@ -125,7 +130,7 @@ def build_forgotten_route(zone: OneZone, objects: Mapping[ObjectKey, Manifest]) 
 
 
 def build_sized_stateful_set(zone: OneZone, shape: Shape) -> Manifest:
-    """The StatefulSet alone, with its hash."""
+    """Build the servers' StatefulSet with its placement limits, annotated with its hash."""
     manifest = build_stateful_set(
         zone,
         replicas=shape.replicas,

@@ -11,6 +11,7 @@ _DIRECTORY = "/etc/one/metrics"
 
 
 def render_cloud_metrics(zone: OneZone) -> str:
+    """Return the CLOUD_METRICS line of oned.conf, or "" without spec.cloudMetrics."""
     if (metrics := zone.spec.cloud_metrics) is None:
         return ""
     if metrics.token_secret_ref is None:
@@ -20,11 +21,13 @@ def render_cloud_metrics(zone: OneZone) -> str:
 
 
 def cloud_metrics_mounts(zone: OneZone) -> list[dict[str, Any]]:
+    """Return the mount of the scrape token's Secret, or [] if the spec names none."""
     volumes = cloud_metrics_volumes(zone)
     return [{"name": it["name"], "mountPath": _DIRECTORY, "readOnly": True} for it in volumes]
 
 
 def cloud_metrics_volumes(zone: OneZone) -> list[dict[str, Any]]:
+    """Return the volume of the scrape token's Secret, or [] if the spec names none."""
     metrics = zone.spec.cloud_metrics
     if metrics is None or (reference := metrics.token_secret_ref) is None:
         return []

@@ -1,4 +1,7 @@
-"""Builds a companion's ConfigMap, Service, NetworkPolicy and workload."""
+"""Builds the ConfigMap, Service, NetworkPolicy and workload of FireEdge or OneFlow.
+
+These two programs are a zone's *companions*.
+"""
 
 from __future__ import annotations
 
@@ -49,6 +52,7 @@ def build_companion(zone: OneZone, companion: Companion, link: Link) -> tuple[Ma
     service = {"type": "ClusterIP", **build_family(zone), "selector": labels, "ports": [port]}
 
     def build(version: str, kind: str, marks: dict[str, str] | None = None, **body: Json) -> Json:
+        """Build one of the companion's objects, with its hash and the annotations ``marks``."""
         metadata = build_metadata(zone, companion.object_name(zone), annotations=marks)
         metadata["labels"] |= labels
         return with_digest({"apiVersion": version, "kind": kind, "metadata": metadata, **body})
@@ -63,19 +67,23 @@ def build_companion(zone: OneZone, companion: Companion, link: Link) -> tuple[Ma
 
 
 def _policy(zone: OneZone, companion: Companion) -> Json:
-    others = [it for it in COMPANIONS if it is not companion and it.spec(zone) is not None]
+    """Build the spec of the companion's NetworkPolicy."""
+    others = [
+        other for other in COMPANIONS if other is not companion and other.spec(zone) is not None
+    ]
     return build_companion_rules(
         zone,
         companion.name,
         port=companion.port,
         visitors=companion.visitors(zone),
-        callers=[it.name for it in others if companion.name in it.calls],
-        called={it.name: it.port for it in others if it.name in companion.calls},
+        callers=[other.name for other in others if companion.name in other.calls],
+        called={other.name: other.port for other in others if other.name in companion.calls},
         outside_ports=companion.outside_ports(zone),
     )
 
 
 def _pod(zone: OneZone, companion: Companion, files: tuple[str, ...]) -> Json:
+    """Build the companion's pod spec, with its keys, and ``files`` mounted from its ConfigMap."""
     spec = companion.spec(zone)
     assert spec is not None
     environment = {"HOME": HOME}
@@ -112,6 +120,7 @@ def _pod(zone: OneZone, companion: Companion, files: tuple[str, ...]) -> Json:
 
 
 def _secret(name: str, secret: str, keys: tuple[str, ...], path: str) -> tuple[Json, Json]:
+    """Return (volume, mount without its name) for these keys of a Secret, read-only at ``path``."""
     items = [{"key": key, "path": key} for key in keys]
     source = {"secretName": secret, "defaultMode": 0o440, "items": items}
     return {"name": name, "secret": source}, {"mountPath": path, "readOnly": True}

@@ -41,7 +41,7 @@ def is_config_secret(zone: OneZone) -> bool:
 def render_oned_conf(
     zone: OneZone, settings: Sequence[Setting], *, secret_version: str = ""
 ) -> str:
-    """The operator's attributes, followed by the user's.
+    """Render oned.conf: the operator's attributes, followed by the user's ``settings``.
 
     Args:
         zone: the zone.
@@ -71,6 +71,10 @@ def render_oned_conf(
 
 
 def _own_attributes(zone: OneZone, shared: Mapping[str, str]) -> str:
+    """Render the part of oned.conf that the operator sets.
+
+    ``shared`` has the user's rendered items to append to the vectors LOG, DB and RAFT.
+    """
     address = naming.ANY_ADDRESS[zone.address_type]
     for_clients = naming.ANY_ADDRESS["IPv6"] if zone.has_second_family else address
     events = f'HM_MAD = [ ARGUMENTS = "-p {naming.EVENTS_PORT} -b {for_clients}" ]\n'
@@ -111,7 +115,10 @@ RAFT_FOLLOWER_HOOK = [ COMMAND = "kubernetes", ARGUMENTS = "follower {route} {na
 
 
 def _advertised(zone: OneZone) -> str:
-    """Tell other zones to call the leader Service."""
+    """Return the ADDRESSES item of FEDERATION, with its leading comma, or "" without one.
+
+    Other zones call that address, which is by default the leader Service's.
+    """
     if (federation := zone.spec.federation) is None:
         return ""
     service = f"{naming.leader_service_name(zone.name)}.{zone.namespace}.svc"
@@ -120,16 +127,19 @@ def _advertised(zone: OneZone) -> str:
 
 
 def _onegate(zone: OneZone) -> str:
+    """Return the ONEGATE_ENDPOINT line, or "" without ``spec.oneGate``."""
     gate = zone.spec.one_gate
     return f'ONEGATE_ENDPOINT = "{gate.endpoint}"\n' if gate else ""
 
 
 def _proxies(zone: OneZone) -> str:
+    """Return the TRUSTED_PROXIES line, or "" without ``spec.trustedProxies``."""
     networks = " ".join(zone.spec.trusted_proxies)
     return f'TRUSTED_PROXIES = "{networks}"\n' if networks else ""
 
 
 def _audit(zone: OneZone) -> str:
+    """Return the AUDIT line, or "" without ``spec.audit``."""
     if (audit := zone.spec.audit) is None:
         return ""
     enabled = "YES" if audit.enabled else "NO"
@@ -137,6 +147,7 @@ def _audit(zone: OneZone) -> str:
 
 
 def _retention(zone: OneZone) -> str:
+    """Return the RETENTION line, or "" without ``spec.retention``."""
     if zone.spec.retention is None:
         return ""
     items = (f"{name.upper()} = {days}" for name, days in zone.spec.retention)
@@ -144,6 +155,7 @@ def _retention(zone: OneZone) -> str:
 
 
 def _ldap(zone: OneZone, settings: Sequence[Setting]) -> list[str]:
+    """Return the lines for ``spec.ldap``, if any. A DEFAULT_AUTH in ``settings`` has priority."""
     if zone.spec.ldap is None:
         return []
     lines = [f'LDAP_AUTH_CONF = "{naming.LDAP_DIRECTORY}/ldap_auth.conf"']
@@ -153,6 +165,7 @@ def _ldap(zone: OneZone, settings: Sequence[Setting]) -> list[str]:
 
 
 def _api_tls(zone: OneZone) -> str:
+    """Return the API_TLS line, or "" if the API serves only HTTP."""
     if zone.api.protocols == "HTTP":
         return ""
     names = {

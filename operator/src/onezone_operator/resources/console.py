@@ -21,20 +21,23 @@ _OF_SERVICE = "traefik.ingress.kubernetes.io/service."
 
 
 def build_console(zone: OneZone, *, ready_only: bool = False) -> tuple[Manifest, ...]:
-    """The objects that spec.console asks for. ``ready_only`` leaves out pods that are not ready."""
+    """Build the console's Service and any Ingress, or nothing if the console is disabled.
+
+    With ``ready_only``, the Service leaves out pods that are not ready.
+    """
     console = zone.spec.console
     if not console.enabled:
         return ()
     ingress = () if console.ingress is None else (_ingress(zone, console.ingress),)
     service = build_console_service(zone, ready_only=ready_only)
-    given = console.ingress.annotations if console.ingress is not None else {}
-    if copied := {key: value for key, value in given.items() if key.startswith(_OF_SERVICE)}:
+    annotations = console.ingress.annotations if console.ingress is not None else {}
+    if copied := {key: value for key, value in annotations.items() if key.startswith(_OF_SERVICE)}:
         service["metadata"].setdefault("annotations", {}).update(copied)
     return tuple(map(with_digest, (service, *ingress)))
 
 
 def console_url(zone: OneZone) -> str:
-    """The address at the Ingress if there is one, else inside the cluster."""
+    """Return the console's URL: at the Ingress if there is one, else inside the cluster."""
     if (ingress := zone.spec.console.ingress) is not None:
         origin = f"{'https' if ingress.tls_secret_ref else 'http'}://{ingress.host}"
     else:
@@ -44,6 +47,7 @@ def console_url(zone: OneZone) -> str:
 
 
 def _ingress(zone: OneZone, ingress: ConsoleIngress) -> Manifest:
+    """Build the Ingress that routes the console's path to its Service."""
     name = naming.console_name(zone.name)
     backend = {"service": {"name": name, "port": {"number": naming.API_PORT}}}
     path = {"path": naming.CONSOLE_PATH, "pathType": "Prefix", "backend": backend}

@@ -25,7 +25,7 @@ CONFIG_MOUNT = {
 
 
 def build_pod_basics(zone: OneZone) -> dict[str, Any]:
-    """A pod's user, its access to the image, and the nodes that it may use."""
+    """Build the common fields of a pod spec: security context, pull Secrets and scheduling."""
     pod: dict[str, Any] = {
         "automountServiceAccountToken": False,
         "enableServiceLinks": False,
@@ -50,10 +50,10 @@ def build_pod_basics(zone: OneZone) -> dict[str, Any]:
 
 
 def build_user(zone: OneZone) -> dict[str, int]:
-    """The IDs in a pod's securityContext.
+    """Return runAsUser, runAsGroup and fsGroup for a pod, except those left to the platform.
 
-    fsGroup follows the user. The kubelet therefore gives a volume's files to a new user, although
-    it looks only at the volume's root.
+    fsGroup equals the user's ID. So the kubelet makes a volume's files accessible to a new user,
+    although it checks only the volume's root.
     """
     pods = zone.spec.pods
     user = pods.run_as_user or (None if zone.platform_assigns_users else USER_ID)
@@ -79,7 +79,7 @@ def build_job_pod(
 
 
 def build_confinement() -> dict[str, Any]:
-    """A container's securityContext."""
+    """Build a container's securityContext: no privileges or capabilities, and a read-only root."""
     return {
         "allowPrivilegeEscalation": False,
         "readOnlyRootFilesystem": True,

@@ -33,7 +33,7 @@ class _Difference(NamedTuple):
 
 
 def find_drift(desired: Manifest, live: Manifest | None) -> tuple[str, ...]:
-    """What differs, as paths with both values; empty when nothing does."""
+    """Return a message for each field that differs, or ("missing",) if ``live`` is None."""
     if live is None:
         return ("missing",)
     rewrites = read_rewrites(live)
@@ -54,6 +54,7 @@ def find_rewrites(applied: Manifest, stored: Manifest) -> Rewrites:
 
 
 def _compare(desired: Manifest, live: Manifest) -> Iterator[_Difference]:
+    """Yield each field of ``desired`` that differs in ``live``, except apiVersion and kind."""
     wanted = {key: value for key, value in desired.items() if key not in _IDENTITY}
     return _differences(wanted, live, "")
 
@@ -77,11 +78,12 @@ def template_difference(zone: OneZone, live: Manifest) -> str | None:
         if not drifts[-1]:
             return None  # Usually the first variant matches; this runs in every reconciliation.
     # The hash differs too, but means nothing to a user.
-    telling = [each for each in drifts[0] if naming.DESIRED_ANNOTATION not in each]
+    telling = [drift for drift in drifts[0] if naming.DESIRED_ANNOTATION not in drift]
     return [*telling, *drifts[0]][0]
 
 
 def _differences(desired: Any, live: Any, path: str) -> Iterator[_Difference]:
+    """Recursively yield where ``live`` differs from ``desired``, ignoring its additional keys."""
     if isinstance(desired, dict | list) and desired == live:
         return  # the common case
     if isinstance(desired, dict):
@@ -98,14 +100,15 @@ def _differences(desired: Any, live: Any, path: str) -> Iterator[_Difference]:
 
 
 def _list_differences(desired: list[Any], live: Any, path: str) -> Iterator[_Difference]:
+    """Yield the differences of two lists, matching items by ``name``, or else by position."""
     if not isinstance(live, list):
         yield _Difference(path, desired, live, "is no list")
         return
-    if desired and all(isinstance(each, dict) and "name" in each for each in desired):
+    if desired and all(isinstance(entry, dict) and "name" in entry for entry in desired):
         # Lists of named things may get additions from others, such as an injected variable.
-        named = {each.get("name"): each for each in live if isinstance(each, dict)}
-        for each in desired:
-            yield from _differences(each, named.get(each["name"]), f"{path}[{each['name']}]")
+        named = {entry.get("name"): entry for entry in live if isinstance(entry, dict)}
+        for item in desired:
+            yield from _differences(item, named.get(item["name"]), f"{path}[{item['name']}]")
         return
     if len(desired) != len(live):
         yield _Difference(path, desired, live, f"has {len(live)} items, not {len(desired)}")
@@ -115,6 +118,10 @@ def _list_differences(desired: list[Any], live: Any, path: str) -> Iterator[_Dif
 
 
 def _is_same(desired: Any, live: Any) -> bool:
+    """Return True if two scalars are equal, also as quantities such as 1Gi and 1024Mi.
+
+    An absent ``live`` value equals "", 0 and False.
+    """
     if desired == live and isinstance(desired, bool) == isinstance(live, bool):
         return True
     if live is None:

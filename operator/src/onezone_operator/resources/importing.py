@@ -40,7 +40,7 @@ _PASSWORD_KEY = "password"  # noqa: S105 - the name of a key
 
 
 def secret_keys(source: ImportSource) -> Iterator[tuple[str, str, str]]:
-    """Field, Secret and key of each value that an import reads, apart from its storage's."""
+    """Yield (field, Secret, key) for each value that an import reads, apart from its storage's."""
     yield "oneKeySecretRef", source.one_key_secret_ref.name, naming.ONE_KEY
     if source.oned_conf_secret_ref is not None:
         yield "onedConfSecretRef", source.oned_conf_secret_ref.name, naming.CONFIG_KEY
@@ -114,6 +114,7 @@ def build_import_volumes(source: ImportSource) -> list[dict[str, Any]]:
 
 
 def _container(zone: OneZone, source: ImportSource, *options: str) -> dict[str, Any]:
+    """Build the container that runs ``onedb import`` with these additional options."""
     access = build_access_to(source.storage, read_only=True)
     access += build_outbound_access(zone.spec.outbound)
     command = ["onedb", "import", _location(source), *options]
@@ -145,6 +146,7 @@ def _container(zone: OneZone, source: ImportSource, *options: str) -> dict[str, 
 
 
 def _location(source: ImportSource) -> str:
+    """Return the URL of the database to import: a file, or MySQL without the password."""
     if (mysql := source.mysql) is None:
         assert source.storage is not None
         assert source.file is not None

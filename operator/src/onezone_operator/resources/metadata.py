@@ -24,7 +24,7 @@ def build_owner(zone: OneZone) -> dict[str, Any]:
 
 
 def build_job_annotations(zone: OneZone) -> dict[str, str]:
-    """Return the annotation that tells whether a Job was built from an earlier spec."""
+    """Return a Job's annotation with the zone's generation, which reveals an outdated Job."""
     return {naming.GENERATION_ANNOTATION: str(zone.metadata.generation)}
 
 
@@ -55,7 +55,7 @@ def digest(value: Any) -> str:
 
 
 def with_digest(manifest: Manifest, *, of: Manifest | None = None) -> Manifest:
-    """The manifest with a hash as an annotation: its own, or the one of another manifest."""
+    """Return a copy of the manifest, annotated with its own hash, or with that of ``of``."""
     metadata = manifest["metadata"]
     annotations = {
         **metadata.get("annotations", {}),

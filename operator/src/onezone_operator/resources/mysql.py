@@ -19,6 +19,7 @@ DIRECTORY = "/etc/one/mysql"
 
 
 def _items(mysql: MySqlCopy) -> dict[str, object]:
+    """Return the MySQL items of the vector DB in oned.conf, by name."""
     return {
         "SERVER": mysql.host,
         "PORT": mysql.port,
@@ -57,7 +58,10 @@ def mysql_secret_keys(mysql: MySqlCopy | None) -> Iterator[tuple[str, str, str]]
 
 
 def build_mysql_access(zone: OneZone) -> Access:
-    """Mount the password and the CA. They are optional: without them, only the copy fails."""
+    """Return the volume and mount with MySQL's password and CA; none without MySQL.
+
+    The Secrets are optional: without them, only the copying of tables to MySQL fails.
+    """
     sources = [
         {"secret": {"name": name, "items": [{"key": key, "path": key}], "optional": True}}
         for _, name, key in mysql_secret_keys(zone.spec.database.mysql)

@@ -11,22 +11,25 @@ _DIRECTORY = "/etc/one/oidc"
 
 
 def render_oidc(zone: OneZone) -> str:
+    """Return the OIDC line of oned.conf, or "" without spec.oidc."""
     if (oidc := zone.spec.oidc) is None:
         return ""
-    given = {name.upper(): value for name, value in oidc if isinstance(value, str)}
+    values = {name.upper(): value for name, value in oidc if isinstance(value, str)}
     if oidc.secret_ref:
-        given["CLIENT_SECRET_FILE"] = f"{_DIRECTORY}/{naming.OIDC_SECRET_KEY}"
-    items = (f'{name} = "{value}"' for name, value in given.items())
+        values["CLIENT_SECRET_FILE"] = f"{_DIRECTORY}/{naming.OIDC_SECRET_KEY}"
+    items = (f'{name} = "{value}"' for name, value in values.items())
     return f"OIDC = [ {', '.join(items)} ]\n"
 
 
 def oidc_mounts(zone: OneZone) -> list[dict[str, Any]]:
+    """Return the mount of the client secret, or [] if the spec names none."""
     return [
         {"name": it["name"], "mountPath": _DIRECTORY, "readOnly": True} for it in oidc_volumes(zone)
     ]
 
 
 def oidc_volumes(zone: OneZone) -> list[dict[str, Any]]:
+    """Return the volume of the client secret, or [] if the spec names none."""
     if zone.spec.oidc is None or (reference := zone.spec.oidc.secret_ref) is None:
         return []
     # Optional: without the Secret, only single sign-on fails.

@@ -13,7 +13,10 @@ _DIRECTORY = "/etc/one/outbound"
 
 
 def build_outbound_access(outbound: Outbound) -> Access:
-    """The usual variables, which hook scripts obey too."""
+    """Return the environment variables, mounts and volumes for the proxy and the further CAs.
+
+    These are the standard variables, such as HTTPS_PROXY, so hook scripts obey them too.
+    """
     variables: dict[str, str] = {}
     mounts: list[dict[str, Any]] = []
     volumes: list[dict[str, Any]] = []
