@@ -138,8 +138,8 @@ def write_backup(  # noqa: PLR0917 - an option each
                 place = locations.place(location)
                 if database is None:
                     seconds = _reach_seconds(os.environ) if require_current else 0
-                    doubt = freshness.wait_until_current(config_path, seconds)
-                    freshness.report(doubt, is_fatal=require_current)
+                    reason = freshness.wait_until_current(config_path, seconds)
+                    freshness.report(reason, is_fatal=require_current)
                 written = backup.write(Path(source), path)
                 if not plain and _seals(database, config_path):
                     written = sealer.seal(config_path, path, path, start=verify)

@@ -44,12 +44,12 @@ def wait_until_current(config_path: Path, seconds: float) -> str:
         time.sleep(_POLL_SECONDS)
 
 
-def report(doubt: str, *, is_fatal: bool) -> None:
-    """Print a warning, or raise ``Outdated``, unless ``doubt`` is empty."""
-    if doubt and is_fatal:
-        raise Outdated(f"The database may be outdated: {doubt}. Back up another server.")
-    if doubt:
-        echo(f"Warning: the database may be outdated: {doubt}.", err=True)
+def report(reason: str, *, is_fatal: bool) -> None:
+    """Print a warning, or raise ``Outdated``, unless ``reason`` is empty."""
+    if reason and is_fatal:
+        raise Outdated(f"The database may be outdated: {reason}. Back up another server.")
+    if reason:
+        echo(f"Warning: the database may be outdated: {reason}.", err=True)
 
 
 def last_change(header: Header) -> str | None:
