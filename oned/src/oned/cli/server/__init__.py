@@ -1,1 +1,18 @@
-"""Server administration: ``oned`` (in ``main``), ``onedb``, and local zones."""
+"""The programs that run and administer a server: ``oned`` and ``onedb``.
+
+A *zone* is a set of servers that replicate one database. A *local zone* runs all of them on this
+machine, for trials and tests. A *solo* server runs without replication. A *sealed* backup is
+encrypted and signed, and includes the zone's keys and settings. Begin with ``main``.
+
+main          the commands of ``oned``
+enrolment     ``join``, ``setup``, ``pki serve`` and ``pki renew``
+rotating      ``pki rotate``
+draining      ``drain``
+leading       ``while-leading``
+moving        ``move``
+local_*       ``zone`` and ``demo``, which run a local zone
+onedb         the commands of ``onedb``
+backup_check  verifies a backup with a temporary server
+sealer        seals a backup
+mysql         accepts the MySQL options of OpenNebula's ``onedb``
+"""

@@ -73,8 +73,8 @@ def examine(path: Path, directory: Path) -> Examined:
         StorageError: the file is not a backup, or is incomplete.
         BackupUnusable: the server does not start, or gives wrong answers.
     """
-    with scratch_directory(directory) as made:
-        home = Path(made)
+    with scratch_directory(directory) as scratch:
+        home = Path(scratch)
         expected = _restore(path, home)
         with _server(home) as client:
             calls = Session(lambda: client)
@@ -87,14 +87,19 @@ def examine(path: Path, directory: Path) -> Examined:
             "users": (str(len(users.findall("USER"))), str(expected.users)),
             "entry": (str(status.get("applied")), str(expected.header.index)),
         }
-        for what, (found, held) in answers.items():
-            if found != held:
-                raise BackupUnusable(f"a server with the backup has {what} {found}, not {held}")
+        for what, (reported, stored) in answers.items():
+            if reported != stored:
+                raise BackupUnusable(
+                    f"a server with the backup has {what} {reported}, not {stored}"
+                )
     return expected
 
 
 def _restore(path: Path, home: Path) -> Examined:
-    """Create a solo server's database, with a random administrator's password."""
+    """Restore the backup into ``home``, with an oned.conf and a one_auth for a lone server.
+
+    Returns the backup's header, number of users and zone ID, which the server should then report.
+    """
     ports = choose_ports(0, base=None, taken=())
     template = Template()
     template.set("PORT", str(ports.api))
@@ -109,23 +114,29 @@ def _restore(path: Path, home: Path) -> Examined:
         auth_file=home / "one_auth",
         ssh_directory=home / "ssh",
     )
-    found: list[int] = []
+    facts: list[int] = []
 
     def finish(store: Store) -> None:
+        """Rebuild the zone inactive, with a random admin password. Note its user count and ID."""
         administrator = User.load(store, ONEADMIN)
         if administrator is None:
             raise BackupUnusable("there is no administrator in the backup")
         oneadmin = (administrator.name, secrets.token_urlsafe(24))
         environment.auth_file.write_text(":".join(oneadmin) + "\n", encoding="utf-8")
         forced_bootstrap.rebuild(store, config, environment, oneadmin=oneadmin, inactive=True)
-        found.extend((len(store.rows("SELECT oid FROM user_pool")), membership.zone_id(store)))
+        facts.extend((len(store.rows("SELECT oid FROM user_pool")), membership.zone_id(store)))
 
     header = backup.restore(path, environment.var / "one.db", finish=finish)
-    return Examined(header, *found)
+    return Examined(header, *facts)
 
 
 @contextmanager
 def _server(home: Path) -> Iterator[Client]:
+    """Run a temporary server in ``home`` during the block, and yield a client for it.
+
+    Raises:
+        BackupUnusable: the server does not start, or an API call in the block fails.
+    """
     config = load_config(home / "oned.conf")
     inherited = {k: v for k, v in os.environ.items() if not k.startswith(_INHERITED_NOT)}
     environment = inherited | {"ONED_VAR": str(home / "var"), "ONE_AUTH": str(home / "one_auth")}
@@ -145,6 +156,7 @@ def _server(home: Path) -> Iterator[Client]:
 
 
 def _stop(process: subprocess.Popen[bytes]) -> None:
+    """Terminate the process and wait for it. Kill it after ``STOP_SECONDS``."""
     process.terminate()
     try:
         process.wait(STOP_SECONDS)
@@ -154,7 +166,10 @@ def _stop(process: subprocess.Popen[bytes]) -> None:
 
 
 def _wait(process: subprocess.Popen[bytes], config: Config, log: Path) -> None:
-    """Wait until the server is ready and its API port is open. It opens its ports one by one."""
+    """Wait until the server is ready and its API port is open, or raise ``BackupUnusable``.
+
+    Both are checked because the server opens its ports one by one.
+    """
     end = time.monotonic() + START_SECONDS
     ready = f"http://{ADDRESS}:{config.admin.port}/readyz"
     while time.monotonic() < end and process.poll() is None:
@@ -166,9 +181,9 @@ def _wait(process: subprocess.Popen[bytes], config: Config, log: Path) -> None:
             time.sleep(_POLL_SECONDS)
         else:
             return
-    said = log.read_bytes()[-_LOG_BYTES:].decode(errors="replace").strip()
+    log_tail = log.read_bytes()[-_LOG_BYTES:].decode(errors="replace").strip()
     ended = "ended" if process.poll() is not None else f"is not ready after {START_SECONDS:g} s"
-    raise BackupUnusable(f"a server with the backup {ended}. It said:\n{said}")
+    raise BackupUnusable(f"a server with the backup {ended}. It said:\n{log_tail}")
 
 
 @contextmanager
@@ -176,6 +191,7 @@ def ends_in_order() -> Iterator[None]:
     """Turn SIGTERM into SystemExit during the block, so that cleanup handlers run."""
 
     def end(number: int, _frame: FrameType | None) -> None:
+        """Exit with the code 128 plus the signal's number."""
         sys.exit(_BY_SIGNAL + number)
 
     before = signal.signal(signal.SIGTERM, end)
@@ -188,11 +204,11 @@ def ends_in_order() -> Iterator[None]:
 @contextmanager
 def _deferring_sigterm() -> Iterator[None]:
     """Defer SIGTERM until the block ends, so that a newly started process cannot be orphaned."""
-    kept: list[int] = []
-    before = signal.signal(signal.SIGTERM, lambda number, _: kept.append(number))
+    pending: list[int] = []
+    before = signal.signal(signal.SIGTERM, lambda number, _: pending.append(number))
     try:
         yield
     finally:
         signal.signal(signal.SIGTERM, before)
-        for number in kept:
+        for number in pending:
             signal.raise_signal(number)

@@ -17,9 +17,10 @@ ASK_SECONDS = 1.0
 
 
 def drain(config: Config, environment: Environment, seconds: float) -> bool:
-    """Wait for this server's turn to stop. Return False on a timeout.
+    """Ask the zone until it permits this server to stop. Return False after ``seconds``.
 
-    A server that does not run, or is alone, need not wait.
+    A leader then also tries to transfer its leadership. A server that does not run, or whose zone
+    has no other voter, need not wait.
     """
     deadline = time.monotonic() + seconds
     reason = ""
@@ -55,4 +56,5 @@ def show_command(admin: AdminSettings) -> str:
 
 
 def _client(config: Config, environment: Environment) -> Client:
+    """Return a client for this machine's server, with the login in its one_auth."""
     return local_client(config, ":".join(read_credentials(environment.auth_file)))

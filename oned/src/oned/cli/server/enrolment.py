@@ -1,4 +1,8 @@
-"""``oned join``, ``setup``, ``pki serve`` and ``pki renew``: a machine becomes a server."""
+"""Implements ``oned join``, ``setup``, ``pki serve`` and ``pki renew``.
+
+These give a machine the certificates and settings of a zone's server. One server has the key of the
+zone's CA, in the directory ``authority``, and issues the certificates of the others.
+"""
 
 from __future__ import annotations
 
@@ -48,7 +52,7 @@ _PORT_MAX = 65535
 
 
 def address(text: str) -> Address:
-    """HOST, HOST:PORT or [HOST]:PORT.
+    """Parse HOST, HOST:PORT or [HOST]:PORT. The default port is the CA's.
 
     Raises:
         JoinError: it is none of these.
@@ -63,7 +67,11 @@ def address(text: str) -> Address:
 
 
 def join(place: str, config_path: Path, *, force: bool, start: bool) -> None:
-    """Read the token from standard input, join, and start the server where systemd has its unit."""
+    """Join this machine to a zone through the CA's server at ``place``, with a token from stdin.
+
+    ``force`` gives up a zone that the machine already has. With ``start``, the systemd unit is
+    enabled and restarted if it exists, and this waits for the server to catch up.
+    """
     where = address(place)
     is_typed = sys.stdin.isatty()
     text = click.prompt("Token", hide_input=True) if is_typed else read_stdin_line()
@@ -95,7 +103,11 @@ def join(place: str, config_path: Path, *, force: bool, start: bool) -> None:
 
 
 def setup(config: Config, environment: Environment, authority: Path) -> None:
-    """Create what the first server of a zone lacks, and prepare any server for its start."""
+    """Create a first server's missing credentials, certificates and database.
+
+    On any server, this also corrects the owner of the credentials, renews outdated certificates,
+    and updates the files for sealed (encrypted) backups.
+    """
     private.give_back_credentials(environment.var)
     if not environment.is_located:
         environment = located(environment, config)
@@ -103,14 +115,14 @@ def setup(config: Config, environment: Environment, authority: Path) -> None:
             environment = replace(environment, zone_endpoint=environment.server_endpoint)
     steps = first_server.decide(first_server.look(config, environment, authority, os.environ))
     first_server.make(steps, config, environment, authority, os.environ)
-    made = {
+    descriptions = {
         Step.CREDENTIALS: f"oneadmin's credentials: {environment.auth_file}",
         Step.CERTIFICATE: f"certificate, issued by the CA in {authority}",
         Step.NAME: "certificate for this server's name in the zone",
         Step.DATABASE: f"database of a new zone, with this server: {environment.server_name}",
     }
     for step in steps:
-        echo(f"Created {made[step]}")
+        echo(f"Created {descriptions[step]}")
     if Step.NAME in steps:
         config, environment = settings(config.path)
     tls = config.api_tls
@@ -125,7 +137,11 @@ def setup(config: Config, environment: Environment, authority: Path) -> None:
 
 
 def _update_sealing(machine: Layout, authority: Path, source: renewal.Source | None = None) -> None:
-    """Take the sealing key of the CA's server, and deposit root's files. A failure only warns."""
+    """Update the files that this server needs for sealed (encrypted) backups.
+
+    The sealing key is fetched from ``source`` if that is another server. Then the encrypted copy of
+    the files that only root can read is refreshed. A failure only prints a warning.
+    """
     try:
         if isinstance(source, renewal.There):
             for path in deposits.accept(machine, source.sealing_files()):
@@ -136,7 +152,7 @@ def _update_sealing(machine: Layout, authority: Path, source: renewal.Source | N
 
 
 def serve_ca(config: Config, environment: Environment, authority: Path, port: int) -> None:
-    """Run the port of the CA."""
+    """Serve requests to join and to renew certificates on ``port``, until stopped."""
     with LogQueue(Descriptor(sys.stderr)) as queue:
         logs.setup(config.log.debug_level, queue)
         zone = Zone(config, environment, authority)
@@ -146,7 +162,11 @@ def serve_ca(config: Config, environment: Environment, authority: Path, port: in
 def renew(
     config: Config, environment: Environment, authority: Path, place: str | None, vouched: str = ""
 ) -> None:
-    """Renew the certificates that are due."""
+    """Renew this server's certificates that are due, and update its files for sealed backups.
+
+    ``place`` is the address of the CA's server, or None to find it. ``vouched`` is the fingerprint
+    of a new CA to trust. A warning is printed if the CA expires soon.
+    """
     if config.federation.solo:
         echo("This server is in no zone (SERVER_ID = -1): it has no certificates to renew")
         _update_sealing(Layout(config, environment), authority)
@@ -167,7 +187,11 @@ def renew(
 
 
 def systemctl(verb: str, unit: str) -> bool:
-    """Run ``systemctl`` on a unit. Return False without systemd, or if it fails."""
+    """Run ``systemctl VERB UNIT`` and return True, or return False without systemd or that unit.
+
+    Raises:
+        JoinError: the command failed.
+    """
     program = shutil.which("systemctl")
     if program is None or not Path("/run/systemd/system").exists():
         return False
@@ -183,7 +207,7 @@ def systemctl(verb: str, unit: str) -> bool:
 
 
 def _votes(config: Config, name: str) -> bool:
-    """Wait until this server votes in its zone."""
+    """Wait until the local server ``name`` is a voter. Return False after ``CAUGHT_UP_SECONDS``."""
     deadline = time.monotonic() + CAUGHT_UP_SECONDS
     while time.monotonic() < deadline:
         members = local_status(config.admin).get("members", [])

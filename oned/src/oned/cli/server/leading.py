@@ -42,6 +42,7 @@ def run_while_leading(admin: AdminSettings, command: Sequence[str]) -> int:
     """
 
     def term() -> int | None:
+        """Pause, then return the term in which the local server leads an active zone, or None."""
         time.sleep(POLL_SECONDS)
         return leading_term(local_status(admin, seconds=ANSWER_SECONDS))
 
@@ -68,12 +69,13 @@ def run_while_leading(admin: AdminSettings, command: Sequence[str]) -> int:
 
 
 def _exit() -> None:
+    """Exit with code 0, and ignore any further SIGTERM so that the cleanup can finish."""
     signal.signal(signal.SIGTERM, signal.SIG_IGN)
     raise SystemExit(0)
 
 
 def _stop(process: subprocess.Popen[bytes]) -> None:
-    """End the program and its children."""
+    """Send SIGTERM to the program's process group, then SIGKILL, and wait for the program."""
     try:
         with suppress(ProcessLookupError, subprocess.TimeoutExpired):
             os.killpg(process.pid, signal.SIGTERM)

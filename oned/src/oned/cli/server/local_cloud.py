@@ -1,6 +1,7 @@
-"""The simulated cloud of ``oned demo``, created through the API.
+"""Creates the simulated cloud of ``oned demo`` through the API.
 
-Objects are looked up by name and created only if missing, so every step can be repeated.
+Objects are looked up by name and created only if missing, so every step is idempotent. A ``kind``
+is the middle of an API method's name: ``vm``, ``image``, ``vn``.
 """
 
 from __future__ import annotations
@@ -53,17 +54,20 @@ _STARTING = (State.PENDING, State.CLONING, State.PROLOG, State.BOOT)
 
 @dataclass(frozen=True)
 class DemoCloud:
-    """Acts as oneadmin. A ``kind`` is the middle of a method's name: ``vm``, ``image``, ``vn``.
+    """Creates the demo's objects as oneadmin.
 
     Attributes:
-        more: further attributes of the template.
+        more: further attributes of the VM template.
     """
 
     client: Client
     more: str = ""
 
     def advance(self) -> str | None:
-        """Create what can be created now. Returns what is still awaited, or None when done."""
+        """Create the missing hosts, network, datastore, image, template and VMs, without waiting.
+
+        Returns a description of what must be awaited before the next call, or None when done.
+        """
         for name in HOSTS:
             if self.find("host", name) is None:
                 self.client.call("one.host.allocate", name, DUMMY, DUMMY, _DEFAULT_CLUSTER)
@@ -84,11 +88,11 @@ class DemoCloud:
         return None
 
     def count_running_vms(self) -> int:
-        """The number of running VMs in the zone."""
+        """Return the number of running VMs in the zone."""
         return sum(state_of(vm) is State.RUNNING for vm in self._pool("vm"))
 
     def separate(self) -> None:
-        """``isolate`` the demo if the zone has real hosts, or has had some."""
+        """Move the demo to its own cluster if the zone has real hosts, or that cluster exists."""
         has_real_hosts = any(host.findtext("VM_MAD") != DUMMY for host in self._pool("host"))
         if has_real_hosts or self.find("cluster") is not None:
             self.isolate()
@@ -100,16 +104,16 @@ class DemoCloud:
         demo stays in the default cluster, where the user's own networks and datastores appear.
         """
         members = [
-            (member, found)
+            (member, candidate)
             for member, kind, sign, start, names in (
                 ("host", "host", "VM_MAD", DUMMY, HOSTS),
                 ("datastore", "datastore", "DS_MAD", DUMMY, (NAME, BACKUPS)),
                 ("vnet", "vn", "BRIDGE", NAME, (NAME, PUBLIC, PRIVATE)),
             )
-            for found in self._pool(kind)
-            if found.findtext("NAME") in names
-            and found.findtext(sign, "").startswith(start)
-            and found.xpath(f"(CLUSTER_ID | CLUSTERS/ID) = {_DEFAULT_CLUSTER}")
+            for candidate in self._pool(kind)
+            if candidate.findtext("NAME") in names
+            and candidate.findtext(sign, "").startswith(start)
+            and candidate.xpath(f"(CLUSTER_ID | CLUSTERS/ID) = {_DEFAULT_CLUSTER}")
         ]
         if not members:
             return
@@ -117,24 +121,30 @@ class DemoCloud:
         existing = self.find("cluster")
         cluster = call("one.cluster.allocate", NAME) if existing is None else id_of(existing)
         call("one.cluster.adddatastore", cluster, _SYSTEM_DATASTORE)
-        for member, found in members:
-            call(f"one.cluster.add{member}", cluster, id_of(found))
+        for member, element in members:
+            call(f"one.cluster.add{member}", cluster, id_of(element))
             if member != "host":  # A host has one cluster, so adding it has moved it.
-                call(f"one.cluster.del{member}", _DEFAULT_CLUSTER, id_of(found))
+                call(f"one.cluster.del{member}", _DEFAULT_CLUSTER, id_of(element))
 
     def _pool(self, kind: str) -> list[etree._Element]:
+        """Fetch all objects of a kind."""
         filters = _POOL_FILTERS.get(kind, _EVERYTHING)
         return list(etree.fromstring(self.client.call(f"one.{kind}pool.info", *filters)))
 
     def find(self, kind: str, name: str = NAME) -> etree._Element | None:
-        named = (found for found in self._pool(kind) if found.findtext("NAME") == name)
+        """Fetch the object of this kind and name (with the lowest ID), or return None."""
+        named = (element for element in self._pool(kind) if element.findtext("NAME") == name)
         return min(named, key=id_of, default=None)
 
     def ensure(
         self, kind: str, template: str, *parameters: int, name: str = NAME
     ) -> etree._Element:
-        if (found := self.find(kind, name)) is not None:
-            return found
+        """Return the object ``name``, after creating it from ``template`` if it is missing.
+
+        ``parameters`` are further arguments of the ``allocate`` method.
+        """
+        if (existing := self.find(kind, name)) is not None:
+            return existing
         oid = self.client.call(f"one.{kind}.allocate", f"NAME = {name}\n{template}", *parameters)
         return etree.fromstring(self.client.call(f"one.{kind}.info", oid))
 

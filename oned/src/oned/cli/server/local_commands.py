@@ -64,7 +64,10 @@ def opened(directory: Path) -> Iterator[LocalZone]:
 
 
 def start_all(zone: LocalZone) -> None:
-    """Start the servers of a prepared zone, and wait until all of them vote; raises as ``up``."""
+    """Start a prepared zone's servers, add new ones to it, and wait until all are voters.
+
+    A new zone is bootstrapped first, and zone.json is updated. This raises the errors of ``up``.
+    """
     _check_ports(zone)
     try:
         if zone.founded:
@@ -79,7 +82,10 @@ def start_all(zone: LocalZone) -> None:
 
 
 def _check_ports(zone: LocalZone) -> None:
-    """Refuse to start if a port was taken meanwhile, since the servers' endpoints are fixed."""
+    """Raise ``CommandError`` if another program uses a port of a stopped server.
+
+    The servers' endpoints are fixed, so no other port can be chosen.
+    """
     for name, server in zone.servers.items():
         entry = zone.entries.get(name)
         if not (entry and server.is_running(entry.pid)) and (port := server.busy_port()):
@@ -91,7 +97,10 @@ def _check_ports(zone: LocalZone) -> None:
 
 
 def _bootstrap(zone: LocalZone) -> None:
-    """Let the first server create the zone's database. Doing so twice would create another zone."""
+    """Start the first server to create the database, wait until it leads, and write zone.json.
+
+    Doing this twice would create another zone.
+    """
     seed = next(iter(zone.servers))
     zone.start(seed, bootstrap=True)
     try:
@@ -106,7 +115,7 @@ def _bootstrap(zone: LocalZone) -> None:
 
 
 def _join_all(zone: LocalZone) -> None:
-    """Make every server a voter, one after the other."""
+    """Register and start each server in turn, wait until it is a voter, and update zone.json."""
     for name in zone.servers:
         zone.register(name)
         zone.start(name)
@@ -116,7 +125,7 @@ def _join_all(zone: LocalZone) -> None:
 
 
 def export_line(zone: LocalZone) -> str:
-    """The shell command that points OpenNebula's clients at a running zone."""
+    """Wait for a leader, and return the shell's ``export`` line that points clients at the zone."""
     endpoint = zone.servers[zone.wait_for_leader()[0]].shared_endpoint
     line = f"export ONE_XMLRPC={endpoint} ONE_AUTH={shlex.quote(str(zone.auth_file))}"
     if endpoint.startswith("https:"):
@@ -125,6 +134,7 @@ def export_line(zone: LocalZone) -> str:
 
 
 def _report(zone: LocalZone) -> None:
+    """Wait for a leader, and print the zone's size, its leader, and how to connect."""
     leader, status = zone.wait_for_leader()
     echo(
         f"The zone has {len(members(status))} servers; {leader} leads in term {status['term']}. "
@@ -158,7 +168,7 @@ def down(directory: Path) -> None:
 
 
 def further_zones(directory: Path) -> list[Path]:
-    """The directories of the slaves that ``oned demo --zones`` has started."""
+    """Return the directories of the additional zones that ``oned demo --zones`` has created."""
     return sorted(path.parent for path in directory.glob("zone-*/zone.json"))
 
 
@@ -184,6 +194,7 @@ _Row = tuple[Entry, str, Status]
 
 
 def _said(name: str) -> Callable[[_Row], str]:
+    """Return a cell formatter for the field ``name`` of a server's status, with "-" if missing."""
     return lambda row: str(row[2].get(name, "-"))
 
 
@@ -202,6 +213,7 @@ _TABLE = Table(
 
 
 def _existing(directory: Path) -> LocalZone:
+    """Load the zone in ``directory``, or raise ``CommandError`` if there is none."""
     zone = LocalZone(directory)
     if not zone.load():
         raise CommandError(f"There is no zone in {directory}; make one with: oned zone up")
@@ -210,7 +222,7 @@ def _existing(directory: Path) -> LocalZone:
 
 @contextlib.contextmanager
 def _locked(directory: Path) -> Iterator[None]:
-    """Let one command at a time change a zone's directory."""
+    """Hold an exclusive lock on a zone's directory. Raise ``CommandError`` if it is taken."""
     try:
         file = (directory / ".lock").open("w")
     except FileNotFoundError:

@@ -41,8 +41,8 @@ def run(directory: Path, zones: int = 1, *, examples: bool = False) -> None:
             mark.touch()
         wanted = {directory / f"zone-{number}" for number in range(2, zones + 1)}
         slaves = sorted({*wanted, *local_commands.further_zones(directory)})
-        for each in slaves:
-            _add_slave(zone, each)
+        for slave in slaves:
+            _add_slave(zone, slave)
         echo(
             f"\nThe cloud is up. Servers: {count}, simulated hosts: {len(HOSTS)},"
             f" running VMs: {running}.\n"
@@ -60,7 +60,10 @@ def _start(zone: LocalZone) -> int:
 
 
 def _add_slave(master: LocalZone, directory: Path) -> None:
-    """Start another zone with a cloud of its own, and let it join unless it has before."""
+    """Start the zone in ``directory``, join it to the master's federation, and create its cloud.
+
+    A zone that has joined before does not join again.
+    """
     echo(f"\nStarting {directory.name}")
     with local_commands.opened(directory) as zone:
         if not zone.auth_file.exists():
@@ -73,21 +76,31 @@ def _add_slave(master: LocalZone, directory: Path) -> None:
 
 
 def _join(master: LocalZone, zone: LocalZone) -> None:
+    """Join ``zone`` to the federation of ``master``, and wait until it has the shared objects.
+
+    This does nothing if the zone has already joined.
+    """
     if zone_id(zone.wait_for_leader()[1]) != ZONE_ID:  # The answer of the last attempt was lost.
         return
     inviter = _leader(master)
     client = _leader(zone)
     token = inviter.call("one.federation.invite", zone.directory.name, int(WAIT_SECONDS))
     client.call("one.federation.join", token, inviter.session.partition(":")[2])
-    zone.wait(zone.wait_for_leader()[0], "a slave", lambda it: not it["federation"]["is_copying"])
+    zone.wait(
+        zone.wait_for_leader()[0], "a slave", lambda status: not status["federation"]["is_copying"]
+    )
 
 
 def _leader(zone: LocalZone) -> Client:
+    """Wait for the zone's leader, and return a client for it."""
     return zone.client(zone.servers[zone.wait_for_leader()[0]].endpoint)
 
 
 def _populate(zone: LocalZone, kind: type[DemoCloud] = DemoCloud) -> int:
-    """Complete the cloud, also across a failover. Returns the number of running VMs."""
+    """Create the demo's missing objects, wait for its VMs, and return how many VMs run.
+
+    This retries after a failover. Other API errors, and a timeout, raise ``CommandError``.
+    """
     deadline = time.monotonic() + WAIT_SECONDS
     while True:
         leader, status = zone.wait_for_leader()
@@ -105,6 +118,7 @@ def _populate(zone: LocalZone, kind: type[DemoCloud] = DemoCloud) -> int:
 
 
 def _incomplete(zone: LocalZone, reason: str) -> CommandError:
+    """Return the error for an unfinished demo, which also says how to use or stop its servers."""
     return CommandError(
         f"The demo is incomplete: {reason}\nIts servers are running. To use or to stop them:\n"
         f"    {local_commands.export_line(zone)}\n    {_oned('zone down', zone)}"
@@ -112,7 +126,7 @@ def _incomplete(zone: LocalZone, reason: str) -> CommandError:
 
 
 def _next_steps(zone: LocalZone, slaves: Sequence[Path] = ()) -> list[tuple[str, ...]]:
-    """What to try: each purpose, followed by commands that can be pasted as they are."""
+    """Return suggestions for the user: each is a purpose, followed by commands to paste."""
     leader, _ = zone.wait_for_leader()
     list_vms = f"{_program('onevm')} list"
     has_make = _is_of_checkout(zone)
@@ -164,11 +178,12 @@ def _is_of_checkout(zone: LocalZone) -> bool:
 
 
 def _oned(command: str, zone: LocalZone) -> str:
+    """Return the command line ``oned COMMAND --dir DIRECTORY`` for this zone."""
     return f"{_program('oned')} {command} --dir {shlex.quote(str(zone.directory))}"
 
 
 def _program(name: str) -> str:
-    """The shortest way to type a program of this installation, which may not be on PATH."""
+    """Return how to type a program of this installation: its name if on PATH, else its path."""
     folders = (Path(sys.argv[0]).resolve().parent, Path(sysconfig.get_path("scripts")))
     path = next((folder / name for folder in folders if (folder / name).is_file()), None)
     on_path = shutil.which(name)

@@ -1,6 +1,6 @@
-"""What ``oned demo --examples`` adds, so that the console's tasks can be tried.
+"""Creates the extra objects of ``oned demo --examples``, for trying the web console.
 
-As in ``local_cloud``, every step can be repeated.
+As in ``local_cloud``, every step is idempotent.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from oned.model.tables.orders import DUMMY
 from oned.model.vm_states import State
 
 USERS = {"dana": "dev", "erik": "dev", "olga": "ops"}
-"""With their groups. The first one administers hers."""
+"""The example users and their groups. The first user administers her group."""
 
 _SERVER = f"{NAME}-server"
 _VMS = {"wiki": "dana", "build": "erik"}
@@ -59,9 +59,15 @@ _DEFAULT_CLUSTER = 0
 
 @dataclass(frozen=True)
 class DemoExamples(DemoCloud):
+    """The demo's cloud, with further users, networks, images and VMs."""
+
     more: str = SCREEN
 
     def advance(self) -> str | None:
+        """Create what is missing of the cloud and the examples, without waiting.
+
+        Returns a description of what must be awaited before the next call, or None when done.
+        """
         if awaited := super().advance():
             return awaited
         self._add_accounts()
@@ -73,26 +79,29 @@ class DemoExamples(DemoCloud):
         store = self._id("datastore", NAME)
         image = self._id("image", NAME)
         text = _TEMPLATE.format(image=image, network=id_of(public))
-        for kind, found in (
+        for kind, element in (
             ("image", self.ensure("image", _ISO, store, name="installer-iso")),
             ("image", self.ensure("image", _ISO, store, name="rescue-iso")),
             ("image", self.find("image")),
             ("secgroup", self.ensure("secgroup", _SSH_ONLY, name="ssh-only")),
             ("template", self.ensure("template", text, name=_SERVER)),
         ):
-            if found is not None and found.findtext("PERMISSIONS/OTHER_U") != "1":
-                self.client.call(f"one.{kind}.chmod", id_of(found), *_EVERYBODY)
+            if element is not None and element.findtext("PERMISSIONS/OTHER_U") != "1":
+                self.client.call(f"one.{kind}.chmod", id_of(element), *_EVERYBODY)
         return self._add_history()
 
     @property
     def _password(self) -> str:
+        """The password of oneadmin, which the example users also get."""
         return self.client.session.partition(":")[2]
 
     def _id(self, kind: str, name: str) -> int:
-        found = self.find(kind, name)
-        return -1 if found is None else id_of(found)
+        """Look up the ID of the object with this kind and name; -1 if there is none."""
+        element = self.find(kind, name)
+        return -1 if element is None else id_of(element)
 
     def _add_accounts(self) -> None:
+        """Create the missing users and groups, and give the first group a quota and an admin."""
         call = self.client.call
         for name, group in USERS.items():
             if self.find("group", group) is None:
@@ -101,17 +110,22 @@ class DemoExamples(DemoCloud):
                 gids: Any = [self._id("group", group)]
                 call("one.user.allocate", name, self._password, "core", gids)
         name, group = next(iter(USERS.items()))
-        found = etree.fromstring(call("one.group.info", gid := self._id("group", group)))
-        if found.find("ADMINS/ID") is None:
+        info = etree.fromstring(call("one.group.info", gid := self._id("group", group)))
+        if info.find("ADMINS/ID") is None:
             call("one.group.quota", gid, _QUOTA)
             call("one.group.update", gid, 'VM_MANAGE_OPERATIONS = "backup, restore"', 1)
             call("one.group.addadmin", gid, self._id("user", name))
 
     def _as(self, name: str) -> Client:
+        """Return a client that logs in as the example user ``name``."""
         return replace(self.client, session=f"{name}:{self._password}")
 
     def _add_history(self) -> str | None:
-        """One user powers off another's VM, whose scheduled snapshot then fails."""
+        """Create two users' VMs, power one off as the other user, and schedule its snapshot.
+
+        The snapshot will fail, which gives the console something to show. Returns the VM's state as
+        a message while it is not yet powered off, and otherwise None.
+        """
         for name, owner in _VMS.items():
             if self.find("vm", name) is None:
                 self._as(owner).call(

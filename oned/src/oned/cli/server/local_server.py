@@ -1,10 +1,12 @@
-"""One server of a local zone: its directory, its ports, its process.
+"""Manages the directory, ports and process of one server in a zone that runs on this machine.
+
+D is the zone's directory:
 
 D/<name>/oned.conf   written once; edit it and start the server again
 D/<name>/peers/      its certificate and key
 D/<name>/tls/        certificate and key of its API, if that speaks https
 D/<name>/var/        its database
-D/<name>/oned.log    what it says, over all its starts
+D/<name>/oned.log    its log, appended to by each start
 """
 
 from __future__ import annotations
@@ -120,7 +122,11 @@ class LocalServer:
         return self.directory / "oned.log"
 
     def environment(self, *, auth_file: Path, zone_endpoint: str, bootstrap: str) -> dict[str, str]:
-        """Return the process's environment, without variables for another front-end."""
+        """Return the environment variables for the server's process.
+
+        Inherited ONE_* and ONED_* variables are dropped, since they are for another front-end.
+        ``bootstrap`` names the server that is to create the zone, or is "".
+        """
         inherited = {k: v for k, v in os.environ.items() if not k.startswith(_INHERITED_NOT)}
         own = {
             "ONED_SERVER_NAME": self.name,
@@ -190,11 +196,11 @@ class LocalServer:
                 os.kill(pid, number)
 
     def status(self) -> dict[str, Any] | None:
-        """``/status`` of its admin port; None when it does not answer."""
+        """Fetch ``/status`` from the server's admin port, or return None if it does not answer."""
         return read_status(self.config.admin.port)
 
     def log_tail(self) -> str:
-        """The last lines of its log."""
+        """Return the last ``LOG_LINES`` lines of the server's log, or "" if it cannot be read."""
         try:
             with self.log.open(encoding="utf-8", errors="replace") as log:
                 return "".join(deque(log, LOG_LINES)).rstrip()
@@ -218,7 +224,7 @@ def read_status(port: int) -> dict[str, Any] | None:
 
 
 def ssh_directory(zone_directory: Path) -> Path:
-    """Where all servers of a local zone find their SSH key and known hosts."""
+    """Return the directory with the SSH key and known hosts that a local zone's servers share."""
     return Path(os.environ.get("ONED_SSH_DIR") or zone_directory / "ssh").absolute()
 
 
@@ -265,11 +271,13 @@ def create_server(
 
 
 def _api_tls(directory: Path) -> Vector:
+    """Return the API_TLS setting for the certificate, key and CA in ``directory``."""
     names = {"CERTIFICATE": API_CERTIFICATE, "KEY": API_KEY, "CA": AUTHORITY_CERTIFICATE}
     return Vector({item: str(directory / name) for item, name in names.items()})
 
 
 def _configuration(ports: Ports, peers: Path, election_timeout_ms: int | None) -> Template:
+    """Return the oned.conf of a local server whose peer certificates are in ``peers``."""
     template = Template()
     template.set("PORT", str(ports.api))
     template.set("LISTEN_ADDRESS", ADDRESS)
@@ -303,7 +311,7 @@ def choose_ports(
     shared: int = 0,
     federation: int | None = None,
 ) -> Ports:
-    """Ports for server ``number``: derived from ``base``, else free ones of this machine.
+    """Choose the ports of server ``number``: derived from ``base``, else free ones of this machine.
 
     ``federation`` is the port of the zone's other servers, if it has any.
 
@@ -320,30 +328,37 @@ def choose_ports(
 
 
 def choose_shared_port(*, base: int | None) -> int:
-    """A port for all servers of a new zone; raises as ``choose_ports``."""
+    """Choose the API port that all servers of a new zone share, from ``base`` or at random.
+
+    Raises:
+        CommandError: the derived port is in use, or no free one was found.
+    """
     return _free_ports(1, set())[0] if base is None else _checked(base + _SHARED_PORT)
 
 
 def _checked(port: int) -> int:
+    """Return ``port`` if it is free, or raise ``CommandError``."""
     if not _is_free(port):
         raise CommandError(f"Port {port} is in use or out of range; give --base-port")
     return port
 
 
 def _free_ports(count: int, used: set[int]) -> list[int]:
-    found: list[int] = []
+    """Return ``count`` random free ports that are not in ``used``, and add them to ``used``."""
+    ports: list[int] = []
     chooser = random.SystemRandom()
     for _ in range(_ATTEMPTS):
         port = chooser.randrange(*_FREE_PORTS)
         if port not in used and _is_free(port):
             used.add(port)
-            found.append(port)
-        if len(found) == count:
-            return found
+            ports.append(port)
+        if len(ports) == count:
+            return ports
     raise CommandError("No free ports were found; give --base-port")
 
 
 def _is_free(port: int, *, is_shared: bool = False) -> bool:
+    """Return True if the loopback port can be bound; with SO_REUSEPORT if ``is_shared``."""
     with socket.socket() as probe:
         probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, int(is_shared))

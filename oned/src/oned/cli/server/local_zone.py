@@ -62,7 +62,9 @@ def leads(status: Status) -> bool:
 
 
 def follows(status: Status) -> bool:
-    """Whether a server holds the zone and knows who leads."""
+    """Return True if a server's status says that its database is initialised and it has a
+    leader.
+    """
     return bool(status.get("initialised")) and int(status.get("leader_id", -1)) >= 0
 
 
@@ -87,7 +89,11 @@ class Entry:
 
 
 class LocalZone:
-    """The zone in one directory; holds the directory's lock while it is used."""
+    """The zone in one directory. ``local_commands`` locks the directory while it changes the zone.
+
+    Attributes:
+        founded: the first server has created the zone's database.
+    """
 
     def __init__(self, directory: Path) -> None:
         self.directory = directory.absolute()
@@ -98,7 +104,7 @@ class LocalZone:
 
     @property
     def auth_file(self) -> Path:
-        """Credentials of oneadmin."""
+        """The path of the file with oneadmin's credentials."""
         return self.directory / "one_auth"
 
     @property
@@ -107,7 +113,7 @@ class LocalZone:
         return self.directory / "trusted"
 
     def client(self, endpoint: str) -> Client:
-        """A client of one of the servers, as oneadmin."""
+        """Return a client that calls the server at ``endpoint`` as oneadmin."""
         context = None
         if endpoint.startswith("https:"):
             context = client_context()
@@ -119,7 +125,7 @@ class LocalZone:
         return Client(endpoint, session, WAIT_SECONDS, context)
 
     def load(self) -> bool:
-        """Read zone.json and the servers; False when there is no zone yet.
+        """Load zone.json and the servers' settings into ``self``. Return False without that file.
 
         Raises:
             CommandError: zone.json is not what this command writes.
@@ -211,7 +217,10 @@ class LocalZone:
     # Processes
 
     def start(self, name: str, *, bootstrap: bool = False) -> None:
-        """Start a stopped server, and record its process in zone.json immediately."""
+        """Start the server unless it is running, and record its process in ``self.entries``.
+
+        With ``bootstrap``, it creates the zone's database. The caller must ``save`` the entry.
+        """
         server = self.servers[name]
         entry = self.entries.get(name)
         if entry and server.is_running(entry.pid):
@@ -229,7 +238,9 @@ class LocalZone:
         echo(f"{name}: started, process {pid}, {server.endpoint}")
 
     def wait(self, name: str, awaited: str, condition: Callable[[Status], bool]) -> Status:
-        """Poll a server's ``/status`` until ``condition`` holds.
+        """Poll a server's ``/status`` until ``condition`` holds, and return that status.
+
+        The server's ID is stored in its entry. ``awaited`` describes the condition in the error.
 
         Raises:
             ServerFailed: its process ended, or the time is up.
@@ -249,7 +260,7 @@ class LocalZone:
             time.sleep(POLL_SECONDS)
 
     def leader(self) -> tuple[str, Status] | None:
-        """The server that serves as leader, with its status."""
+        """Ask each server, and return the serving leader's name and status, or None."""
         for name, server in self.servers.items():
             status = server.status()
             if status and status.get("name") == name and leads(status):
@@ -257,16 +268,17 @@ class LocalZone:
         return None
 
     def wait_for_leader(self) -> tuple[str, Status]:
-        """Name and status of the leader.
+        """Wait until a server serves as leader, and return its name and status.
 
         Raises:
-            ServerFailed: nobody leads in time; the log is that of the first server.
+            ServerFailed: a server's process has ended, or there is no leader in time. In that case
+                the log is the first server's.
         """
         deadline = time.monotonic() + WAIT_SECONDS
         while time.monotonic() < deadline:
-            found = self.leader()
-            if found:
-                return found
+            leader = self.leader()
+            if leader:
+                return leader
             for name, entry in self.entries.items():
                 if not self.servers[name].is_running(entry.pid):
                     raise ServerFailed(self.servers[name], "its process ended")
@@ -277,11 +289,11 @@ class LocalZone:
     # Membership
 
     def register(self, name: str) -> None:
-        """Add a server to the zone, unless it is in it already.
+        """Add a server to the zone's members through the leader, unless it is one already.
 
         Raises:
-            ClientError: the zone refuses it for good.
-            ServerFailed: the zone could not do it in time.
+            ClientError: the zone refuses it, does not answer, or could not add it in time.
+            ServerFailed: there is no leader.
         """
         server = self.servers[name]
         template = Template()

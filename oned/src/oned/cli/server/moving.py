@@ -22,7 +22,9 @@ def move(
     addresses: Sequence[str],
     peers: Sequence[str],
 ) -> None:
-    """Record the moves, renew the API's certificate if it must, and print what remains to do.
+    """Save servers' new addresses, renew the API's certificate if needed, and print the next steps.
+
+    ``addresses`` and ``peers`` are NAME=ADDRESS words, for the API and for the peer port.
 
     Raises:
         OnedError: the move is refused, and nothing was changed.
@@ -68,6 +70,7 @@ def move(
 
 
 def _by_name(words: Sequence[str]) -> dict[str, str]:
+    """Parse NAME=ADDRESS words into a dict. Raise ``ConfigError`` for bad or conflicting ones."""
     addresses: dict[str, str] = {}
     for word in words:
         name, _, address = word.partition("=")
@@ -79,7 +82,10 @@ def _by_name(words: Sequence[str]) -> dict[str, str]:
 
 
 def _renew_certificate(config: Config, environment: Environment, authority: Path) -> None:
-    """Have the API's certificate name the new address. Peers do not check the hosts in theirs."""
+    """Renew the API's certificate if it lacks the new address, and warn if that fails.
+
+    The peer certificate needs no change, because peers do not check its host names.
+    """
     try:
         if renewal.unnamed_hosts(config, environment):
             source = renewal.find_source(config, environment, authority, None)

@@ -40,7 +40,7 @@ _DUMPS = (
 
 
 def mysql_options(function: F) -> F:
-    """Accept the options of a connection to MySQL, and say that none is needed."""
+    """Add OpenNebula's MySQL options to a command. They are ignored, with a notice."""
 
     @click.option("-v", "--verbose", is_flag=True, help="Verbose mode")
     @click.option("--federated", is_flag=True, help="Refused: a backup always holds all tables")
@@ -53,16 +53,17 @@ def mysql_options(function: F) -> F:
     )
     @functools.wraps(function)
     def wrapper(*args: Any, verbose: bool, federated: bool, kind: str | None, **kwargs: Any) -> Any:
+        """Drop the MySQL options with a notice, refuse ``--federated``, and call the command."""
         del verbose  # there is no further output
         if federated:
             raise click.UsageError("A backup always holds all tables: leave --federated out")
-        given = ["-t mysql"] if kind == "mysql" else []
+        unused = ["-t mysql"] if kind == "mysql" else []
         for names, *_ in _OPTIONS:
             if kwargs.pop(_parameter(names)) is not None:
-                given.append(names[0])
-        if given:
+                unused.append(names[0])
+        if unused:
             echo(
-                f"{', '.join(given)} not used, and not needed: the server's own database has all.",
+                f"{', '.join(unused)} not used, and not needed: the server's own database has all.",
                 err=True,
             )
         return function(*args, **kwargs)
@@ -75,6 +76,7 @@ def mysql_options(function: F) -> F:
 
 
 def _parameter(names: tuple[str, ...]) -> str:
+    """Return the keyword under which click passes the option ``names``, such as ``mysql_port``."""
     return f"mysql_{names[-1].strip('-').lower()}"
 
 

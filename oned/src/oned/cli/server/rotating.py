@@ -18,7 +18,10 @@ _STAGES = {
 
 
 def rotate(directory: Path, lost: Path | None) -> None:
-    """Reach the next stage, or the first one if ``lost`` has the certificate of a lost CA."""
+    """Advance the rotation of the CA in ``directory`` by one stage, and print the next steps.
+
+    If ``lost`` is the certificate of a CA whose key is lost, begin a rotation without that key.
+    """
     if lost is not None:
         stage = rotation.replace_lost(directory, lost)
     elif (directory / pki.AUTHORITY_KEY).exists():

@@ -1,4 +1,7 @@
-"""Verifies and seals a backup, for ``onedb backup`` and as a subprocess of a server."""
+"""Verifies and seals a backup, for ``onedb backup`` and as a subprocess of a server.
+
+To *seal* a backup is to add the server's keys and settings, and then encrypt and sign it.
+"""
 
 from __future__ import annotations
 
@@ -25,20 +28,22 @@ _WARNINGS_MAX = 10
 
 
 def seal(config_path: Path, plain: Path, target: Path, *, start: bool) -> export.Export:
-    """Restore ``plain`` on trial, and write it to ``target`` with this server's files, sealed.
+    """Verify the backup ``plain`` by a trial restore, and write it sealed to ``target``.
 
-    With ``start``, a temporary server must also work on it. Raises OnedError.
+    With ``start``, a temporary server must also run on it. Returns the backup's header, the sealed
+    file's checksum and size, and any warnings. A failure raises ``OnedError``.
     """
     key = Keyring.of(config_path).sealing_key()
     manifest = deposits.build_manifest(Layout(*settings(config_path)))
 
     def describe(store: Store) -> None:
+        """Copy the restored database's zone UUID, applied index and origin into the manifest."""
         manifest.zone_uuid = store.state.zone_uuid
         manifest.index = store.state.applied
         manifest.origin = Name.of(manifest.zone_uuid, zone_history.read(store)).origin
 
-    with scratch_directory(target.parent) as made:
-        header = backup.restore(plain, Path(made) / "one.db", finish=describe)
+    with scratch_directory(target.parent) as directory:
+        header = backup.restore(plain, Path(directory) / "one.db", finish=describe)
     if start:
         examine(plain, target.parent)
     backups.seal(plain, target, manifest, key)

@@ -1,4 +1,8 @@
-"""``archive-list``, and the options and output of a restore to a point in time."""
+"""``onedb archive-list``, and the options and report of a restore to a point in time.
+
+An *archive* holds backups, its *bases*, and the log entries after them. Each restore or rebuild of
+the zone begins a new *history* in it. A *window* is a gapless period that can be restored.
+"""
 
 from __future__ import annotations
 
@@ -49,6 +53,7 @@ _TARGET_OPTIONS: tuple[Callable[[Any], Any], ...] = (
 
 
 def target_options(command: F) -> F:
+    """Add ``--time``, ``--index``, ``--latest`` and ``--history`` to a command."""
     for option in reversed(_TARGET_OPTIONS):
         command = option(command)
     return command
@@ -86,15 +91,20 @@ def list_archive(
         echo(json.dumps(windows, indent=2))
     else:
         echo(f"{'HISTORY':<30} {'FROM':<27} {'UNTIL':<27} {'FIRST':>9} {'LAST':>9} BASES")
-        for it in windows:
+        for row in windows:
+            gap = " after a gap" if row["after_gap"] else ""
             echo(
-                f"{it['history']:<30} {it['from']} {it['until']} {it['first_index']:>9}"
-                f" {it['last_index']:>9} {it['bases']:>5}{' after a gap' * it['after_gap']}"
+                f"{row['history']:<30} {row['from']} {row['until']} {row['first_index']:>9}"
+                f" {row['last_index']:>9} {row['bases']:>5}{gap}"
             )
     if not verify:
         return 0
-    with scratch_directory(scratch) as made:
-        faults = [it for history in histories for it in replay.faults(archive, history, Path(made))]
+    with scratch_directory(scratch) as directory:
+        faults = [
+            fault
+            for history in histories
+            for fault in replay.faults(archive, history, Path(directory))
+        ]
     if not windows:
         raise StorageError(f"{location} has nothing that could be restored")
     echo("\n".join(dict.fromkeys(faults)) or "All files are whole.", err=True)
@@ -102,6 +112,7 @@ def list_archive(
 
 
 def _window(history: History, run: Run) -> dict[str, Any]:
+    """Return one row of the listing: the times, log indexes and number of bases of a window."""
     return {
         "history": str(history.name),
         "from": timestamps.show(run.since_us),
@@ -114,7 +125,7 @@ def _window(history: History, run: Run) -> dict[str, Any]:
 
 
 def describe(outcome: Outcome) -> Iterator[str]:
-    """Say where a restore ended, and how the hosts differ from it."""
+    """Yield the lines of a restore's report: warnings, where it ended, and which VMs differ."""
     for warning in outcome.warnings:
         yield f"Warning: {warning}"
     if outcome.history:
@@ -128,38 +139,40 @@ def describe(outcome: Outcome) -> Iterator[str]:
     yield from outcome.federation
 
 
-def _findings(found: Findings) -> Iterator[str]:
+def _findings(result: Findings) -> Iterator[str]:
+    """Yield the report's lines about the VMs and images that differ from the restored state."""
     yield from _vms(
         "The restored zone does not know these VMs. It leaves them alone, and does not reuse their"
         " IDs, addresses or console ports:",
-        found.unknown,
+        result.unknown,
     )
     yield from _vms(
         "These VMs are no longer where the restored zone has them, and are locked. They are now:",
-        found.moved,
+        result.moved,
     )
-    yield from _vms("These VMs were terminated later, and their disks are gone:", found.ended)
-    if found.changed:
+    yield from _vms("These VMs were terminated later, and their disks are gone:", result.ended)
+    if result.changed:
         yield "These VMs have changed in other ways, and are locked:"
-    for vm in found.changed:
+    for vm in result.changed:
         yield f"{vm.vm:>8} {vm.name:<20} {'; '.join(vm.reasons)}"
     for heading, ids in (
-        ("The operations of these VMs were under way, and wait for 'onevm recover'", found.held),
-        ("These images are locked, because unknown VMs depend on them", found.images),
-        ("Overdue scheduled actions of these VMs are skipped", found.skipped),
+        ("The operations of these VMs were under way, and wait for 'onevm recover'", result.held),
+        ("These images are locked, because unknown VMs depend on them", result.images),
+        ("Overdue scheduled actions of these VMs are skipped", result.skipped),
     ):
         if ids:
             yield f"{heading}: {', '.join(map(str, ids))}"
-    if not found.unknown:
+    if not result.unknown:
         yield "No later VM is on record."
     yield "'onehost show' will list the VMs that the zone does not know as ZOMBIES and ORPHANS."
     yield "Once it runs, the zone compares itself with its hosts. Then run 'onezone reclaim'."
 
 
 def _vms(heading: str, vms: Sequence[Footprint]) -> Iterator[str]:
+    """Yield ``heading`` and a table of the VMs, or nothing if there are none."""
     if vms:
         yield heading
         yield f"{'ID':>8} {'NAME':<20} {'STATE':<12} {'HOST':<20} ADDRESSES"
     for vm in vms:
-        addresses = ",".join(each.ip or each.mac for each in vm.addresses)
+        addresses = ",".join(address.ip or address.mac for address in vm.addresses)
         yield f"{vm.oid:>8} {vm.name:<20} {vm.state:<12} {vm.host or '-':<20} {addresses or '-'}"

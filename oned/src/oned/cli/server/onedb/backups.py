@@ -1,4 +1,7 @@
-"""Commands that write, verify, list and delete backups."""
+"""Commands that write, verify, list and delete backups.
+
+A *sealed* backup is encrypted and signed, and includes the zone's keys and settings.
+"""
 
 from __future__ import annotations
 
@@ -128,8 +131,8 @@ def write_backup(  # noqa: PLR0917 - an option each
             raise click.UsageError("--require-deposit needs --server, and excludes --plain")
         if require_current and database:
             raise click.UsageError("--require-current asks a server, so it excludes --sqlite")
-        with ends_in_order(), scratch_directory(scratch) as made:
-            path = Path(made) / f"zone{locations.SUFFIX}"
+        with ends_in_order(), scratch_directory(scratch) as directory:
+            path = Path(directory) / f"zone{locations.SUFFIX}"
             if server is None:
                 source = str(database_path(database, config_path))
                 if location is None:
@@ -146,7 +149,8 @@ def write_backup(  # noqa: PLR0917 - an option each
                 for warning in written.warnings:
                     echo(f"Warning: {warning}", err=True)
             else:
-                source, location = server, location or _asked_for_a_location()
+                source = server
+                location = location or _asked_for_a_location()
                 place = locations.place(location)
                 form = "plain" if plain else "started" if verify else ""
                 written = _download(
@@ -157,17 +161,18 @@ def write_backup(  # noqa: PLR0917 - an option each
             size = written.size
             is_sealed = envelope.is_sealed(path)
             if verify and not is_sealed:
-                examine(path, Path(made))
+                examine(path, Path(directory))
             place.put(path, replace=force)
     except (OnedError, OSError, click.ClickException) as error:
         is_outdated = isinstance(error, freshness.Outdated)
         if report is None and not is_outdated:
             raise
-        said = error.format_message() if isinstance(error, click.ClickException) else str(error)
+        message = error.format_message() if isinstance(error, click.ClickException) else str(error)
         _report(
-            report, {"error": said.encode(errors="replace")[:_ERROR_BYTES].decode(errors="ignore")}
+            report,
+            {"error": message.encode(errors="replace")[:_ERROR_BYTES].decode(errors="ignore")},
         )
-        echo(said, err=True)
+        echo(message, err=True)
         return OUTDATED if is_outdated else FAILED
     _report(
         report,
@@ -196,7 +201,10 @@ def write_backup(  # noqa: PLR0917 - an option each
 
 
 def _seals(database: Path | None, config_path: Path) -> bool:
-    """Whether the server has a sealing key, and the database is the one that its files are for."""
+    """Return True if the backup is to be sealed: the server has a key, and it is its database.
+
+    If only the database is another one, a warning is printed.
+    """
     if not Keyring.of(config_path).seals():
         return False
     if database and database.resolve() != database_path(None, config_path).resolve():
@@ -206,6 +214,11 @@ def _seals(database: Path | None, config_path: Path) -> bool:
 
 
 def _download(server: str, path: Path, form: str, deposit: str, *, require_current: bool) -> Export:
+    """Download a backup from ``server`` to ``path``, and return its header, checksum and size.
+
+    ``form`` and ``deposit`` control sealing, as in ``Client.fetch_backup``. A backup that may be
+    outdated causes a warning, or with ``require_current`` raises ``Outdated``.
+    """
     client = client_from_environment(os.environ, server, find_session(os.environ))
     client.wait_until_reachable(_reach_seconds(os.environ))
     fetched = client.fetch_backup(path, form, quote(deposit))
@@ -237,12 +250,14 @@ def _reach_seconds(environ: Mapping[str, str]) -> float:
 
 
 def _once(location: str | None, destination: str | None) -> str | None:
+    """Return the location from the argument or from ``--to``. Giving both is a usage error."""
     if destination is not None and location is not None:
         raise click.UsageError("Give the location once: as the argument, or with --to")
     return destination or location
 
 
 def _asked_for_a_location() -> str:
+    """Raise the usage error for ``--server`` without a location."""
     raise click.UsageError("With --server, say where the backup is to be stored")
 
 
@@ -250,6 +265,7 @@ _ERROR_BYTES = 2000
 
 
 def _report(path: Path | None, content: dict[str, Any]) -> None:
+    """Write ``content`` as JSON to the ``--report`` file ``path``, if there is one."""
     if path is not None:
         # Write in place, because Kubernetes mounts this single file.
         path.write_text(f"{json.dumps(content, ensure_ascii=False)}\n", encoding="utf-8")
@@ -262,9 +278,9 @@ def _report(path: Path | None, content: dict[str, Any]) -> None:
 @scratch_option
 def verify_backup(location: str, scratch: Path, *, start: bool, recovery_key: Path | None) -> None:
     """Verify a backup by restoring it into a temporary database."""
-    with ends_in_order(), scratch_directory(scratch) as made:
-        path, manifest = open_backup(location, made, Keyring.of(default_path(), recovery_key))
-        header = examine(path, Path(made)).header if start else backup.verify(path)
+    with ends_in_order(), scratch_directory(scratch) as directory:
+        path, manifest = open_backup(location, directory, Keyring.of(default_path(), recovery_key))
+        header = examine(path, Path(directory)).header if start else backup.verify(path)
     echo(
         f"{location} is whole{', and a server works with it' if start else ''}:"
         f" zone {header.zone_uuid or 'solo'}, entry {header.index}"
@@ -279,14 +295,14 @@ def verify_backup(location: str, scratch: Path, *, start: bool, recovery_key: Pa
 @click.option("-j", "--json", "as_json", is_flag=True, help="Print JSON")
 def list_backups(folder: str, *, as_json: bool) -> None:
     """List the backups in a folder, the oldest first."""
-    found = locations.place(folder).listed()
+    backups = locations.place(folder).listed()
     if as_json:
-        rows = [asdict(each) | {"modified": each.modified.isoformat()} for each in found]
+        rows = [asdict(entry) | {"modified": entry.modified.isoformat()} for entry in backups]
         echo(json.dumps(rows, indent=2))
         return
     echo(f"{'SIZE':>14}  {'STORED':<20}  LOCATION")
-    for each in found:
-        echo(f"{each.size:>14}  {each.modified:%Y-%m-%d %H:%M:%SZ}  {each.location}")
+    for stored in backups:
+        echo(f"{stored.size:>14}  {stored.modified:%Y-%m-%d %H:%M:%SZ}  {stored.location}")
 
 
 @onedb.command("backup-delete")

@@ -1,4 +1,4 @@
-"""The commands that show and edit the stored XML of objects, through a running zone."""
+"""The commands that show and edit the stored XML (*body*) of objects, through a running zone."""
 
 from __future__ import annotations
 
@@ -33,6 +33,7 @@ Element = etree._Element  # noqa: SLF001
 
 
 def _stored(client: Client, kind: str, oid: int | None) -> Iterator[tuple[int, str]]:
+    """Fetch and yield (ID, body) for the object ``oid``, or for None all objects of ``kind``."""
     first, last = (0, counters.OID_MAX) if oid is None else (oid, oid)
     while first <= last and (page := json.loads(client.call("one.zone.bodies", kind, first, last))):
         yield from page
@@ -40,12 +41,14 @@ def _stored(client: Client, kind: str, oid: int | None) -> Iterator[tuple[int, s
 
 
 def _one(client: Client, kind: str, oid: int) -> str:
+    """Fetch one object's body, or raise ``ClickException`` if the object does not exist."""
     for _, body in _stored(client, kind, oid):
         return body
     raise click.ClickException(f"Object with id {oid} not found")
 
 
 def _parse(text: str, subject: str) -> Element:
+    """Parse XML, or raise a ``ClickException`` that calls the text ``subject``."""
     try:
         return etree.fromstring(re.sub(r"^\s*<\?xml.*?\?>", "", text), _PARSER)
     except etree.XMLSyntaxError as error:
@@ -53,11 +56,12 @@ def _parse(text: str, subject: str) -> Element:
 
 
 def _text(root: Element, *, is_pretty: bool = False) -> str:
+    """Serialize an element as XML, indented if ``is_pretty``."""
     return etree.tostring(root, encoding="unicode", pretty_print=is_pretty).rstrip()
 
 
 def _shown(body: str) -> str:
-    """Format a body. Invalid XML is shown unchanged, so that it can be corrected."""
+    """Return a body as indented XML. Invalid XML is unchanged, so that it can be corrected."""
     try:
         return _text(_parse(body, ""), is_pretty=True)
     except click.ClickException:
@@ -65,10 +69,12 @@ def _shown(body: str) -> str:
 
 
 def _replace(client: Client, kind: str, oid: int, old: str, new: Element) -> bool:
+    """Store ``new`` as the object's body if that is still ``old``. Return True if it was stored."""
     return bool(client.call("one.zone.setbody", kind, oid, repairs.digest([old]), _text(new)))
 
 
 def _evaluate(root: Element, xpath: str) -> Any:
+    """Return the result of an XPath on ``root``. An invalid XPath is a usage error."""
     try:
         return root.xpath(xpath)
     except (etree.XPathError, ValueError) as error:
@@ -76,13 +82,18 @@ def _evaluate(root: Element, xpath: str) -> Any:
 
 
 def _elements(root: Element, xpath: str) -> list[Element]:
-    found = _evaluate(root, xpath)
-    if not isinstance(found, list) or not all(map(etree.iselement, found)):
+    """Return the elements that an XPath selects. Any other kind of result is a usage error."""
+    result = _evaluate(root, xpath)
+    if not isinstance(result, list) or not all(map(etree.iselement, result)):
         raise click.UsageError(f"The XPath '{xpath}' must select elements")
-    return found
+    return result
 
 
 def _filter(xpath: str | None, expression: str | None) -> Callable[[Element], bool]:
+    """Return a test of a body for ``expression``, such as ``STATE>3``, or else for ``xpath``.
+
+    Without either, every body passes. A malformed expression is a usage error.
+    """
     if expression is None:
         return lambda root: xpath is None or bool(_evaluate(root, xpath))
     if not (parts := _EXPRESSION.fullmatch(expression)):
@@ -92,23 +103,29 @@ def _filter(xpath: str | None, expression: str | None) -> Callable[[Element], bo
         raise click.UsageError(f"Expression malformed: {sign} compares numbers, not '{wanted}'")
 
     def holds(text: str) -> bool:
+        """Return True if an element's text satisfies the expression's comparison."""
         if sign in _ORDERS:
             return bool(_NUMBER.fullmatch(text) and _ORDERS[sign](float(text), float(wanted)))
         return (text == wanted) == (sign == "=")
 
-    return lambda root: any(holds((each.text or "").strip()) for each in _elements(root, path))
+    return lambda root: any(
+        holds((element.text or "").strip()) for element in _elements(root, path)
+    )
 
 
 def _edit(root: Element, xpath: str, value: str | None, *, append: bool) -> None:
-    """Set the selected elements to ``value``, or delete them if it is None."""
+    """Set the elements of ``root`` that ``xpath`` selects to ``value``, or for None delete them.
+
+    With ``append``, the path's last element is created instead of selected.
+    """
     if append:
         parent, _, name = xpath.rpartition("/")
         if not re.fullmatch(r"[A-Za-z_][A-Za-z0-9_]*", name):
             raise click.UsageError("With --append, the XPath must end in the name of an element")
-        found = [etree.SubElement(each, name.upper()) for each in _elements(root, parent or ".")]
+        selected = [etree.SubElement(node, name.upper()) for node in _elements(root, parent or ".")]
     else:
-        found = _elements(root, xpath)
-    for element in found:
+        selected = _elements(root, xpath)
+    for element in selected:
         if (above := element.getparent()) is None:
             raise click.UsageError("The XPath must select elements inside the object")
         if value is None:
@@ -174,6 +191,10 @@ def change_body(  # noqa: PLR0917 - an option each
     filters = _filter(xpath, None), _filter(None, expr)
 
     def change(number: int, body: str) -> bool:
+        """Edit and store one object if it passes the filters. Return True if that changes it.
+
+        This retries after a concurrent change. With ``--dry``, the new body is only printed.
+        """
         for _ in range(ATTEMPTS_MAX):
             old = _parse(body, f"The body of {kind} {number}")
             _edit(new := deepcopy(old), path, value, append=append)
@@ -196,6 +217,7 @@ def change_body(  # noqa: PLR0917 - an option each
 
 
 def _same(one: Element, other: Element) -> bool:
+    """Return True if two elements have the same canonical XML."""
     return etree.tostring(one, method="c14n") == etree.tostring(other, method="c14n")
 
 

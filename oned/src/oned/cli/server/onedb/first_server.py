@@ -1,4 +1,7 @@
-"""Turns this machine into the first server of a restored zone."""
+"""Turns this machine into the first server of a restored zone: its only member.
+
+A *sealed* backup also brings the zone's keys, certificates and settings, in its *manifest*.
+"""
 
 from __future__ import annotations
 
@@ -34,7 +37,10 @@ def has_peers(database: Path) -> bool:
 
 
 class FirstServer:
-    """The steps around the database's restore. ``changes`` undoes them if that fails."""
+    """The steps before, during and after the restore of a first server's database.
+
+    Files are written through ``changes``, which rolls them back if the restore fails.
+    """
 
     def __init__(self, config_path: Path, changes: Replacements, *, inactive: bool) -> None:
         self._config_path = config_path.absolute()
@@ -46,10 +52,18 @@ class FirstServer:
         self._lost_hosts: set[str] = set()
 
     def machine(self) -> Layout:
+        """Reload the server's settings, and return them with the locations of its files."""
         return Layout(*settings(self._config_path))
 
     def install(self, manifest: Manifest, *, force: bool, replace_files: bool) -> None:
-        """Install a sealed backup's files; raises OnedError."""
+        """Install a sealed backup's files, and load the resulting oned.env into ``os.environ``.
+
+        A server of the same zone gets only the files that it lacks, unless ``replace_files``.
+
+        Raises:
+            OnedError: the server is running, has a database and ``force`` is off, or the
+                installation fails.
+        """
         self._author = manifest.server
         current = None
         with suppress(OnedError):  # An empty machine has no settings.
@@ -69,14 +83,18 @@ class FirstServer:
         adopt_server_variables(self._config_path)
 
     def keep_recovery_key(self, keyring: Keyring) -> None:
-        """Store the key that the user has named where a standby's server reads it."""
+        """Save the key that decrypts the archive, so that a standby's server can read it."""
         path = Path(keyring.folder, keys.RECOVERY_KEY)
         key = File(keyring.recovery_key("the archive").text().encode(), deposits.MODE, True)
         self._changes.put(path, key, self.machine().owner())
         self._notes.append(f"The standby keeps the recovery key in {path}.")
 
     def rebuild(self, store: Store, also: Change) -> None:
-        """Make this server the only member: see ``restoring.Rebuild``."""
+        """Rewrite the restored ``store`` with this server as its only member, and apply ``also``.
+
+        A machine that needs a certificate first gets one, and a login. oneadmin gets the password
+        in one_auth, if that file exists. See ``restoring.Rebuild``.
+        """
         machine = self.machine()
         machine = replace(machine, environment=credentials.locate(machine, store, self._author))
         config = machine.config
@@ -101,7 +119,11 @@ class FirstServer:
         )
 
     def finish(self, database: Path, zone_id: int) -> list[str]:
-        """Do what needs the database in its place, and return the lines for the user."""
+        """Complete the setup once the database is in place, and return the notes for the user.
+
+        On a new machine or after a sealed backup, this renews certificates if the CA is here, and
+        refreshes the files for sealing. It also corrects the owner of the database's files.
+        """
         machine = self.machine()
         notes = self._notes
         config = machine.config
@@ -136,7 +158,10 @@ class FirstServer:
 
 
 def _check_replaceable(database: Path, *, force: bool) -> None:
-    """Fail before any file changes if the server runs, or its database must stay."""
+    """Raise ``StorageError`` if the server runs, or if its database exists and ``force`` is off.
+
+    This is checked before any file is replaced.
+    """
     try:
         with backup.claimed(database):
             if database.exists() and not force:

@@ -23,7 +23,7 @@ CUT_OFF = "its server is not in contact with a leader, or is still catching up"
 
 _POLL_SECONDS = 1.0
 _TIME_MAX = 1 << 37
-"""A later time is no date."""
+"""The bound on a valid timestamp, in Unix seconds."""
 
 
 class Outdated(click.ClickException):
@@ -45,7 +45,10 @@ def wait_until_current(config_path: Path, seconds: float) -> str:
 
 
 def report(reason: str, *, is_fatal: bool) -> None:
-    """Print a warning, or raise ``Outdated``, unless ``reason`` is empty."""
+    """Warn that the database may be outdated, or raise ``Outdated`` if ``is_fatal``.
+
+    An empty ``reason`` means that it is current, and nothing happens.
+    """
     if reason and is_fatal:
         raise Outdated(f"The database may be outdated: {reason}. Back up another server.")
     if reason:

@@ -1,4 +1,4 @@
-"""``onedb fsck``."""
+"""``onedb fsck``: checks a database for inconsistencies, and repairs them through the leader."""
 
 from __future__ import annotations
 
@@ -44,13 +44,18 @@ ERRORS_FOUND = 1
 """The exit code, as in OpenNebula; also if they were repaired."""
 
 ROUNDS_MAX = 8
-"""A repair can reveal the next error, or come too late for a row that has changed."""
+"""The most rounds of repairs.
+
+A repair can reveal the next error, or come too late for a row that has changed.
+"""
 
 _REPAIRS_PER_CALL = 32
 _STATUS_SECONDS = 3.0
 
 
 class _Result(NamedTuple):
+    """One check's findings, the repairs for them, and the token to send with the first batch."""
+
     findings: list[Finding]
     repairs: list[tuple[Finding, Repair]]
     token: str
@@ -103,25 +108,31 @@ def check(
         raise click.UsageError("--backup is for --repair. Otherwise nothing is changed")
     if endpoint:
         with _copy(live.connect(endpoint), scratch) as (_, copy):
-            found = _check(copy).findings
+            findings = _check(copy).findings
     else:
-        found = _check(database_path(database, config_path)).findings
-    for each in found:
-        _show(each, "" if each.fixes else "[UNREPAIRABLE] ")
-    errors = [each for each in found if not each.is_warning]
+        findings = _check(database_path(database, config_path)).findings
+    for finding in findings:
+        _show(finding, "" if finding.fixes else "[UNREPAIRABLE] ")
+    errors = [finding for finding in findings if not finding.is_warning]
     echo(f"Total errors found: {len(errors)}")
-    if repairable := sum(bool(each.fixes) for each in errors):
+    if repairable := sum(bool(finding.fixes) for finding in errors):
         echo(f"Total repairable errors: {repairable}")
         echo("Nothing was changed. To repair them: onedb fsck --repair")
     return ERRORS_FOUND if errors else 0
 
 
 def _show(finding: Finding, mark: str = "") -> None:
+    """Print a finding on one line, prefixed with ``mark``, or with [WARNING] if it is a warning."""
     text = one_line(finding.text[:1].upper() + finding.text[1:])
     echo(f"{'[WARNING] ' if finding.is_warning else mark}{text}")
 
 
 def _check(path: Path) -> _Result:
+    """Check the database file at ``path`` read-only, and return the findings and their repairs.
+
+    Raises:
+        StorageError: the file is missing, damaged, OpenNebula's, too new, or holds no zone.
+    """
     if not path.exists():
         raise StorageError(f"there is no database {path}. To check a running zone: --endpoint URL")
     with frozen(path) as reader:
@@ -134,18 +145,21 @@ def _check(path: Path) -> _Result:
             raise StorageError(f"{path} has level {content.level}, which a newer release wrote")
         if (damage := reader.rows("PRAGMA integrity_check(1)")[0][0]) != "ok":
             raise StorageError(f"the file {path} is damaged ({damage}): replace this server")
-        found = list(fsck.findings(content, live.Progress()))
+        findings = list(fsck.findings(content, live.Progress()))
         if not content.is_complete:
             echo("The check is incomplete. Correct these with 'onedb update-body':", err=True)
-            found = [each._replace(fixes=()) for each in found]
+            findings = [finding._replace(fixes=()) for finding in findings]
         if not membership.read(reader).writes_shared:
-            found = list(map(_on_a_slave, found))
-        wanted = [(each, content.repair(each)) for each in found if each.fixes]
-        return _Result(found, wanted, content.attribute(repairs.TOKEN))
+            findings = list(map(_on_a_slave, findings))
+        wanted = [(finding, content.repair(finding)) for finding in findings if finding.fixes]
+        return _Result(findings, wanted, content.attribute(repairs.TOKEN))
 
 
 def _on_a_slave(finding: Finding) -> Finding:
-    """Only the master can judge shared rows, and repair them."""
+    """Turn a finding whose repair changes a federation's shared rows into a mere warning.
+
+    Only the master zone can judge and repair those rows. Other findings are returned unchanged.
+    """
     if not any(map(shared.is_repaired_by, finding.fixes)):
         return finding
     return Finding(f"{finding.text}. This is shared: check the master zone", is_warning=True)
@@ -153,19 +167,23 @@ def _on_a_slave(finding: Finding) -> Finding:
 
 @contextmanager
 def _copy(client: Client, scratch: Path) -> Iterator[tuple[Path, Path]]:
-    """Provide a server's backup, and a database with its content."""
-    with ends_in_order(), scratch_directory(scratch) as made:
-        fetched = Path(made) / f"zone{locations.SUFFIX}"
-        database = Path(made) / "one.db"
+    """Download a server's backup and restore it. Yield the temporary backup and database paths."""
+    with ends_in_order(), scratch_directory(scratch) as directory:
+        fetched = Path(directory) / f"zone{locations.SUFFIX}"
+        database = Path(directory) / "one.db"
         client.fetch_backup(fetched)
         backup.restore(fetched, database)
         yield fetched, database
 
 
 def _leader(client: Client) -> Client:
-    """Return a client of the leader. A follower's damaged tables must not decide a repair."""
+    """Find the zone's leader and return a client for it, or raise ``UnreachableError``.
+
+    Repairs must not be computed from a follower's tables, which may be damaged.
+    """
 
     def leads(server: Client) -> bool:
+        """Ask a server whether it is the leader, or runs solo."""
         state = Session(lambda: server).document("one.zone.raftstatus").findtext("STATE")
         return int(state or -1) in (Role.LEADER, Role.SOLO)
 
@@ -173,7 +191,7 @@ def _leader(client: Client) -> Client:
         return client
     session = Session(lambda: client)
     zone = session.document("one.zone.info", session.zone_id())
-    for url in (each.text or "" for each in zone.iterfind("SERVER_POOL/SERVER/ENDPOINT")):
+    for url in (endpoint.text or "" for endpoint in zone.iterfind("SERVER_POOL/SERVER/ENDPOINT")):
         with suppress(ClientError):
             if leads(client.at(url, timeout_seconds=_STATUS_SECONDS)):
                 return client.at(url, timeout_seconds=client.timeout_seconds)
@@ -181,9 +199,14 @@ def _leader(client: Client) -> Client:
 
 
 def _repair(client: Client, scratch: Path, location: str | None, *, force: bool) -> int:
+    """Check and repair the leader's data in rounds, print the totals, and return the exit code.
+
+    With a ``location``, a backup is stored there first. ``force`` replaces an existing one.
+    """
     client.call("one.zone.repair", "", "[]")  # Fail early if the caller may not repair.
 
     def check_leader() -> _Result:
+        """Check a fresh copy of the leader's data. Store the first as the backup, if requested."""
         nonlocal location
         with _copy(_leader(client), scratch) as (fetched, copy):
             if location:
@@ -202,9 +225,9 @@ def _repair(client: Client, scratch: Path, location: str | None, *, force: bool)
         repaired += sender.applied
         if sender.refused == len(result.repairs):
             break
-    for each in result.findings:
-        _show(each, "[UNREPAIRED] ")
-    left = sum(not each.is_warning for each in result.findings)
+    for finding in result.findings:
+        _show(finding, "[UNREPAIRED] ")
+    left = sum(not finding.is_warning for finding in result.findings)
     echo(f"Total errors found: {repaired + left}")
     echo(f"Total errors repaired: {repaired}\nTotal errors unrepaired: {left}")
     return ERRORS_FOUND if repaired or left else 0
@@ -219,6 +242,7 @@ class _Sender:
         self.applied = self.refused = 0
 
     def send_all(self, wanted: Sequence[tuple[Finding, Repair]]) -> None:
+        """Send the repairs in batches. If a call fails, print the error, pause, and stop."""
         try:
             for start in range(0, len(wanted), _REPAIRS_PER_CALL):
                 self._send(wanted[start : start + _REPAIRS_PER_CALL])
@@ -227,6 +251,10 @@ class _Sender:
             time.sleep(outages.POLL_SECONDS)
 
     def _send(self, batch: Sequence[tuple[Finding, Repair]]) -> None:
+        """Send one batch, print the outcome, and update ``applied``, ``refused`` and the token.
+
+        If the zone refuses a batch, its repairs are sent again one by one.
+        """
         text = msgspec.json.encode([repair for _, repair in batch]).decode()
         try:
             answer = self._client.call("one.zone.repair", self._token, text)
@@ -236,8 +264,8 @@ class _Sender:
             if len(batch) == 1:
                 self.refused += 1
                 echo(f"Cannot repair that {one_line(batch[0][0].text)}: {error}", err=True)
-            for each in batch if len(batch) > 1 else ():
-                self._send([each])
+            for item in batch if len(batch) > 1 else ():
+                self._send([item])
             return
         outcome = msgspec.json.decode(answer, type=Outcome)
         self._token = outcome.token

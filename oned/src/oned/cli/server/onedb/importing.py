@@ -105,6 +105,11 @@ def import_database(**given: Any) -> int:
 
 
 def _run(options: _Options) -> Report:
+    """Convert the source, and return the report.
+
+    The result is written unless this is a dry run, the import is refused, or ``--approve`` has
+    another digest.
+    """
     from oned.importing import conversion, key_check
 
     key = key_check.read_key(options.one_key) if options.one_key else ""
@@ -128,7 +133,7 @@ def _run(options: _Options) -> Report:
 
 
 def _config(options: _Options) -> Config:
-    """A dry run also works on a machine that has no oned.conf yet."""
+    """Load oned.conf. If the default one is missing, use defaults for a dry run or for ``--to``."""
     if options.config_path == default_path() and not options.config_path.exists():
         if options.dry_run or options.destination:
             return Config()
@@ -136,7 +141,10 @@ def _config(options: _Options) -> Config:
 
 
 def _check_place(options: _Options, key: str) -> None:
-    """Check before the conversion that its result can be written."""
+    """Raise ``StorageError`` if the import would replace a file that must stay.
+
+    That is the source, or without ``--force`` an existing database or a one_key other than ``key``.
+    """
     _, environment = settings(options.config_path)
     database = environment.var / "one.db"
     if _is_same(options.source, database):
@@ -149,15 +157,21 @@ def _check_place(options: _Options, key: str) -> None:
 
 def _is_same(one: str | None, other: str | Path | None) -> bool:
     """Whether two paths or URLs name one file."""
-    paths = [Path(str(it or "").removeprefix("file://")) for it in (one, other)]
-    return all(it.is_file() for it in paths) and paths[0].samefile(paths[1])
+    paths = [Path(str(location or "").removeprefix("file://")) for location in (one, other)]
+    return all(path.is_file() for path in paths) and paths[0].samefile(paths[1])
 
 
 def _has_other_key(path: Path, key: str) -> bool:
+    """Return True if ``key`` is given, and the file at ``path`` exists but does not hold it."""
     return bool(key) and path.exists() and path.read_bytes().split()[:1] != [key.encode()]
 
 
 def _deliver(result: Result, options: _Options, key: str, path: Path) -> None:
+    """Write the converted zone as a backup to the temporary ``path``, and install it.
+
+    With ``--to``, the backup is stored there. Otherwise it is restored as this server's database,
+    and ``key`` is installed as one_key.
+    """
     from oned.server import forced_bootstrap
     from oned.storage import backup
 
@@ -171,6 +185,7 @@ def _deliver(result: Result, options: _Options, key: str, path: Path) -> None:
     name = str(int(time.time()))
 
     def finish(store: Any) -> None:
+        """Make this server the zone's only member, and install one_key, renaming another key."""
         forced_bootstrap.rebuild(store, config, environment)
         if _has_other_key(environment.key_file, key):
             environment.key_file.rename(f"{environment.key_file}.replaced-{name}")
@@ -184,9 +199,9 @@ def _deliver(result: Result, options: _Options, key: str, path: Path) -> None:
     try:
         backup.restore(path, database, finish=finish, replace=options.force, name=name)
     finally:
-        for made in (database, environment.key_file.parent, environment.key_file):
-            if made.exists():
-                private.give_back(made)
+        for written in (database, environment.key_file.parent, environment.key_file):
+            if written.exists():
+                private.give_back(written)
 
 
 class _Progress:
@@ -196,6 +211,7 @@ class _Progress:
         self._last = time.monotonic()
 
     def __call__(self, what: str, done: int, total: int) -> None:
+        """Print how many of ``what`` are done, if a line is due. Always print for "source"."""
         if what == "source":
             echo("Reading the source", err=True)
         elif time.monotonic() - self._last >= PROGRESS_SECONDS:
@@ -206,22 +222,26 @@ class _Progress:
 
 
 def _write_reports(options: _Options, whole: str, short: str) -> None:
+    """Write the full and the short JSON report to the files that the options name, if any."""
     for path, text in ((options.report, whole), (options.short_report, short)):
         if path is not None:
-            path.write_text(
-                f"{text}\n"
-            )  # Write in place, because Kubernetes mounts this single file.
+            # Write in place, because Kubernetes mounts this single file.
+            path.write_text(f"{text}\n")
 
 
 def _described(report: Report, options: _Options) -> str:
+    """Return the report as text: the objects, the findings, the outcome and the next step."""
     objects = ", ".join(f"{count} {kind}" for kind, count in report.objects.items())
     lines = [f"{report.source}: OpenNebula {report.version} with {objects}", ""]
-    for each in report.findings:
-        lines += [f"{each.severity}: {each.subject}: {each.problem}", f"    {each.action}"]
+    for finding in report.findings:
+        lines += [
+            f"{finding.severity}: {finding.subject}: {finding.problem}",
+            f"    {finding.action}",
+        ]
     counts = report.counts()
     lines += [
         "",
-        f"{', '.join(f'{it} {name}' for name, it in counts.items())}; digest {report.digest}",
+        f"{', '.join(f'{count} {name}' for name, count in counts.items())}; digest {report.digest}",
     ]
     if report.status is Status.REFUSED:
         lines.append("Refused: nothing was imported.")

@@ -34,26 +34,32 @@ _SHOWN = 200
 
 
 class _Version(NamedTuple):
+    """One row of the table ``db_versioning``."""
+
     version: str
     timestamp: int
     comment: str
 
     @property
     def time(self) -> str:
+        """The timestamp in local time, as ``MM/DD hh:mm:ss``."""
         return f"{datetime.fromtimestamp(self.timestamp, UTC).astimezone():%m/%d %H:%M:%S}"
 
 
 def _versions(place: Path) -> tuple[list[_Version], int]:
-    """Return the rows of ``db_versioning``, and the zone's level."""
+    """Read the rows of ``db_versioning`` and the zone's level (its format version) from a file.
+
+    A notice is printed if there are no rows. A missing file raises ``StorageError``.
+    """
     if not place.exists():
         raise StorageError(f"there is no database {place}")
     with read_only(place) as connection:
         sql = "SELECT version, timestamp, comment FROM db_versioning ORDER BY oid"
-        found = [_Version(*row) for row in connection.execute(sql)]
+        versions = [_Version(*row) for row in connection.execute(sql)]
         level = levels.level(connection)
-    if not found:
+    if not versions:
         echo(f"{place} holds no zone yet.", err=True)
-    return found, level
+    return versions, level
 
 
 @onedb.command("version")
@@ -66,15 +72,15 @@ def show_version(database: Path | None, config_path: Path) -> int:
     The exit code is 1 if it holds no zone, and 3 if a newer release wrote it. An older database
     needs no command: its zone upgrades it.
     """
-    found, level = _versions(database_path(database, config_path))
-    if not found:
+    versions, level = _versions(database_path(database, config_path))
+    if not versions:
         return NOT_BOOTSTRAPPED
-    echo(f"Version: {found[0].version}\nComment: {found[0].comment}")
-    echo(f"Shared: {found[-1].version}\nLocal:  {found[-1].version}")
+    echo(f"Version: {versions[0].version}\nComment: {versions[0].comment}")
+    echo(f"Shared: {versions[-1].version}\nLocal:  {versions[-1].version}")
     echo(f"Required shared version: {OPENNEBULA_VERSION}")
     echo(f"Required local version:  {OPENNEBULA_VERSION}")
     if click.get_current_context().params["verbose"]:
-        echo(f"Timestamp: {found[-1].time}\nLevel: {level} of {levels.LATEST}")
+        echo(f"Timestamp: {versions[-1].time}\nLevel: {level} of {levels.LATEST}")
     if level > levels.LATEST:
         echo(f"A newer release wrote this database: it has level {level}.", err=True)
         return TOO_NEW
@@ -87,10 +93,10 @@ def show_version(database: Path | None, config_path: Path) -> int:
 @mysql_options
 def show_history(database: Path | None, config_path: Path) -> int:
     """Show when the zone was created, and each time that it was rebuilt."""
-    found, _ = _versions(database_path(database, config_path))
-    for each in found:
-        echo(f"Version:   {each.version}\nTimestamp: {each.time}\nComment:   {each.comment}\n")
-    return 0 if found else NOT_BOOTSTRAPPED
+    versions, _ = _versions(database_path(database, config_path))
+    for row in versions:
+        echo(f"Version:   {row.version}\nTimestamp: {row.time}\nComment:   {row.comment}\n")
+    return 0 if versions else NOT_BOOTSTRAPPED
 
 
 @onedb.command("log")
@@ -114,10 +120,10 @@ def show_log(
     """
     place = database_path(database, config_path)
     for entry, is_applied in logged(place, first, last):
-        said = "applied" if is_applied else "not applied"
+        status = "applied" if is_applied else "not applied"
         if stamp := stamp_of(entry.data):
-            said += f", {timestamps.show(stamp.time_us)}"
-        echo(f"-- {entry.index}, term {entry.term}, {said}")
+            status += f", {timestamps.show(stamp.time_us)}"
+        echo(f"-- {entry.index}, term {entry.term}, {status}")
         if entry.configuration is not None:
             members = ", ".join(member.name for member in entry.configuration.members)
             echo(f"-- servers: {members}")
@@ -127,5 +133,6 @@ def show_log(
 
 
 def _shortened(value: Value) -> str:
+    """Return a value as an SQL literal, truncated after ``_SHOWN`` characters."""
     text = literal(value)
     return text if len(text) <= _SHOWN else f"{text[:_SHOWN]}…'"

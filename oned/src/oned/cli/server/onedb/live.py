@@ -39,6 +39,7 @@ class Progress:
         self._due = time.monotonic() + PROGRESS_SECONDS
 
     def __call__(self, stage: str, done: int, total: int | None = None) -> None:
+        """Print ``stage: done of total``, at most once every ``PROGRESS_SECONDS``."""
         if (now := time.monotonic()) >= self._due:
             self._due = now + PROGRESS_SECONDS
             sys.stdout.flush()

@@ -33,13 +33,16 @@ def _purge(
     end: datetime | None,
     vm_id: int = _ALL_VMS,
 ) -> int:
-    """Send batches until the last one, and return how much they deleted."""
+    """Delete the data of ``kind`` from a period, in batches, and return the number deleted.
+
+    The period defaults to everything until now. Batches after the first are retried in an outage.
+    """
     session = Session(partial(live.connect, endpoint))
     progress = live.Progress()
     now = int(time.time()) + 1
     period = [
-        str(int(given.timestamp()) if given else default)
-        for given, default in ((start, 0), (end, now))
+        str(int(moment.timestamp()) if moment else default)
+        for moment, default in ((start, 0), (end, now))
     ]
     cursor = ""
     deleted = 0

@@ -71,6 +71,11 @@ def recover(config_path: Path, *, confirm: bool, force: bool) -> None:
 
 
 def _check(servers: list[Server], *, force: bool) -> None:
+    """Raise ``ClickException`` if a rebuild is unsafe or needless. With ``force``, only warn.
+
+    That is the case if this server is no member, a server has a leader or a newer log, or a
+    majority is left.
+    """
     if objection := survivors.objection(servers):
         if not force:
             raise click.ClickException(f"Nothing was changed: {objection}. --force overrules this.")
@@ -78,6 +83,7 @@ def _check(servers: list[Server], *, force: bool) -> None:
 
 
 def _require_stopped(database: Path) -> None:
+    """Raise ``StorageError`` if the database cannot be locked, as while its server runs."""
     try:
         with backup.claimed(database):
             pass
@@ -86,6 +92,7 @@ def _require_stopped(database: Path) -> None:
 
 
 def _describe(server: Server) -> str:
+    """Return a line on whether a server answers, where its log ends, and if it has a leader."""
     if not (server.is_left or server.has_leader):
         return "does not answer, or has lost its data"
     facts = ["this server" if server.is_own else "answers"]

@@ -34,7 +34,10 @@ from oned.template import with_attributes
 def configure(
     session: Session, names: Iterable[str], config_path: Path, *, open_events: bool, dry_run: bool
 ) -> None:
-    """Write what the programs ``names`` need. Nothing is written before every file is decided.
+    """Write the settings and keys of the programs ``names``, or of all if none is named.
+
+    All contents are computed before the first write. Unless ONE_LOCATION is set, running services
+    whose files changed are restarted. ``open_events`` also opens the event port in oned.conf.
 
     Raises:
         OnedError: a file cannot be read or edited, or serveradmin's password is unknown.
@@ -47,43 +50,46 @@ def configure(
     programs = [PROGRAMS[name] for name in dict.fromkeys(names)] or list(PROGRAMS.values())
     present = {name: file.content for name, file in serversync.read(keys, SERVICE_KEYS).items()}
     zone = _observe_zone(session, config_path, etc, present)
-    own: list[Change] = []
+    oned_conf: list[Change] = []
     if open_events:
-        zone, own = _with_open_events(zone, config_path)
-    settings = _changes(etc, {k: v for it in programs for k, v in _files(it, zone, etc).items()})
-    secrets = {k: v for it in programs for k, v in it.keys(zone, present).items()}
+        zone, oned_conf = _with_open_events(zone, config_path)
+    settings = _changes(
+        etc, {k: v for program in programs for k, v in _files(program, zone, etc).items()}
+    )
+    secrets = {k: v for program in programs for k, v in program.keys(zone, present).items()}
     for program in programs:
         for warning in program.warnings(zone):
             echo(f"Warning: {warning}.", err=True)
     if dry_run:
-        for change in (*settings, *own):
+        for change in (*settings, *oned_conf):
             echo("\n".join(change.difference()))
     else:
         _write(etc, settings)
-        _write(config_path.parent, own)
+        _write(config_path.parent, oned_conf)
         _write_forecasts(keys.parent, programs)
     changed = serversync.install_keys(keys, secrets, dry_run=dry_run)
     if dry_run:
-        echo(f"Files that differ: {len(settings + own + changed)}. Nothing was changed.")
+        echo(f"Files that differ: {len(settings + oned_conf + changed)}. Nothing was changed.")
         return
     echo("The settings and keys are up to date.")
     if "ONE_LOCATION" not in os.environ:
         serversync.restart(services_of([*settings, *changed]))
-    if own:
+    if oned_conf:
         echo("To open the event port: oned drain && systemctl restart opennebula")
 
 
 def _observe_zone(session: Session, config: Path, etc: Path, keys: Mapping[str, bytes]) -> Zone:
+    """Collect a ``Zone`` from the API, oned.conf, and the programs' settings and ``keys``."""
     settings = load_config(config.absolute(), server_variables(config))
     zone_id = session.zone_id()
     zone = session.document("one.zone.info", zone_id)
-    paths = {it.stem: etc / f"{it.stem}.conf" for it in PROGRAMS.values()}
+    paths = {program.stem: etc / f"{program.stem}.conf" for program in PROGRAMS.values()}
     return Zone(
         settings,
         zone_id,
         zone.findtext("NAME") or "",
         zone.findtext("TEMPLATE/ENDPOINT") or "",
-        tuple(it.text or "" for it in zone.iterfind("SERVER_POOL/SERVER/ENDPOINT")),
+        tuple(endpoint.text or "" for endpoint in zone.iterfind("SERVER_POOL/SERVER/ENDPOINT")),
         _password(session, keys),
         {stem: yaml_text.load(_text(path), str(path)) for stem, path in paths.items()},
     )
@@ -99,9 +105,9 @@ def _password(session: Session, keys: Mapping[str, bytes]) -> str:
         except textfiles.NotText:
             continue
         candidates.append(line.removeprefix(f"{services.NAME}:"))
-    for each in filter(None, candidates):
-        if hashlib.sha256(each.encode()).hexdigest() == answer.findtext("PASSWORD_SHA256"):
-            return each
+    for password in filter(None, candidates):
+        if hashlib.sha256(password.encode()).hexdigest() == answer.findtext("PASSWORD_SHA256"):
+            return password
     raise CommandError(
         "serveradmin's password was changed or imported, and the zone has only its hash. Write"
         f" serveradmin:PASSWORD into {key_directory() / 'sunstone_auth'}, and repeat this command."
@@ -110,6 +116,7 @@ def _password(session: Session, keys: Mapping[str, bytes]) -> str:
 
 
 def _text(path: Path) -> str:
+    """Read a text file. Return "" if it is missing, and raise ``CommandError`` if unreadable."""
     try:
         return textfiles.read_text(path)
     except FileNotFoundError:
@@ -119,7 +126,7 @@ def _text(path: Path) -> str:
 
 
 def _files(program: Program, zone: Zone, etc: Path) -> dict[str, str]:
-    """Return the text of a program's files in ``etc``."""
+    """Return the new text of a program's .conf file, and of .env if it needs a CA, by file name."""
     conf = etc / f"{program.stem}.conf"
     env = etc / f"{program.stem}.env"
     wanted = {k: v for k, v in program.defaults().items() if k not in zone.settings[program.stem]}
@@ -146,6 +153,9 @@ def _with_open_events(zone: Zone, path: Path) -> tuple[Zone, list[Change]]:
 
 
 def _changes(directory: Path, texts: Mapping[str, str]) -> list[Change]:
+    """Return a ``Change`` for each file in ``texts`` that is missing or differs in
+    ``directory``.
+    """
     old = serversync.read(directory, texts)
     new = {name: File(text.encode()) for name, text in texts.items()}
     return [
@@ -156,6 +166,7 @@ def _changes(directory: Path, texts: Mapping[str, str]) -> list[Change]:
 
 
 def _write_forecasts(var: Path, programs: Iterable[Program]) -> None:
+    """Create the missing forecast settings files below ``var``, if a program reads them."""
     if any(it.reads_forecasts for it in programs):
         for path, text in service_files.missing_forecasts(var):
             service_files.write(var, path, text)
@@ -163,6 +174,7 @@ def _write_forecasts(var: Path, programs: Iterable[Program]) -> None:
 
 
 def _write(directory: Path, changes: list[Change]) -> None:
+    """Write the changed files into ``directory``, back up the old ones, and print the paths."""
     if changes:
         kept = serversync.write(directory, changes)
         for change in changes:

@@ -1,4 +1,8 @@
-"""Decides the settings and keys that FireEdge and OneFlow need beside a server. No I/O."""
+"""Computes the settings and keys that FireEdge and OneFlow need beside a server. No I/O.
+
+FireEdge is OpenNebula's web interface, and OneFlow its service orchestrator. Both log in to the API
+as the user serveradmin.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +27,7 @@ Settings = Mapping[str, object]
 
 @dataclass(frozen=True, slots=True)
 class Zone:
-    """What the programs must know about the zone.
+    """The facts about the zone from which the programs' settings are computed.
 
     Attributes:
         config: oned.conf of the server on this machine.
@@ -43,18 +47,22 @@ class Zone:
 
     @property
     def host(self) -> str:
+        """The host name in the zone's ENDPOINT."""
         return urlsplit(self.endpoint).hostname or ""
 
     @property
     def api(self) -> str:
-        """The URL of the server on this machine. With TLS, its certificate may lack localhost."""
+        """The API's URL for the programs: this machine's server, or with TLS the zone's ENDPOINT.
+
+        The TLS certificate may not name localhost.
+        """
         if self.config.api_tls is not None:
             return self.endpoint
         return f"http://{_reached_at(self.config.listen_address)}:{self.config.port}/RPC2"
 
     @property
     def events(self) -> str:
-        """The event port of the server on this machine."""
+        """The ``tcp://`` URL at which the server on this machine publishes events."""
         options = self.config.events.options
         return f"tcp://{_reached_at(options.address)}:{options.port}"
 
@@ -67,6 +75,7 @@ class Zone:
 
     @property
     def credentials(self) -> bytes:
+        """The content of an auth file: the line ``serveradmin:PASSWORD``."""
         return f"{services.NAME}:{self.password}\n".encode()
 
 
@@ -84,30 +93,32 @@ class Program(Protocol):
     reads_forecasts: bool
 
     def defaults(self) -> Settings:
-        """The settings that it cannot start without. A user's values are kept."""
+        """Return the settings that the program needs to start. A user's values take precedence."""
 
     def settings(self, zone: Zone) -> Settings:
-        """The settings that follow from the zone."""
+        """Return the settings that are derived from the zone, and replace the file's values."""
 
     def keys(self, zone: Zone, present: Mapping[str, bytes]) -> Mapping[str, bytes]:
-        """Its files in /var/lib/one/.one, given those that are there."""
+        """Return the program's key files for /var/lib/one/.one, given the ``present`` ones."""
 
     def warnings(self, zone: Zone) -> Iterator[str]:
-        """What keeps it from working, and how to change that."""
+        """Yield a message for each setting of the zone that keeps the program from working."""
 
 
 class FireEdge:
-    """Runs beside every server."""
+    """OpenNebula's web interface, which runs beside every server."""
 
     stem = "fireedge-server"
     authority_variable = "NODE_EXTRA_CA_CERTS"
     reads_forecasts = True
 
     def defaults(self) -> Settings:
+        """Return the default listen address, login method and guacd address."""
         guacd = {"host": "localhost", "port": 4822}
         return {"host": EVERYWHERE, "port": 2616, "auth": "opennebula", "guacd": guacd}
 
     def settings(self, zone: Zone) -> Settings:
+        """Return the addresses of the API, the event port and OneFlow, and the default zone."""
         port = zone.settings[OneFlow.stem].get(":port", ONEFLOW_PORT)
         return {
             "one_xmlrpc": zone.api,
@@ -117,12 +128,14 @@ class FireEdge:
         }
 
     def keys(self, zone: Zone, present: Mapping[str, bytes]) -> Mapping[str, bytes]:
+        """Return the contents of sunstone_auth and fireedge_key. A valid present key is kept."""
         key = present.get("fireedge_key", b"").strip()
         if len(key) != services.FIREEDGE_KEY_LENGTH or not key.isascii():
             key = services.fireedge_key(zone.password).encode()
         return {"sunstone_auth": zone.credentials, "fireedge_key": key}
 
     def warnings(self, zone: Zone) -> Iterator[str]:
+        """Yield warnings if the zone's ENDPOINT or its event port does not suit FireEdge."""
         options = zone.config.events.options
         change = f"Change it with 'onezone update {zone.zone_id}'"
         takes_both = zone.config.api_tls is not None and zone.config.api_tls.allows_http
@@ -147,16 +160,18 @@ class FireEdge:
 
 
 class OneFlow:
-    """Runs beside the leader only."""
+    """OpenNebula's service orchestrator, which runs beside the leader only."""
 
     stem = "oneflow-server"
     authority_variable = "SSL_CERT_FILE"
     reads_forecasts = False
 
     def defaults(self) -> Settings:
+        """Return the default listen address and port."""
         return {":host": "127.0.0.1", ":port": ONEFLOW_PORT}
 
     def settings(self, zone: Zone) -> Settings:
+        """Return the API and event addresses, and a wider listen address if others need it."""
         wanted = {":one_xmlrpc": zone.api, ":subscriber_endpoint": zone.events}
         host = zone.settings[self.stem].get(":host", "localhost")
         if _is_loopback(str(host)) and not _is_loopback(zone.leader_host):
@@ -165,9 +180,11 @@ class OneFlow:
         return wanted
 
     def keys(self, zone: Zone, present: Mapping[str, bytes]) -> Mapping[str, bytes]:  # noqa: ARG002
+        """Return the content of oneflow_auth, by file name."""
         return {"oneflow_auth": zone.credentials}
 
     def warnings(self, zone: Zone) -> Iterator[str]:
+        """Yield warnings if events are off, or if other servers cannot reach OneFlow."""
         if not zone.config.events.options.port:
             yield "OneFlow gets no events: HM_MAD in oned.conf turns them off with '-p 0'"
         if len(zone.servers) > 1 and _is_loopback(zone.leader_host):

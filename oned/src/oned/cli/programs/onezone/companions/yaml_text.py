@@ -11,7 +11,7 @@ from oned.errors import ConfigError
 
 
 def load(text: str, name: str) -> dict[str, object]:
-    """Return the settings of the file ``name``.
+    """Parse ``text`` as a YAML mapping. ``name`` is the file's name, for error messages.
 
     Raises:
         ConfigError: it is not a YAML mapping.
@@ -58,11 +58,15 @@ def with_settings(text: str, wanted: Mapping[str, object], name: str) -> str:
 
 
 def _one_line(value: object) -> str:
+    """Format a value as one line of JSON, which is also valid YAML."""
     return json.dumps(value, ensure_ascii=False)
 
 
 def _end(node: yaml.Node, text: str) -> int:
-    """Return where a value's text ends. The mark of a block lies after the following comments."""
+    """Return the index in ``text`` at which the value ``node`` ends.
+
+    For a block, PyYAML's own end mark lies after the comments that follow it.
+    """
     if isinstance(node, yaml.CollectionNode) and not node.flow_style:
         last = node.value[-1]
         return _end(last[1] if isinstance(node, yaml.MappingNode) else last, text)
