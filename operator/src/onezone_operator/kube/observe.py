@@ -232,11 +232,11 @@ async def _tasks(kube: KubeApi, zone: OneZone) -> tuple[OneZoneTask, ...]:
         manifests = await kube.list_objects(naming.TASK_KIND, zone.namespace, selector="")
     except NotFound:
         return ()  # The CRD is not installed.
-    own = [each for each in manifests if _zone_of(each) == zone.name]
+    own = [live for live in manifests if _zone_of(live) == zone.name]
     tasks = []
-    for each in own:
+    for manifest in own:
         with contextlib.suppress(ValidationError):  # from another version of the CRD
-            tasks.append(OneZoneTask.model_validate(each))
+            tasks.append(OneZoneTask.model_validate(manifest))
     return tuple(sorted(tasks, key=lambda task: task.order))
 
 

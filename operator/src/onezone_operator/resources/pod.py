@@ -1,4 +1,7 @@
-"""Builds the servers' pod template."""
+"""Builds the servers' pod template.
+
+An ``Access`` is a container's environment variables, mounts and volumes for one purpose.
+"""
 
 from __future__ import annotations
 
@@ -90,6 +93,7 @@ def build_pod_template(
 
 
 def _container(zone: OneZone) -> dict[str, Any]:
+    """Build the container that runs ``oned serve``."""
     access = build_outbound_access(zone.spec.outbound) + build_archive_access(zone)
     access += build_standby_access(zone) + _keys(zone) + build_mysql_access(zone)
     onegate = {"name": "onegate", "containerPort": naming.ONEGATE_PORT, "protocol": "TCP"}
@@ -132,13 +136,16 @@ def _container(zone: OneZone) -> dict[str, Any]:
 
 
 def _keys(zone: OneZone) -> Access:
-    """Mount the sealing key. Only a standby's servers get a recovery key."""
+    """Return the access to the key that encrypts backups, if the spec has one.
+
+    Only a standby's servers also get a recovery key, which decrypts.
+    """
     key = zone.spec.standby.recovery_key_secret_ref if zone.spec.standby else None
     return build_sealing_access(zone) + build_recovery_access(key, volume="standby-key")
 
 
 def _preparation(zone: OneZone, access: Access) -> dict[str, Any]:
-    """Build the init container that prepares the database during a forced bootstrap."""
+    """Build the init container, whose ``onedb prepare`` restores or rebuilds on request."""
     forced_bootstrap = {
         "name": "ONED_FOUNDING",
         "valueFrom": _key(zone, naming.FORCED_BOOTSTRAP_KEY),
@@ -157,6 +164,7 @@ def _preparation(zone: OneZone, access: Access) -> dict[str, Any]:
 
 
 def _mounts() -> list[dict[str, Any]]:
+    """Return the volume mounts that the server and the ``prepare`` init container share."""
     return [
         {"name": naming.DATA_VOLUME, "mountPath": "/var/lib/one"},
         CONFIG_MOUNT,
@@ -168,12 +176,16 @@ def _mounts() -> list[dict[str, Any]]:
 
 
 def _key(zone: OneZone, key: str) -> dict[str, Any]:
-    """A key of the zone's ConfigMap, which may be absent; read when a container starts."""
+    """Return the ``valueFrom`` that reads an optional key of the zone's ConfigMap.
+
+    The value is read when a container starts.
+    """
     name = naming.config_map_name(zone.name)
     return {"configMapKeyRef": {"name": name, "key": key, "optional": True}}
 
 
 def _environment(zone: OneZone) -> list[dict[str, Any]]:
+    """Return the variables that the server and the ``prepare`` init container share."""
     # The kubelet expands $(VARIABLE) only for variables that are defined earlier.
     server = "$(ONED_POD_NAME)"
     scheme = zone.api.server_scheme
@@ -208,6 +220,7 @@ def _environment(zone: OneZone) -> list[dict[str, Any]]:
 
 
 def _volumes(zone: OneZone) -> list[dict[str, Any]]:
+    """Return the pod's configuration, credential and scratch volumes."""
     ssh = naming.ssh_secret_name(zone.name)
     return [
         build_config_volume(zone),
@@ -232,18 +245,23 @@ def _volumes(zone: OneZone) -> list[dict[str, Any]]:
 
 
 def _fence_file() -> dict[str, Any]:
-    """Follows the pod's annotation while the pod runs; empty without it."""
+    """Return the downward API item that exposes the pod's fence annotation as a file.
+
+    The file is updated while the pod runs, and is empty without the annotation.
+    """
     field = _reference(f"metadata.annotations['{naming.FENCED_ANNOTATION}']")
     return {"path": "fenced", "fieldRef": field}
 
 
 def _tls_mounts(zone: OneZone) -> list[dict[str, Any]]:
+    """Return the mount of the API's certificate, or [] for plain HTTP."""
     # The whole directory: a file mounted by subPath would never change.
     mount = {"name": "tls", "mountPath": naming.TLS_DIRECTORY, "readOnly": True}
     return [mount] if zone.api.protocols != "HTTP" else []
 
 
 def _tls_volumes(zone: OneZone) -> list[dict[str, Any]]:
+    """Return the volume of the API's certificate, or [] for plain HTTP."""
     secret: dict[str, Any] = {"secretName": api_secret_name(zone), "defaultMode": 0o440}
     if zone.api_secret_ref is not None:
         # A user's Secret may hold other keys: mount only those that servers need.
@@ -252,11 +270,13 @@ def _tls_volumes(zone: OneZone) -> list[dict[str, Any]]:
 
 
 def _hook_mounts(zone: OneZone) -> list[dict[str, Any]]:
+    """Return the mount of the hook scripts' ConfigMap, or [] without one."""
     mount = {"name": "hooks", "mountPath": "/var/lib/one/remotes/hooks", "readOnly": True}
     return [mount] if zone.spec.hooks.config_map_ref else []
 
 
 def _hook_volumes(zone: OneZone) -> list[dict[str, Any]]:
+    """Return the volume of the hook scripts' ConfigMap, or [] without one."""
     if (reference := zone.spec.hooks.config_map_ref) is None:
         return []
     # Optional: a missing script fails its hook, and must not keep the zone from starting.
@@ -265,11 +285,13 @@ def _hook_volumes(zone: OneZone) -> list[dict[str, Any]]:
 
 
 def _ldap_mounts(zone: OneZone) -> list[dict[str, Any]]:
+    """Return the mount of the LDAP configuration's Secret, or [] without ``spec.ldap``."""
     mount = {"name": "ldap", "mountPath": naming.LDAP_DIRECTORY, "readOnly": True}
     return [mount] if zone.spec.ldap else []
 
 
 def _ldap_volumes(zone: OneZone) -> list[dict[str, Any]]:
+    """Return the volume of the LDAP configuration's Secret, or [] without ``spec.ldap``."""
     if zone.spec.ldap is None:
         return []
     # Optional: without the Secret, only LDAP logins fail.
@@ -278,7 +300,7 @@ def _ldap_volumes(zone: OneZone) -> list[dict[str, Any]]:
 
 
 def build_token_access() -> Access:
-    """Mount the token of the zone's ServiceAccount, as for the leader's hook."""
+    """Return the volume and mount of the ServiceAccount's token, for calls to Kubernetes."""
     namespace = {"path": "namespace", "fieldRef": _reference("metadata.namespace")}
     sources = [
         {"serviceAccountToken": {"path": "token", "expirationSeconds": TOKEN_SECONDS}},
@@ -293,6 +315,7 @@ def build_token_access() -> Access:
 
 
 def _probe(path: str, *, period: int, timeout: int, failures: int) -> dict[str, Any]:
+    """Build an HTTP probe of ``path`` on the admin port. Times are in seconds."""
     return {
         "httpGet": {"path": path, "port": "admin", "scheme": "HTTP"},
         "periodSeconds": period,
@@ -303,8 +326,10 @@ def _probe(path: str, *, period: int, timeout: int, failures: int) -> dict[str, 
 
 
 def _field(name: str, path: str) -> dict[str, Any]:
+    """Build an environment variable whose value is the pod's field ``path``."""
     return {"name": name, "valueFrom": {"fieldRef": _reference(path)}}
 
 
 def _reference(path: str) -> dict[str, str]:
+    """Build a downward API ``fieldRef`` to the pod's field ``path``."""
     return {"apiVersion": "v1", "fieldPath": path}

@@ -48,7 +48,10 @@ def adapt_pod(zone: OneZone, template: dict[str, Any]) -> dict[str, Any]:
 
 
 def _resolution(pods: Pods, own_aliases: list[dict[str, Any]]) -> dict[str, Any]:
-    """Return a pod's fields for name resolution. An address may appear in only one alias."""
+    """Return a pod's hostAliases, dnsConfig and dnsPolicy, as far as they are set.
+
+    The user's aliases are merged with ``own_aliases``, since an address may appear in only one.
+    """
     names = {alias["ip"]: alias["hostnames"] for alias in own_aliases}
     for alias in pods.host_aliases:
         names[alias.ip] = [*names.get(alias.ip, ()), *alias.hostnames]
@@ -61,7 +64,10 @@ def _resolution(pods: Pods, own_aliases: list[dict[str, Any]]) -> dict[str, Any]
 
 
 def build_affinity(zone: OneZone, *, is_server: bool) -> dict[str, Any]:
-    """A pod's affinity field, if any. Servers that avoid each other must leave room for Jobs."""
+    """Return ``{"affinity": ...}`` from spec.scheduling, or {} if there is none.
+
+    Only servers get pod affinity and anti-affinity, which could leave no node for a Job.
+    """
     if (affinity := zone.spec.scheduling.affinity) is None:
         return {}
     if not is_server:
@@ -70,16 +76,16 @@ def build_affinity(zone: OneZone, *, is_server: bool) -> dict[str, Any]:
 
 
 def build_spread(zone: OneZone, placement: Placement | None = None) -> dict[str, Any]:
-    """The servers' topologySpreadConstraints field, if any."""
+    """Return the servers' ``{"topologySpreadConstraints": ...}``, or {} if there are none."""
     servers = {"matchLabels": naming.selector_labels(zone.name)}
     constraints = [
-        each.model_dump(by_alias=True, exclude_none=True)
+        constraint.model_dump(by_alias=True, exclude_none=True)
         | {
             "labelSelector": servers
-            if each.label_selector is None
-            else _stated(each.label_selector)
+            if constraint.label_selector is None
+            else _stated(constraint.label_selector)
         }
-        for each in (placement or Placement()).constraints(zone.spec.scheduling)
+        for constraint in (placement or Placement()).constraints(zone.spec.scheduling)
     ]
     return {"topologySpreadConstraints": constraints} if constraints else {}
 
@@ -90,7 +96,7 @@ def _stated(model: Model) -> dict[str, Any]:
 
 
 def _attach(volume: Volume, volumes: list[dict[str, Any]]) -> dict[str, Any]:
-    """Add a volume to a pod's, and return its mount."""
+    """Append a user's volume to ``volumes``, unless its PVC is there, and return its mount."""
     source = volume.model_dump(
         by_alias=True, exclude_none=True, exclude={"name", "mount_path", "read_only"}
     )
@@ -110,6 +116,7 @@ def _attach(volume: Volume, volumes: list[dict[str, Any]]) -> dict[str, Any]:
 
 
 def _extend(container: dict[str, Any], **lists: list[dict[str, Any]]) -> dict[str, Any]:
+    """Return a copy of a container with items appended to its list fields, such as ``env``."""
     return container | {
         field: [*container.get(field, ()), *added] for field, added in lists.items() if added
     }

@@ -1,6 +1,7 @@
 """Builds the NetworkPolicies for a zone's servers, backup Jobs and companions.
 
-They allow only what is needed. Policies are additive, so users can allow more with their own.
+The *companions* are FireEdge and OneFlow. The policies allow only what is needed. They are
+additive, so users can allow more with their own.
 """
 
 from __future__ import annotations
@@ -36,7 +37,7 @@ _OPERATOR_LABELS = {
 
 
 def policy_names(zone: str) -> tuple[str, str]:
-    """The servers' policy, and that of the Jobs of backups."""
+    """Return the names of the NetworkPolicies for the servers and for backup Jobs."""
     return naming.servers_policy_name(zone), naming.backups_policy_name(zone)
 
 
@@ -47,7 +48,7 @@ def build_policies(
     restore_storage: BackupStorage | None = None,
     is_rebuilt: bool = False,
 ) -> tuple[Manifest, ...]:
-    """Both policies; none when they are switched off.
+    """Build the policies for the servers and for backup Jobs, or none if they are disabled.
 
     Args:
         zone: the zone.
@@ -177,7 +178,7 @@ def _into_servers(zone: OneZone) -> list[dict[str, Any]]:
 
 
 def _to_import(zone: OneZone) -> list[dict[str, Any]]:
-    """The dry run's Job and the first server read the source."""
+    """Return the egress rule to a pending import's MySQL or S3 source, or [] if none is needed."""
     if (source := zone.pending_import) is None:
         return []
     if source.mysql is not None:
@@ -186,22 +187,26 @@ def _to_import(zone: OneZone) -> list[dict[str, Any]]:
 
 
 def _to_marketplaces(zone: OneZone) -> list[dict[str, Any]]:
+    """Return the egress rule for the ports and the proxy in ``spec.outbound``, or []."""
     outbound = zone.spec.outbound
     ports = {*outbound.ports, *([_url_port(outbound.proxy)] if outbound.proxy else [])}
     return [_rule(tuple(sorted(ports)))] if ports else []
 
 
 def _to_provider(zone: OneZone) -> list[dict[str, Any]]:
+    """Return the egress rule for the OpenID Connect provider's ports, or [] without one."""
     oidc = zone.spec.oidc
     return [_rule(tuple(sorted({_url_port(oidc.issuer), *oidc.ports})))] if oidc else []
 
 
 def _from_hooks(zone: OneZone) -> list[dict[str, Any]]:
+    """Return the egress rule for ``hookPorts``, or [] without such ports or hook scripts."""
     ports = tuple(zone.spec.network_policy.hook_ports)
     return [_rule(ports)] if ports and zone.spec.hooks.config_map_ref else []
 
 
 def _policy(zone: OneZone, name: str, spec: dict[str, Any]) -> Manifest:
+    """Build a NetworkPolicy of the zone with this name and spec."""
     return {
         "apiVersion": "networking.k8s.io/v1",
         "kind": POLICY,
@@ -211,25 +216,29 @@ def _policy(zone: OneZone, name: str, spec: dict[str, Any]) -> Manifest:
 
 
 def _servers(zone: OneZone) -> dict[str, Any]:
+    """Return the policy peer that selects the zone's server pods."""
     return {"podSelector": {"matchLabels": naming.selector_labels(zone.name)}}
 
 
 def _companion(zone: OneZone, name: str) -> dict[str, Any]:
+    """Return the policy peer that selects a companion's pods."""
     return {"podSelector": {"matchLabels": naming.companion_labels(zone.name, name)}}
 
 
 def _backup_labels(zone: OneZone) -> dict[str, str]:
+    """Return the labels that select the pods of the zone's backup, import and check Jobs."""
     return {naming.BACKUP_ZONE_LABEL: zone.name}
 
 
 def _operator(zone: OneZone) -> dict[str, Any]:
-    """Select the operator's pods, in any namespace if its own is unknown."""
+    """Return the peer that selects the operator's pods, in any namespace if its own is unknown."""
     namespace = zone.spec.network_policy.operator_namespace
     labels = {"matchLabels": {_NAMESPACE_LABEL: namespace}} if namespace else {}
     return {"namespaceSelector": labels, "podSelector": {"matchLabels": dict(_OPERATOR_LABELS)}}
 
 
 def _dns() -> dict[str, Any]:
+    """Return the egress rule that allows DNS over UDP and TCP, to any address."""
     ports = [
         {"port": port, "protocol": protocol} for port in _DNS_PORTS for protocol in ("UDP", "TCP")
     ]
@@ -237,14 +246,20 @@ def _dns() -> dict[str, Any]:
 
 
 def _to_stores(storages: Sequence[BackupStorage]) -> list[dict[str, Any]]:
-    """Allow S3 and its token service by port, as their addresses are unknown. PVCs need no rule."""
-    stores = [each.s3 for each in storages if each.s3 is not None]
-    urls = [url for each in stores for url in (each.endpoint, each.token_service or each.endpoint)]
+    """Return the egress rule for the storages' S3 and token services, or [] if all are PVCs.
+
+    It names only ports, because the addresses are unknown.
+    """
+    stores = [storage.s3 for storage in storages if storage.s3 is not None]
+    urls = [
+        url for store in stores for url in (store.endpoint, store.token_service or store.endpoint)
+    ]
     ports = {_url_port(url or "https://") for url in urls}
     return [_rule(tuple(sorted(ports)))] if ports else []
 
 
 def _url_port(text: str) -> int:
+    """Return a URL's port, or its scheme's default if the port is missing or invalid."""
     url = urlsplit(text)
     try:
         port = url.port
@@ -269,6 +284,7 @@ def _rule(
 
 
 def _peer(peer: NetworkPeer) -> dict[str, Any]:
+    """Convert a peer from the zone's spec to its form in a NetworkPolicy."""
     if peer.ip_block is not None:
         block: dict[str, Any] = {"cidr": peer.ip_block.cidr}
         if peer.ip_block.except_:
@@ -286,11 +302,11 @@ def _selector(selector: LabelSelector) -> dict[str, Any]:
     labels = {"matchLabels": dict(selector.match_labels)}
     conditions = [
         {
-            "key": each.key,
-            "operator": each.operator,
-            **({"values": list(each.values)} if each.values else {}),
+            "key": expression.key,
+            "operator": expression.operator,
+            **({"values": list(expression.values)} if expression.values else {}),
         }
-        for each in selector.match_expressions
+        for expression in selector.match_expressions
     ]
-    whole = {**labels, "matchExpressions": conditions}
-    return {name: value for name, value in whole.items() if value}
+    fields = {**labels, "matchExpressions": conditions}
+    return {name: value for name, value in fields.items() if value}

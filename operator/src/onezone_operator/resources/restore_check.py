@@ -87,12 +87,16 @@ def build_check_job(
 
 
 def _options(target: RecoveryTarget | None) -> list[str]:
+    """Convert a point-in-time target to the command-line options of ``onedb restore-check``."""
     fields = target.model_dump(exclude_defaults=True, exclude={"zone_name"}) if target else {}
     return [f"--{name}" if value is True else f"--{name}={value}" for name, value in fields.items()]
 
 
 def _near_servers(zone: OneZone) -> dict[str, Any]:
-    """Prefer a server's node, to which the PVC of a single server's archive is attached."""
+    """Return a pod affinity that prefers the nodes of the zone's servers.
+
+    The archive's PVC of a single server is attached to that server's node.
+    """
     term = {
         "labelSelector": {"matchLabels": naming.selector_labels(zone.name)},
         "topologyKey": "kubernetes.io/hostname",

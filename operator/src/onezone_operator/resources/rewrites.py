@@ -38,7 +38,7 @@ def read_rewrites(live: Manifest | None) -> Rewrites:
 
 
 def with_rewrites(manifest: Manifest, rewrites: Rewrites) -> Manifest:
-    """Return the manifest with this record, unless it is empty."""
+    """Return the manifest with ``rewrites`` as an annotation, or unchanged if there are none."""
     if not rewrites:
         return manifest
     record = {naming.REWRITTEN_ANNOTATION: json.dumps(rewrites, sort_keys=True)}

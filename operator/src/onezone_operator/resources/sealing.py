@@ -1,4 +1,8 @@
-"""Mounts the keys of sealed backups in a container."""
+"""Builds the volumes and mounts (``Access``) for the keys of *sealed* (encrypted) backups.
+
+The *sealing key* encrypts, and the *recovery key* decrypts. The *deposit* is the encrypted spec and
+Secrets that servers add to each backup.
+"""
 
 from __future__ import annotations
 
@@ -17,14 +21,14 @@ _RECOVERY_DIRECTORY = "/var/run/secrets/onezone.dev"
 
 
 def build_sealing_access(zone: OneZone) -> Access:
-    """Mount the operator's copy of the sealing key, and the deposit beside it."""
+    """Return the access to the sealing key and the deposit; empty without ``spec.sealing``."""
     if zone.spec.sealing is None:
         return Access()
     return _mount(SEALING_VOLUME, naming.deposit_secret_name(zone.name), "/etc/one/sealing")
 
 
 def build_recovery_access(key: SecretReference | None, *, volume: str = "recovery-key") -> Access:
-    """Mount a recovery key, if there is one."""
+    """Return the mount of a recovery key, with ONED_RECOVERY_KEY set to it; empty for None."""
     if key is None:
         return Access()
     variable = {"name": "ONED_RECOVERY_KEY", "value": f"{_RECOVERY_DIRECTORY}/{RECOVERY_KEY}"}
@@ -33,7 +37,7 @@ def build_recovery_access(key: SecretReference | None, *, volume: str = "recover
 
 
 def _mount(volume: str, secret: str, directory: str, **options: Any) -> Access:
-    """Mount a Secret. It is optional, so that a server starts without it."""
+    """Return a Secret's volume and mount. It is optional, so that a server starts without it."""
     source = {"secretName": secret, "defaultMode": 0o440, "optional": True, **options}
     return Access(
         mounts=({"name": volume, "mountPath": directory, "readOnly": True},),

@@ -98,6 +98,7 @@ def tolerated_losses(voters: int) -> int:
 
 
 def _claim(zone: OneZone, zone_uuid: str) -> dict[str, Any]:
+    """Build the PVC template for the servers' data from ``spec.storage``."""
     storage = zone.spec.storage
     spec: dict[str, Any] = {
         "accessModes": ["ReadWriteOnce"],
@@ -120,6 +121,7 @@ def _claim(zone: OneZone, zone_uuid: str) -> dict[str, Any]:
 
 
 def _copy_claim(live: dict[str, Any]) -> dict[str, Any]:
+    """Copy a live PVC template, with only the fields that the operator sets."""
     metadata = {
         key: value
         for key, value in live["metadata"].items()

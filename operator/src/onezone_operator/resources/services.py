@@ -75,7 +75,7 @@ def _leader_families(zone: OneZone) -> dict[str, Any]:
 
 
 def build_any_service(zone: OneZone) -> Manifest:
-    """The Service of all ready servers: reads, and writes by forwarding."""
+    """Build the Service of all ready servers, which serve reads and forward writes."""
     return {
         "apiVersion": "v1",
         "kind": "Service",
@@ -119,7 +119,10 @@ def build_servers_service(zone: OneZone) -> Manifest:
 
 
 def build_console_service(zone: OneZone, *, ready_only: bool) -> Manifest:
-    """The Service of the web console, which is needed most when no server is ready."""
+    """Build the web console's Service. It includes unready servers unless ``ready_only``.
+
+    The console is needed most when no server is ready.
+    """
     scheme = zone.api.scheme
     return {
         "apiVersion": "v1",
@@ -184,7 +187,7 @@ def service_account_name(zone: OneZone) -> str:
 
 
 def build_access(zone: OneZone) -> tuple[Manifest, Manifest, Manifest]:
-    """ServiceAccount, Role and RoleBinding: the leader's EndpointSlices, and nothing else.
+    """Build the ServiceAccount, Role and RoleBinding for writing the leader's EndpointSlices.
 
     Before a zone from a sealed backup has servers, its Job may also fill one Secret.
     """
@@ -228,32 +231,43 @@ def build_access(zone: OneZone) -> tuple[Manifest, Manifest, Manifest]:
 
 
 def _events(zone: OneZone) -> list[dict[str, Any]]:
+    """Return the Service port for events, or [] if the zone publishes none."""
     return [_port("events", naming.EVENTS_PORT)] if zone.spec.has_events else []
 
 
 def _leader_events(zone: OneZone, **fields: int) -> list[dict[str, Any]]:
-    """FireEdge expects events at the zone's endpoint. They must not leave the cluster."""
+    """Return the leader's port for events with ``fields`` added, or [] if it has none.
+
+    FireEdge expects events at the zone's endpoint. They must not leave the cluster, so only a
+    ClusterIP Service has the port.
+    """
     if not zone.spec.has_events or zone.spec.endpoint.type != "ClusterIP":
         return []
     return [{"name": "events", "port": naming.EVENTS_PORT, "protocol": "TCP", **fields}]
 
 
 def _onegate(zone: OneZone, **fields: int) -> list[dict[str, Any]]:
+    """Return OneGate's port with ``fields`` added, or [] without ``spec.oneGate``."""
     port = {"name": "onegate", "port": naming.ONEGATE_PORT, "protocol": "TCP", **fields}
     return [port] if zone.spec.one_gate else []
 
 
 def _federation(zone: OneZone, **fields: int) -> list[dict[str, Any]]:
+    """Return the federation's port with ``fields`` added, or [] without ``spec.federation``."""
     port = {"name": "federation", "port": naming.FEDERATION_PORT, "protocol": "TCP", **fields}
     return [port] if zone.spec.federation else []
 
 
 def build_family(zone: OneZone) -> dict[str, Any]:
-    """Ask for IPv6 explicitly: on a dual-stack cluster, Services may default to IPv4."""
+    """Return a Service's ``ipFamilies`` field for an IPv6 zone, or {} for IPv4.
+
+    On a dual-stack cluster, Services may default to IPv4.
+    """
     return {"ipFamilies": ["IPv6"]} if zone.address_type == "IPv6" else {}
 
 
 def _port(name: str, number: int, *, target: int | str | None = None) -> dict[str, Any]:
+    """Build a Service's TCP port. Its target defaults to the container port of the same name."""
     return {
         "name": name,
         "port": number,

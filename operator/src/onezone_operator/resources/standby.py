@@ -1,4 +1,4 @@
-"""What servers need to follow spec.standby: a setting, and a mount or the keys of a bucket."""
+"""Builds the setting, mounts and credentials with which a standby reads its primary's archive."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ _MOUNT = "/standby"
 
 
 def render_standby(zone: OneZone) -> str:
-    """The line of oned.conf; empty without spec.standby."""
+    """Return the STANDBY line of oned.conf, or "" without ``spec.standby``."""
     if (standby := zone.spec.standby) is None:
         return ""
     storage = standby.storage
@@ -23,7 +23,11 @@ def render_standby(zone: OneZone) -> str:
 
 
 def build_standby_access(zone: OneZone) -> Access:
-    """For the server's container, in addition to its access to spec.archive."""
+    """Return the variables, mounts and volumes that a server needs to read the primary's archive.
+
+    The result is empty without ``spec.standby``, and omits what the access to ``spec.archive``
+    already provides.
+    """
     standby = zone.spec.standby
     archive = zone.spec.archive
     if standby is None or (standby.storage.s3 and archive and archive.storage.s3):

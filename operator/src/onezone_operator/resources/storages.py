@@ -1,5 +1,6 @@
-"""What a container needs to reach a backup storage: variables, mounts and volumes; and the URL of a
-file in it.
+"""Builds a container's ``Access`` to a backup storage (a PVC or S3), and URLs of files in it.
+
+An ``Access`` is a set of environment variables, mounts and volumes.
 """
 
 from __future__ import annotations
@@ -25,6 +26,7 @@ class Access:
     volumes: tuple[dict[str, Any], ...] = ()
 
     def __add__(self, other: Access) -> Access:
+        """Concatenate the variables, mounts and volumes of both."""
         return Access(
             self.environment + other.environment,
             self.mounts + other.mounts,
@@ -33,7 +35,7 @@ class Access:
 
 
 def file_location(storage: BackupStorage, zone: str, file: str) -> str:
-    """The URL of a zone's file."""
+    """Return the ``file://`` or ``s3://`` URL of a file in a zone's folder of the storage."""
     if storage.volume is not None:
         return "file://" + _joined(MOUNT, storage.volume.path, zone, file)
     assert storage.s3 is not None
@@ -67,6 +69,7 @@ def build_access_to(
 
 
 def _keys(s3: S3Storage) -> Access:
+    """Return the variables that read the S3 keys from their Secret, if there is one."""
     if (secret := s3.credentials_secret_ref) is None:
         return Access()
     return Access(
@@ -78,6 +81,10 @@ def _keys(s3: S3Storage) -> Access:
 
 
 def _identity(identity: WebIdentity | None, volume: str) -> Access:
+    """Return the variables and the ServiceAccount token for a web identity login to S3, if any.
+
+    Without a role ARN, only the STS endpoint is set.
+    """
     if identity is None:
         return Access()
     service = _variables(AWS_ENDPOINT_URL_STS=identity.sts_endpoint)
@@ -92,6 +99,7 @@ def _identity(identity: WebIdentity | None, volume: str) -> Access:
 
 
 def _authority(s3: S3Storage, volume: str) -> Access:
+    """Return the mount of the S3 store's CA, with AWS_CA_BUNDLE set to it, if there is one."""
     if s3.ca_secret_ref is None:
         return Access()
     secret = {
@@ -104,14 +112,17 @@ def _authority(s3: S3Storage, volume: str) -> Access:
 
 
 def _variables(**values: str | None) -> Access:
+    """Return an ``Access`` with these environment variables, except empty ones."""
     return Access(tuple({"name": name, "value": text} for name, text in values.items() if text))
 
 
 def _files(volume: str, path: str, source: dict[str, Any]) -> Access:
+    """Return an ``Access`` that mounts the volume source ``source`` read-only at ``path``."""
     mount = {"name": volume, "mountPath": path, "readOnly": True}
     return Access(mounts=(mount,), volumes=({"name": volume, **source},))
 
 
 def _joined(*parts: str) -> str:
+    """Join path segments with "/". Those after the first lose outer slashes, and may be empty."""
     first, *rest = parts
     return "/".join([first, *(part.strip("/") for part in rest if part.strip("/"))])

@@ -22,17 +22,20 @@ def api_secret_name(zone: OneZone) -> str:
 
 
 def read_pod_tls(spec: Manifest) -> TlsStatus | None:
-    """Return the stage that ``resources.pod`` built this pod spec for; None if it has no server."""
+    """Return the protocols and certificate that a pod's spec configures; None without a server."""
     containers = spec.get("containers", ())
     server = next((it for it in containers if it.get("name") == naming.CONTAINER), None)
     if server is None:
         return None
-    secret = next((it.get("secret") for it in spec.get("volumes", ()) if it["name"] == "tls"), None)
-    mounts = {each["mountPath"] for each in server.get("volumeMounts", ())}
+    secret = next(
+        (volume.get("secret") for volume in spec.get("volumes", ()) if volume["name"] == "tls"),
+        None,
+    )
+    mounts = {mount["mountPath"] for mount in server.get("volumeMounts", ())}
     if secret is None or naming.TLS_DIRECTORY not in mounts:
         return TlsStatus(protocols="HTTP", scheme="http")
     reference = SecretReference(name=secret["secretName"]) if secret.get("items") else None
-    variables = {each["name"]: each.get("value", "") for each in server.get("env", ())}
+    variables = {variable["name"]: variable.get("value", "") for variable in server.get("env", ())}
     if variables.get("ONED_SERVER_ENDPOINT", "").startswith("https:"):
         return TlsStatus(protocols="HTTPS", scheme="https", secret_ref=reference)
     return TlsStatus(protocols="Both", scheme="http", secret_ref=reference)

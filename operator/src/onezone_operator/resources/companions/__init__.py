@@ -1,6 +1,7 @@
-"""Describes FireEdge and OneFlow, the programs that run beside a zone.
+"""Describes the *companions*, which run beside a zone: FireEdge (a web UI) and OneFlow.
 
-``base`` has the interface, and each program a module. ``companion_objects`` builds their objects.
+Begin with ``base``, the interface that ``fireedge`` and ``oneflow`` implement.
+``resources.companion_objects`` builds their Kubernetes objects.
 """
 
 from onezone_operator.resources.companions.base import Companion

@@ -1,4 +1,4 @@
-"""The interface of a companion: what distinguishes one program from the other."""
+"""The interface of a *companion*: FireEdge or OneFlow, which the operator runs beside a zone."""
 
 from __future__ import annotations
 
@@ -36,13 +36,17 @@ class Link:
 
 
 def inner_service(zone: OneZone) -> str:
-    """The Service with the API and the events. One that leaves the cluster has no events."""
+    """Return the name of the Service through which companions reach both the API and events.
+
+    That is the leader Service, unless it is exposed outside the cluster and so has no events.
+    """
     if zone.spec.endpoint.type == "ClusterIP":
         return naming.leader_service_name(zone.name)
     return naming.any_service_name(zone.name)
 
 
 def events_url(zone: OneZone) -> str:
+    """Return the ZeroMQ URL at which companions subscribe to the zone's events."""
     return f"tcp://{inner_service(zone)}.{zone.namespace}.svc:{naming.EVENTS_PORT}"
 
 
@@ -70,55 +74,59 @@ class Companion(ABC):
 
     @abstractmethod
     def spec(self, zone: OneZone) -> CompanionSpec | None:
-        """Its part of the spec; None if the zone does not ask for it."""
+        """Return the companion's part of the zone's spec, or None if it is not enabled."""
 
     @abstractmethod
     def api_url(self, zone: OneZone, link: Link) -> str:
-        """The URL that it calls."""
+        """Return the URL of the zone's XML-RPC API that the companion calls."""
 
     @abstractmethod
     def own_settings(self, zone: OneZone, link: Link) -> Json:
-        """The settings that the operator decides."""
+        """Return the settings that the operator sets, which override the user's."""
 
     @abstractmethod
     def render(self, settings: Json) -> str:
-        """The text of its settings file."""
+        """Return the text of the companion's settings file."""
 
     @abstractmethod
     def workload(self, zone: OneZone) -> Json:
-        """The spec of its workload, without selector and template."""
+        """Return the spec of the Deployment or StatefulSet, without selector and template."""
 
     @abstractmethod
     def restarts_with(self, link: Link) -> object:
         """Return the facts whose change requires a restart of the companion."""
 
     def find_problem(self, zone: OneZone, link: Link) -> str:  # noqa: ARG002
-        """Why it cannot use ``api_url``, and what to do; empty if it can."""
+        """Return why the companion cannot use ``api_url`` and how to fix that, or "" if it can."""
         return ""
 
     def pod(self, zone: OneZone, link: Link) -> Json:  # noqa: ARG002
-        """Further fields of its pod's spec."""
+        """Return additional fields for the companion's pod spec."""
         return {}
 
     def service(self) -> tuple[Json, dict[str, str]]:
-        """Further fields of its Service's spec, and annotations."""
+        """Return (additional spec fields, annotations) for the companion's Service."""
         return {}, {}
 
     def visitors(self, zone: OneZone) -> list[NetworkPeer]:  # noqa: ARG002
-        """Who may reach it in addition to the API's clients."""
+        """Return the NetworkPolicy peers that may reach the companion besides the API's clients."""
         return []
 
     def outside_ports(self, zone: OneZone) -> tuple[int, ...]:  # noqa: ARG002
-        """TCP ports that it connects to outside the zone."""
+        """Return the TCP ports that the companion connects to outside the zone."""
         return ()
 
     def object_name(self, zone: OneZone) -> str:
+        """Return the name that all of the companion's Kubernetes objects have."""
         return naming.companion_name(zone.name, self.name)
 
     def url(self, zone: OneZone) -> str:
+        """Return the URL of the companion's Service inside the cluster."""
         return f"http://{self.object_name(zone)}.{zone.namespace}.svc:{self.port}"
 
     def object_keys(self, zone: OneZone) -> tuple[ObjectKey, ...]:
-        """All objects that it may have, in the order in which they are deleted."""
+        """Return the kind and name of each object that the companion may have, in deletion
+        order.
+        """
         kinds = (self.kind, "Service", "ConfigMap", "NetworkPolicy")
         return tuple((kind, self.object_name(zone)) for kind in kinds)

@@ -1,4 +1,4 @@
-"""FireEdge: several pods, each with its own sessions.
+"""Describes how FireEdge, OpenNebula's web UI, runs: in several pods, each with its own sessions.
 
 After the first login it ignores its settings: it calls the ENDPOINT in the zone's template, and
 subscribes at port 2101 of that host. Its pods resolve that host to the zone's own Service.
@@ -31,7 +31,7 @@ _TRAEFIK = "traefik.ingress.kubernetes.io/service.sticky.cookie"
 
 
 class FireEdge(Companion):
-    """A failover does not restart it, since that would log its users out."""
+    """FireEdge as a Deployment. A failover does not restart it, which would log users out."""
 
     name = "fireedge"
     title = "FireEdge"
@@ -50,12 +50,15 @@ class FireEdge(Companion):
     }
 
     def spec(self, zone: OneZone) -> FireEdgeSpec | None:
+        """Return ``spec.fireEdge``, or None if FireEdge is not enabled."""
         return zone.spec.fire_edge
 
     def api_url(self, zone: OneZone, link: Link) -> str:  # noqa: ARG002
+        """Return the zone's ENDPOINT attribute, which FireEdge calls."""
         return link.zones[link.zone_id][1]
 
     def find_problem(self, zone: OneZone, link: Link) -> str:
+        """Return advice if ENDPOINT lacks a DNS name or the API's scheme, port or path, else ""."""
         own = naming.zone_endpoint(zone.name, zone.namespace, scheme=zone.api.scheme)
         endpoint = self.api_url(zone, link)
         host = _host(endpoint)
@@ -68,6 +71,9 @@ class FireEdge(Companion):
         )
 
     def own_settings(self, zone: OneZone, link: Link) -> Json:
+        """Return the operator's settings: where to listen, and how to reach the zone and
+        OneFlow.
+        """
         endpoint = self.api_url(zone, link)
         flow = OneFlow()
         name = link.zones[link.zone_id][0]
@@ -83,19 +89,24 @@ class FireEdge(Companion):
         return settings
 
     def render(self, settings: Json) -> str:
-        """JSON is YAML."""
+        """Return fireedge-server.conf with defaults added, as JSON, which is valid YAML."""
         defaults = {"auth": "opennebula", "guacd": _GUACD}
         return json.dumps(defaults | settings, indent=2, ensure_ascii=False) + "\n"
 
     def workload(self, zone: OneZone) -> Json:
+        """Return the Deployment's ``replicas`` field."""
         assert zone.spec.fire_edge is not None
         return {"replicas": zone.spec.fire_edge.replicas}
 
     def restarts_with(self, link: Link) -> object:
-        """Restart when the zones change: FireEdge reads their list only once."""
+        """Return the zones' IDs and endpoints.
+
+        FireEdge reads them once, so a change restarts it.
+        """
         return sorted((oid, endpoint) for oid, (_, endpoint) in link.zones.items())
 
     def pod(self, zone: OneZone, link: Link) -> Json:
+        """Return the pod fields that spread pods over nodes, and resolve ENDPOINT to this zone."""
         selector = {"matchLabels": naming.companion_labels(zone.name, self.name)}
         spread = {
             "maxSkew": 1,
@@ -108,6 +119,7 @@ class FireEdge(Companion):
         return {"hostAliases": [alias], "topologySpreadConstraints": [spread]}
 
     def service(self) -> tuple[Json, dict[str, str]]:
+        """Return the Service's (spec fields, annotations) for sticky sessions."""
         affinity = {
             "sessionAffinity": "ClientIP",
             "sessionAffinityConfig": {"clientIP": {"timeoutSeconds": AFFINITY_SECONDS}},
@@ -116,9 +128,11 @@ class FireEdge(Companion):
         return affinity, {_TRAEFIK: "true", f"{_TRAEFIK}.httponly": "true"}
 
     def visitors(self, zone: OneZone) -> list[NetworkPeer]:
+        """Return the additional NetworkPolicy peers that may connect: those of ``consoleFrom``."""
         return zone.spec.network_policy.console_from
 
     def outside_ports(self, zone: OneZone) -> tuple[int, ...]:
+        """Return the egress ports for a federation's other zones, and for a configured guacd."""
         assert zone.spec.fire_edge is not None
         # Other zones' API, events and consoles.
         ports = [naming.API_PORT, naming.EVENTS_PORT, self.port] if zone.spec.federation else []
@@ -130,6 +144,7 @@ class FireEdge(Companion):
 
 
 def _host(url: str) -> str:
+    """Return a URL's host name, or "" if it has none or is invalid."""
     try:
         return urlsplit(url).hostname or ""
     except ValueError:

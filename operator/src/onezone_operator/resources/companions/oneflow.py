@@ -1,4 +1,4 @@
-"""OneFlow: one pod at most, which is restarted after each election."""
+"""Describes how OneFlow runs: in at most one pod, which is restarted after each election."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from onezone_operator.resources.companions.base import Companion, Json, Link, ev
 
 
 class OneFlow(Companion):
-    """Two at once would create each VM of a service twice."""
+    """OneFlow as a single pod. Two concurrent ones would create each VM of a service twice."""
 
     name = "oneflow"
     title = "OneFlow"
@@ -25,12 +25,15 @@ class OneFlow(Companion):
     authority_variable = "SSL_CERT_FILE"
 
     def spec(self, zone: OneZone) -> CompanionSpec | None:
+        """Return ``spec.oneFlow``, or None if OneFlow is not enabled."""
         return zone.spec.one_flow
 
     def api_url(self, zone: OneZone, link: Link) -> str:  # noqa: ARG002
+        """Return the XML-RPC URL of the zone's leader Service."""
         return naming.zone_endpoint(zone.name, zone.namespace, scheme=zone.api.scheme)
 
     def own_settings(self, zone: OneZone, link: Link) -> Json:
+        """Return the operator's settings: where to listen, and the zone's API and event URLs."""
         return {
             "host": naming.ANY_ADDRESS[zone.address_type],
             "port": self.port,
@@ -39,9 +42,11 @@ class OneFlow(Companion):
         }
 
     def render(self, settings: Json) -> str:
+        """Return the text of oneflow-server.conf, with a default log level."""
         return "".join(_lines({"log": {"level": 2}} | settings, ""))
 
     def workload(self, zone: OneZone) -> Json:
+        """Return the StatefulSet's spec for one replica, without selector and template."""
         # With OrderedReady, a pod with a broken image would block the update that corrects it.
         return {
             "replicas": 1,
@@ -50,12 +55,15 @@ class OneFlow(Companion):
         }
 
     def restarts_with(self, link: Link) -> object:
-        """Restart after a failover: OneFlow retries no failed call, but resumes work at startup."""
+        """Return the Raft term, so that each election restarts OneFlow.
+
+        OneFlow retries no failed call, but resumes its work at startup.
+        """
         return link.term
 
 
 def _lines(settings: Json, indent: str) -> Iterator[str]:
-    """Yield YAML whose keys are Ruby's symbols."""
+    """Yield the settings as lines of YAML whose keys are Ruby symbols, such as ``:port:``."""
     for key, value in settings.items():
         if isinstance(value, dict) and value:
             yield f"{indent}:{key}:\n"
