@@ -99,6 +99,7 @@ WHAT := throughput
 bench.throughput = $(RUN) benchmarks
 bench.turns      = $(RUN) benchmarks.turns
 bench.compare    = $(RUN) benchmarks.compare $(or $(AGAINST),HEAD)
+bench.overhead   = $(RUN) benchmarks.overhead
 bench.outages    = $(RUN) lab.apt ip && $(RUN) benchmarks.outages
 bench.stability  = $(RUN) lab.apt ip && $(RUN) benchmarks.stability
 bench.scale      = $(RUN) benchmarks.large_zone
@@ -112,7 +113,7 @@ bench.federation = $(RUN) benchmarks.federation
 bench.console    = $(RUN) lab.apt chromium && $(RUN) benchmarks.console
 bench.metrics    = $(RUN) benchmarks.cloud_metrics
 bench.operator   = $(RUN) lab.goprograms kube helm && $(RUN) benchmarks.scale
-bench: deps ## measure WHAT=throughput (default), turns, compare, outages, stability, scale, fleet, recovery, cloud, migration, firewall, import, federation, console, metrics or operator
+bench: deps ## measure WHAT=throughput (default), turns, compare, overhead, outages, stability, scale, fleet, recovery, cloud, migration, firewall, import, federation, console, metrics or operator
 	$(or $(bench.$(WHAT)),$(error no benchmark is named "$(WHAT)": see make help)) $(BENCH_ARGS)
 bench-compare bench-scale bench-cloud bench-migration bench-firewall bench-import bench-console bench-operator: bench-%: deps
 	$(bench.$*) $(BENCH_ARGS)
