@@ -3,6 +3,8 @@
 import os
 import signal
 
+from oned.cli import startup
+
 
 def main() -> None:
     """Run the command, with a SIGTERM handler from the start.
@@ -13,7 +15,8 @@ def main() -> None:
     """
     if os.getpid() == 1:
         signal.signal(signal.SIGTERM, lambda number, _: os._exit(128 + number))
-    from oned.cli.server import main as command  # noqa: PLC0415 (loading is most of that time)
+    with startup.fast_imports():
+        from oned.cli.server import main as command  # noqa: PLC0415 (loading is most of that time)
 
     command.main()
 

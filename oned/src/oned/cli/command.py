@@ -16,6 +16,7 @@ from typing import Any, NoReturn
 import click
 
 from oned import __version__
+from oned.cli.lazy_commands import LazyCommands
 from oned.cli.terminal import drop_unwritable_output, echo, prepare_streams
 from oned.constants import OPENNEBULA_VERSION
 from oned.errors import OnedError
@@ -112,6 +113,9 @@ class ResourceGroup(click.Group):
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
+        self.commands: LazyCommands = LazyCommands(self.commands)
+        self.summaries: dict[str, list[str]] = {}
+        """The ``summary`` of commands that are too costly to create only for the help."""
         self.params.append(_version_option())
         self.context_settings.setdefault("help_option_names", ["-h", "--help"])
 
@@ -131,14 +135,21 @@ class ResourceGroup(click.Group):
         lines = ["## SYNOPSIS", "", f"{ctx.command_path} <command> [<args>] [<options>]", ""]
         lines += [*_options(self, ctx), "", "## COMMANDS", ""]
         for name in self.list_commands(ctx):
-            command = self.commands[name]
-            if not command.hidden:
-                first = inspect.cleandoc(command.help or "").partition("\n\n")[0]
-                lines += [f"* {_usage(command)}", *(f"        {x}" for x in first.splitlines()), ""]
+            lines += (
+                self.summaries[name] if name in self.summaries else summary(self.commands[name])
+            )
         if missing := sorted(set(self.later) - set(self.commands)):
             names = f"Not supported yet: {', '.join(missing)}."
             lines += [textwrap.fill(names, 100, break_on_hyphens=False), ""]
         return "\n".join([*lines, f"Options of a command: {ctx.command_path} <command> --help"])
+
+
+def summary(command: click.Command) -> list[str]:
+    """Return a command's lines in its program's help. A hidden command has none."""
+    if command.hidden:
+        return []
+    paragraph = inspect.cleandoc(command.help or "").partition("\n\n")[0]
+    return [f"* {_usage(command)}", *(f"        {line}" for line in paragraph.splitlines()), ""]
 
 
 def _unsupported(ctx: click.Context, word: str) -> click.UsageError:

@@ -13,6 +13,7 @@ from pkgutil import iter_modules
 
 import click
 
+from oned.cli import startup
 from oned.cli.command import run
 from oned.cli.toolkit.builder import build
 
@@ -20,7 +21,9 @@ from oned.cli.toolkit.builder import build
 def main() -> None:
     """Run the program whose name this process was started by."""
     name = PurePath(sys.argv[0]).name
-    run(load(name), name)
+    with startup.fast_imports():
+        program = load(name)
+    run(program, name)
 
 
 def names() -> list[str]:

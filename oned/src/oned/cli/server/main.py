@@ -8,6 +8,7 @@ from pathlib import Path
 
 import click
 
+from oned.cli import startup
 from oned.cli.command import exit_code, run, version_text
 from oned.cli.server import rotating
 from oned.cli.settings import adopt_server_variables, default_path, settings
@@ -59,10 +60,10 @@ def oned() -> None:
 @config_option
 def serve(config_path: Path) -> int:
     """Run a server until SIGTERM or SIGINT."""
-    config, environment = settings(config_path)
-    # structlog loads rich where it is installed, for tracebacks that we never print: 5 MB.
-    sys.modules.setdefault("rich", None)  # type: ignore[arg-type]
+    with startup.fast_imports():
+        config, environment = settings(config_path)
     # Imported late, so that other commands are fast, and an invalid file is reported at once.
+    startup.import_server()
     from oned.server import daemon  # noqa: PLC0415
 
     return daemon.run(config, environment)

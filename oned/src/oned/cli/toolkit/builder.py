@@ -5,6 +5,7 @@ from __future__ import annotations
 import copy
 from collections.abc import Callable
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 import click
@@ -56,9 +57,9 @@ def build(
         _add_show(group, program, in_show)
     for command in program.commands:
         if isinstance(command, Command):
-            _add_command(group, program, command)
+            group.commands.defer(command.name, partial(_add_command, group, program, command))
         else:
-            _add_edit(group, program, command)
+            group.commands.defer(command.name, partial(_add_edit, group, program, command))
     return group
 
 

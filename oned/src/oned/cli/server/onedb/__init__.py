@@ -1,15 +1,13 @@
-"""``onedb``: each module here adds its commands to ``group.onedb``, and is discovered."""
+"""``onedb``: each module here adds its commands to ``group.onedb``.
 
-from importlib import import_module
-from pkgutil import iter_modules
+A module is imported only when one of its commands runs. ``commands.json`` lists them for that and
+for ``--help``: run ``make generate`` after you add a command or change its summary.
+"""
 
 from oned.cli.command import run
 from oned.cli.server.onedb.group import onedb
 
 __all__ = ["main", "onedb"]
-
-for _module in iter_modules(__path__):
-    import_module(f"{__name__}.{_module.name}")
 
 
 def main() -> None:

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import json
 import os
 import tempfile
 from collections.abc import Callable
+from functools import partial
+from importlib import import_module
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
@@ -15,9 +18,10 @@ from oned.cli.command import ResourceGroup
 from oned.cli.server.mysql import refuse_dump
 from oned.cli.settings import adopt_server_variables, default_path, settings
 from oned.cli.terminal import echo
-from oned.storage import locations
-from oned.storage.sealed import backups
-from oned.storage.sealed.keys import Keyring
+
+if TYPE_CHECKING:
+    from oned.storage.sealed import backups
+    from oned.storage.sealed.keys import Keyring
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -33,6 +37,9 @@ def onedb(context: click.Context) -> None:
 
 
 onedb.later = ("change-history", "show-history", "update-history")
+for _name, _entry in json.loads(Path(__file__).with_name("commands.json").read_bytes()).items():
+    onedb.commands.defer(_name, partial(import_module, _entry["module"]))
+    onedb.summaries[_name] = _entry["summary"]
 
 database_option = click.option(
     "-s",
@@ -70,6 +77,8 @@ scratch_option = click.option(
 
 def fetch_backup(location: str, directory: str) -> Path:
     """Fetch a backup under its own file name, which error messages show."""
+    from oned.storage import locations  # noqa: PLC0415 (--help needs no storage)
+
     path = Path(directory) / (Path(location).name or f"zone{locations.SUFFIX}")
     locations.place(location).fetch(path)
     refuse_dump(location, path)
@@ -88,6 +97,8 @@ def open_backup(
     location: str, directory: str, keyring: Keyring
 ) -> tuple[Path, backups.Manifest | None]:
     """Fetch a backup and unseal it. Return the plain file, and the manifest if it was sealed."""
+    from oned.storage.sealed import backups  # noqa: PLC0415 (--help needs no storage)
+
     path = fetch_backup(location, directory)
     manifest = backups.opened(path, keyring)
     for warning in manifest.warnings() if manifest else ():

@@ -1,0 +1,97 @@
+"""Programs do little before they run. The work is counted, not timed."""
+
+import copy
+import inspect
+import os
+import ssl
+import subprocess
+import sys
+from dataclasses import FrozenInstanceError, dataclass, field, replace
+from types import FunctionType
+
+import click
+import pytest
+
+from oned.cli import lazy_dataclasses
+from oned.cli.command import summary
+from oned.cli.programs.onevm import PROGRAM
+from oned.cli.server.onedb import onedb
+from oned.cli.toolkit.builder import build
+
+
+def python(code, **variables):
+    command = [sys.executable, "-c", code]
+    return subprocess.check_output(command, text=True, env=os.environ | variables).splitlines()
+
+
+def test_the_help_of_onedb_imports_none_of_its_commands():
+    *text, modules = python("""
+import sys
+from oned.cli.server.onedb import onedb
+onedb.main(["--help"], standalone_mode=False)
+print(*sys.modules)
+""")
+    assert "* fsck" in text
+    assert not {"oned.storage", "oned.server", "oned.resources"} & set(modules.split())
+    assert len(modules.split()) < 260
+
+
+def test_the_index_of_onedb_matches_its_commands():
+    assert onedb.summaries == {name: summary(command) for name, command in onedb.commands.items()}
+
+
+def test_a_declared_command_is_created_only_when_it_is_used():
+    onevm = build(PROGRAM)
+    context = click.Context(onevm)
+    assert {"reboot", "terminate"} <= set(onevm.list_commands(context))
+    assert onevm.get_command(context, "reboot").name == "reboot"
+    assert onevm.get_command(context, "unknown") is None
+    assert set(onevm.commands.created) == {"list", "top", "show", "reboot"}
+
+
+def test_the_server_is_imported_without_collections_or_the_bundle_of_cas():
+    bundle = ssl.get_default_verify_paths().cafile or "/missing"
+    code = """
+import gc, os, ssl, sys
+from oned.cli import startup
+collections, contexts, create = [], [], ssl.create_default_context
+ssl.create_default_context = lambda: contexts.append(create()) or contexts[-1]
+gc.collect()
+gc.callbacks.append(lambda *_: collections.append(1))
+startup.import_server()
+print(len(collections), gc.isenabled())
+print(sum(context.cert_store_stats()["x509"] for context in contexts), os.environ["SSL_CERT_FILE"])
+print(*{"sqlalchemy", "asyncssh", "ldap3", "pymysql", "obstore", "joserfc"} & sys.modules.keys())
+"""
+    assert python(code, SSL_CERT_FILE=bundle) == ["0 True", f"0 {bundle}", ""]
+
+
+@pytest.mark.parametrize("slots", [False, True])
+def test_a_lazy_dataclass_behaves_like_any_other(slots):
+    """This relies on a private name of ``dataclasses``, which exists only before Python 3.13."""
+    with lazy_dataclasses.compiled_on_first_use():
+
+        @dataclass(frozen=True, order=True, slots=slots)
+        class Disk:
+            """Without a docstring, ``dataclass`` would look up ``__init__`` to write one."""
+
+            size: int
+            tags: tuple = field(default_factory=tuple)
+
+    class Volume(Disk):
+        pass
+
+    def compiled():
+        methods = ("__init__", "__eq__", "__hash__", "__lt__", "__setattr__")
+        return {isinstance(vars(Disk)[name], FunctionType) for name in methods}
+
+    assert compiled() == {sys.version_info >= (3, 13)}
+    assert repr(Volume(1)).endswith("Volume(size=1, tags=())")
+    assert list(inspect.signature(Disk).parameters) == ["size", "tags"]
+    assert {Disk(1), copy.deepcopy(Disk(1))} == {replace(Disk(2), size=1)}
+    assert Disk(1) < Disk(2)
+    with pytest.raises(FrozenInstanceError):
+        Disk(1).size = 2
+    with pytest.raises(TypeError, match=r"Disk.__init__\(\) missing"):
+        Disk()
+    assert compiled() == {True}
