@@ -53,7 +53,9 @@ async def test_watches_that_heard_nothing_are_begun_anew(lab: Lab, namespace: st
         Informers(watching, store) as informers,
     ):
         await store.wait_until_listed()
-        kube = CachedKube(direct, store, is_fresh=informers.is_fresh, doubt=informers.doubt)
+        kube = CachedKube(
+            direct, store, is_fresh=informers.is_fresh, restart_watches=informers.restart_watches
+        )
 
         async def value() -> str:
             return str((await kube.get("ConfigMap", namespace, "one"))["data"]["value"])

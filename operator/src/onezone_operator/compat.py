@@ -16,8 +16,11 @@ _F = TypeVar("_F", bound=Callable[..., Any])
 
 _MOVED = {
     "aliases": "compat",
+    "fixtures.succession:bequest": "fixtures.succession:inherited_status",
     "handlers.leadership": "handlers.lease_holder",
     "handlers.leadership:Leadership": "handlers.lease_holder:LeaseHolder",
+    "kube.informer:DOUBT_SECONDS": "kube.informer:RESTART_INTERVAL_SECONDS",
+    "kube.informer:Informers.doubt": "kube.informer:Informers.restart_watches",
     "kube.ports": "kube.interface",
     "models.backups:Bootstrap": "models.bootstrap:Bootstrap",
     "models.onezone:Amounts": "models.scheduling:Amounts",
@@ -77,14 +80,14 @@ _MOVED = {
     "zone.ports": "zone.interface",
 }
 ALIASES = {f"onezone_operator.{old}": f"onezone_operator.{new}" for old, new in _MOVED.items()}
-"""The current path for each former ``module`` or ``module:name``."""
+"""The current path for each former ``module``, ``module:name`` or ``module:Class.method``."""
 
 
 def install(package: str = "onezone_operator") -> None:
     """Register the ``ALIASES`` whose former module is a direct child of ``package``.
 
     This imports the current modules, adds former module paths to ``sys.modules``, and sets former
-    names on their modules.
+    names on their modules or classes.
     """
     for former, current in ALIASES.items():
         module, _, name = former.partition(":")
@@ -93,7 +96,8 @@ def install(package: str = "onezone_operator") -> None:
             continue
         target = resolve_name(current if name else f"{current}:")
         if name:
-            setattr(resolve_name(f"{module}:"), name, target)
+            owner, _, attribute = name.rpartition(".")
+            setattr(resolve_name(f"{module}:{owner}"), attribute, target)
         else:
             sys.modules[module] = target
             setattr(sys.modules[parent], last, target)
@@ -120,14 +124,24 @@ def takes_address_type(function: _F) -> _F:
 
 def takes_founding(function: _F) -> _F:
     """Decorate a function so that it accepts ``founding`` for the keyword ``forced_bootstrap``."""
+    return _with_former_keyword(function, "founding", "forced_bootstrap")
+
+
+def takes_doubt(function: _F) -> _F:
+    """Decorate a function so that it accepts ``doubt`` for the keyword ``restart_watches``."""
+    return _with_former_keyword(function, "doubt", "restart_watches")
+
+
+def _with_former_keyword(function: _F, former: str, current: str) -> _F:
+    """Wrap a function so that it also accepts its keyword ``current`` as ``former``."""
 
     @wraps(function)
     def call(*arguments: Any, **keywords: Any) -> Any:
-        """Call the function, passing a keyword ``founding`` as ``forced_bootstrap``."""
-        renamed = {"forced_bootstrap": keywords.pop("founding")} if "founding" in keywords else {}
+        """Call the function, passing the former keyword under its current name."""
+        renamed = {current: keywords.pop(former)} if former in keywords else {}
         return function(*arguments, **keywords, **renamed)
 
-    vars(call)["former_keywords"] = {"founding": "forced_bootstrap"}
+    vars(call)["former_keywords"] = {former: current}
     return cast("_F", call)
 
 

@@ -223,7 +223,7 @@ async def look_after(
                 client,
                 store,
                 check=informers.check,
-                doubt=informers.doubt,
+                restart_watches=informers.restart_watches,
                 may_write=holder.check,
                 cluster=cluster,
             )

@@ -15,7 +15,7 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from onezone_operator import naming
+from onezone_operator import compat, naming
 from onezone_operator.errors import NotFound, NotWatched, Unavailable
 from onezone_operator.kube.cluster_cache import ClusterCache
 from onezone_operator.kube.informer import WATCHED
@@ -53,12 +53,13 @@ class CachedKube:
         store: the objects received from watches.
         is_fresh: whether the store is recent enough to use.
         check: raises if the store must not answer for a kind in a namespace.
-        doubt: called when a write does not appear in the store in time.
+        restart_watches: called when a write does not appear in the store in time.
         may_write: raises if this process must not write.
         clock: monotonic seconds.
         cluster: answers for Nodes and PersistentVolumes.
     """
 
+    @compat.takes_doubt
     def __init__(
         self,
         api: KubeApi,
@@ -66,7 +67,7 @@ class CachedKube:
         *,
         is_fresh: Callable[[], bool] = lambda: True,
         check: Callable[[str, str], None] = lambda *_: None,
-        doubt: Callable[[], None] = lambda: None,
+        restart_watches: Callable[[], None] = lambda: None,
         may_write: Callable[[], None] = lambda: None,
         clock: Callable[[], float] = time.monotonic,
         cluster: ClusterCache | None = None,
@@ -75,7 +76,7 @@ class CachedKube:
         self._store = store
         self._is_fresh = is_fresh
         self._check_watch = check
-        self._doubt = doubt
+        self._restart_watches = restart_watches
         self._may_write = may_write
         self._clock = clock
         self._cluster = cluster
@@ -235,7 +236,7 @@ class CachedKube:
         if condition is None or self._store.is_absent(kind, namespace):
             return
         if not await self._store.wait_until(kind, namespace, condition, CATCH_UP_SECONDS):
-            self._doubt()
+            self._restart_watches()
             raise Unavailable(
                 f"the watch of {kind} is behind: {name} was written, and not heard of"
             )

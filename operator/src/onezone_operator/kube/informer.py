@@ -60,7 +60,7 @@ WATCH_SECONDS = 90.0
 SILENCE_SECONDS = 120.0
 """After this long without an event or the end of a watch, the store is stale."""
 
-DOUBT_SECONDS = 10.0
+RESTART_INTERVAL_SECONDS = 10.0
 """Shortest interval between forced restarts of the watches, to spare a slow API server."""
 
 ABSENT_KIND_SECONDS = 30.0
@@ -171,7 +171,7 @@ class Informers:
         self._watches = {place: _Watch() for place in store.places()}
         self._tasks: dict[Place, asyncio.Task[None]] = {}
         self._supervisor = Supervisor()
-        self._doubted = -DOUBT_SECONDS
+        self._restarted_at = -RESTART_INTERVAL_SECONDS
 
     async def __aenter__(self) -> Self:
         for place in self._watches:
@@ -222,15 +222,15 @@ class Informers:
         blocked = {gap.namespace for gap in self.gaps() if gap.is_blocking}
         return any(kind == naming.KIND and where not in blocked for kind, where in self._watches)
 
-    def doubt(self) -> None:
+    def restart_watches(self) -> None:
         """Restart the watches from their last version, because a write did not appear.
 
         A connection that died silently, as in a short network outage, looks like an idle one. Calls
         within ten seconds of the last restart do nothing.
         """
-        if self._clock() - self._doubted < DOUBT_SECONDS:
+        if self._clock() - self._restarted_at < RESTART_INTERVAL_SECONDS:
             return
-        self._doubted = self._clock()
+        self._restarted_at = self._clock()
         log.warning("watches are restarted: something that was written was not heard of")
         for place, watch in self._watches.items():
             if not watch.failures:  # Otherwise it is about to list again.
