@@ -124,7 +124,9 @@ def test_a_server_that_loses_1250_hosts_knows_that_soon_and_its_facts_stay_small
     zone.notice("a", zone.servers["a"].logins.trails)
     assert zone.run(10, lambda: zone.found() == {"a": "no_hosts"}) < 3.5
     zone.run(20)
-    assert len({host for name, host, _ in zone.attempts if name == "b"}) < reach.DOUBTS_MAX + 30
+    assert (
+        len({host for name, host, _ in zone.attempts if name == "b"}) < reach.FAILING_HOSTS_MAX + 30
+    )
     assert zone.largest < 1000
 
 
@@ -146,7 +148,7 @@ def test_many_dead_hosts_do_not_hide_a_lost_one():
     zone.run(40)
     zone.route = lambda name, host: SILENT if host in dead or name == "a" else REACHED
     zone.notice("a")
-    assert zone.run(30, zone.found) < reach.DOUBT_TURN_SECONDS + 4
+    assert zone.run(30, zone.found) < reach.FAILING_TURN_SECONDS + 4
 
 
 def test_hosts_see_few_logins():

@@ -4,7 +4,7 @@ import pytest
 
 from oned.config import load_config, load_environment
 from oned.raft.types import Configuration, Member
-from oned.server.moves.displacement import find_doubt
+from oned.server.moves.displacement import find_copy_suspicion
 
 POD = "zone-0.zone-servers.front.svc:2635"
 DRILL = "zone-0.zone-servers.drill.svc:2635"
@@ -27,7 +27,7 @@ DRILL = "zone-0.zone-servers.drill.svc:2635"
         ([POD], {"SERVER_PEER": POD.replace("zone", "copy"), "NAMESPACE": "front"}, True),
     ],
 )
-def test_doubt(tmp_path, registered, variables, is_certain):
+def test_suspicion(tmp_path, registered, variables, is_certain):
     (tmp_path / "oned.conf").write_text('FEDERATION = [ SERVER_ID = "AUTO" ]')
     config = load_config(tmp_path / "oned.conf")
     variables = {"SERVER_NAME": "zone-0", **variables}
@@ -36,5 +36,5 @@ def test_doubt(tmp_path, registered, variables, is_certain):
         Member(number, f"zone-{number}", "", peer, disk=str(number), voter=True)
         for number, peer in enumerate(registered)
     )
-    doubt = find_doubt(Configuration(members), config, environment)
-    assert (doubt and doubt.is_certain) is is_certain
+    suspicion = find_copy_suspicion(Configuration(members), config, environment)
+    assert (suspicion and suspicion.is_certain) is is_certain

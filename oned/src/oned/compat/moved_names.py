@@ -104,9 +104,12 @@ NAMES = {
     "oned.controller.host_fencing:Fencer": "oned.controller.host_fencing:HostFencer",
     "oned.controller.links:QUERIES_MAX": "oned.controller.links:QUEUED_PER_USER",
     "oned.controller.monitor:Monitor(fencer)": "host_fencer",
+    "oned.fitness.hosts.reach:DOUBTS_MAX": "oned.fitness.hosts.reach:FAILING_HOSTS_MAX",
+    "oned.fitness.hosts.reach:DOUBT_TURN_SECONDS": "oned.fitness.hosts.reach:FAILING_TURN_SECONDS",
     "oned.fsck.sizes:is_in_ceph": "oned.compat.storage:is_in_ceph",
     "oned.leader_hooks.addresses:hardware_address": "oned.compat.addresses:hardware_address",
     "oned.leader_hooks.addresses:plan_addresses": "oned.compat.addresses:plan_addresses",
+    "oned.leader_hooks.floating:Doubt": "oned.leader_hooks.floating:AddressProblem",
     "oned.leader_hooks.interfaces:Cards": "oned.leader_hooks.interfaces:Interfaces",
     "oned.leader_hooks.neighbours:frames": "oned.compat.addresses:frames",
     "oned.leader_hooks.neighbours:send(announcements)": "frames",
@@ -238,6 +241,7 @@ NAMES = {
     "oned.resources.usage.accounting.tracking:MIGRATION": (
         "oned.resources.usage.accounting.tracking:DATA_MIGRATION"
     ),
+    "oned.resources.vms.attributes:doubts": "oned.resources.vms.attributes:stored_warnings",
     "oned.resources.vms.capacity.demand:arrive": "oned.resources.vms.lifecycle.placements:rebook",
     "oned.resources.vms.capacity.demand:leave": "oned.resources.vms.lifecycle.placements:rebook",
     "oned.resources.vms.contextualization.context:LATER": "oned.compat.retired:LATER",

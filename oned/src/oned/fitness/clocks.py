@@ -223,17 +223,19 @@ class ZoneClock:
         offset = self._own - self._belief.base
         if self._belief.since:
             if abs(offset) > JUMP_SECONDS:
-                yield _doubt(f"has a clock that jumped to {_distance(offset)} its former time")
+                yield _uncertain_time(
+                    f"has a clock that jumped to {_distance(offset)} its former time"
+                )
         elif self._agreed is not None:
             if offset:
                 yield CLOCK.found(f"has a clock that is {_distance(offset)} the majority's")
         elif dissenters := self._dissenters():
             name, base = min(dissenters.items())
             detail = f"has a clock that is {_distance(self._own - base)} {name}'s"
-            yield _doubt(f"{detail}, and no majority can decide: {_HELD}")
+            yield _uncertain_time(f"{detail}, and no majority can decide: {_HELD}")
         elif offset:
             detail = f"has a clock that is {_distance(offset)} the zone's time"
-            yield _doubt(f"{detail}, and no majority can decide")
+            yield _uncertain_time(f"{detail}, and no majority can decide")
         else:
             yield from self._differences()
 
@@ -327,7 +329,7 @@ class ZoneClock:
         return self._hears_majority() and not self._dissenters()
 
 
-def _doubt(detail: str) -> Finding:
+def _uncertain_time(detail: str) -> Finding:
     return replace(CLOCK.found(detail), remedy=_ACCEPT)
 
 

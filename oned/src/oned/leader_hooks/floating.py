@@ -60,7 +60,7 @@ _IN_USE = (
 _log = structlog.get_logger()
 
 
-class Doubt(StrEnum):
+class AddressProblem(StrEnum):
     """Why an address may be on several machines, or on none."""
 
     ELSEWHERE = "elsewhere"
@@ -74,10 +74,10 @@ class Doubt(StrEnum):
 
 
 _TROUBLES = {
-    Doubt.ELSEWHERE: "another machine has the floating IP, too:",
-    Doubt.NOT_RENEWED: "cannot add the floating IP",
-    Doubt.PERMANENT: "would keep the floating IP after a crash:",
-    Doubt.NOT_REMOVED: "does not lead, and cannot remove the floating IP",
+    AddressProblem.ELSEWHERE: "another machine has the floating IP, too:",
+    AddressProblem.NOT_RENEWED: "cannot add the floating IP",
+    AddressProblem.PERMANENT: "would keep the floating IP after a crash:",
+    AddressProblem.NOT_REMOVED: "does not lead, and cannot remove the floating IP",
 }
 
 
@@ -106,7 +106,7 @@ class FloatingAddresses:
         self._interfaces = Interfaces()
         self._announce_until: dict[Floating, float] = {}
         self._logged: dict[tuple[Floating, str], float] = {}
-        self.known: dict[Floating, Doubt | None] = {}
+        self.known: dict[Floating, AddressProblem | None] = {}
 
     async def expire(self, addresses: Sequence[Floating]) -> None:
         """Give a lifetime to leftover permanent addresses, such as those that ``vip.sh`` adds."""
@@ -166,7 +166,7 @@ class FloatingAddresses:
             try:
                 await self._remove(floating)
             except HookError as error:
-                self._set_doubt(floating, Doubt.NOT_REMOVED, str(error))
+                self._set_problem(floating, AddressProblem.NOT_REMOVED, str(error))
                 failures.append(str(error))
         if failures:
             raise HookError("; ".join(failures))
@@ -174,28 +174,32 @@ class FloatingAddresses:
     async def obstacle(self, addresses: Sequence[Floating]) -> str:
         """Say why this server could not hold all of these addresses, or ""."""
         for floating in addresses:
-            is_held = self.known.get(floating, Doubt.NOT_RENEWED) is None
+            is_held = self.known.get(floating, AddressProblem.NOT_RENEWED) is None
             if obstacle := await self._interfaces.obstacle(floating, is_held=is_held):
                 return obstacle
         return ""
 
     def failure(self) -> str:
         """Say which address this leader fails to renew, or ""."""
-        failing = [it for it, doubt in self.known.items() if doubt is Doubt.NOT_RENEWED]
-        return f"{_TROUBLES[Doubt.NOT_RENEWED]} {failing[0].address.ip}" if failing else ""
+        failing = [
+            it for it, problem in self.known.items() if problem is AddressProblem.NOT_RENEWED
+        ]
+        return f"{_TROUBLES[AddressProblem.NOT_RENEWED]} {failing[0].address.ip}" if failing else ""
 
     def report(self) -> dict[str, str | None]:
         """Return each address with its problem, for ``/status``."""
-        return {str(each.address): doubt and doubt.value for each, doubt in self.known.items()}
+        return {
+            str(each.address): problem and problem.value for each, problem in self.known.items()
+        }
 
     def troubles(self) -> Iterator[str]:
         """Describe the problems for ``onezone show``.
 
         Each sentence has this server as its subject.
         """
-        for floating, doubt in self.known.items():
-            if doubt is not None:
-                yield f"{_TROUBLES[doubt]} {floating.address.ip}"
+        for floating, problem in self.known.items():
+            if problem is not None:
+                yield f"{_TROUBLES[problem]} {floating.address.ip}"
 
     async def _renew(self, floating: Floating, held: asyncio.Event, *, wanted: bool) -> None:
         # Until its first renewal, a script's IPv6 address can become the source of connections.
@@ -207,10 +211,10 @@ class FloatingAddresses:
             except HookError as error:
                 if wanted and not held.is_set():
                     raise
-                self._set_doubt(floating, Doubt.NOT_RENEWED, str(error))
+                self._set_problem(floating, AddressProblem.NOT_RENEWED, str(error))
                 await asyncio.sleep(pace.renewal)
                 continue
-            self._clear_doubt(floating, Doubt.NOT_RENEWED)
+            self._clear_problem(floating, AddressProblem.NOT_RENEWED)
             if has and not (had and held.is_set()):
                 held.set()
                 self.known.setdefault(floating, None)
@@ -234,23 +238,25 @@ class FloatingAddresses:
                     self._warn(floating, "not announced", str(error))
             others = await self._interfaces.others(floating)
             if not others:
-                self._clear_doubt(floating, Doubt.ELSEWHERE)
+                self._clear_problem(floating, AddressProblem.ELSEWHERE)
             elif self._leads():
                 self._announce_until[floating] = time.monotonic() + ANNOUNCE_SECONDS
                 if self._reports_others or self._solo:
-                    self._set_doubt(floating, Doubt.ELSEWHERE, f"{', '.join(others)} has it, too")
+                    self._set_problem(
+                        floating, AddressProblem.ELSEWHERE, f"{', '.join(others)} has it, too"
+                    )
                 if self._solo:
                     await self._remove(floating)
                     raise HookError(_IN_USE.format(floating.address.ip, ", ".join(others)))
             announces = time.monotonic() < self._announce_until[floating]
             await asyncio.sleep(ANNOUNCE_PAUSE_SECONDS if announces else ASK_SECONDS)
 
-    def _set_doubt(self, floating: Floating, doubt: Doubt, error: str) -> None:
-        self.known[floating] = doubt
-        self._warn(floating, doubt, error)
+    def _set_problem(self, floating: Floating, problem: AddressProblem, error: str) -> None:
+        self.known[floating] = problem
+        self._warn(floating, problem, error)
 
-    def _clear_doubt(self, floating: Floating, doubt: Doubt) -> None:
-        if self.known.get(floating) is doubt:
+    def _clear_problem(self, floating: Floating, problem: AddressProblem) -> None:
+        if self.known.get(floating) is problem:
             self.known[floating] = None
 
     def _warn(self, floating: Floating, trouble: str, error: str) -> None:
@@ -277,9 +283,9 @@ class FloatingAddresses:
                 await self._interfaces.spare(interface, put.address, present)
             except HookError as error:
                 permanent = True
-                self._set_doubt(floating, Doubt.PERMANENT, str(error))
+                self._set_problem(floating, AddressProblem.PERMANENT, str(error))
             else:
-                self._clear_doubt(floating, Doubt.PERMANENT)
+                self._clear_problem(floating, AddressProblem.PERMANENT)
             if await self._interfaces.put(interface, put, permanent=permanent, until=until):
                 has = has or put.address == floating.address
         return had, has

@@ -160,20 +160,20 @@ async def _wait_until_placed(
     except DatabaseFailed:
         with contextlib.closing(await open_store()) as store:
             members = identity.Owner.of(store).configuration
-    if (doubt := displacement.find_doubt(members, config, environment)) is None:
+    if (suspicion := displacement.find_copy_suspicion(members, config, environment)) is None:
         return True
     async with Supervisor() as tasks:
         waits: list[asyncio.Task[object]] = [tasks.awaited("signal", stop_events.stopped.wait())]
-        if not doubt.is_certain:
+        if not suspicion.is_certain:
             with suppress(DatabaseFailed):
                 await asyncio.to_thread(identity.check, config, environment)
             reached = displacement.wait_until_reached(config, environment, read_members)
             waits.append(tasks.awaited("first contact", reached))
         wait = partial(asyncio.wait, waits, return_when=asyncio.FIRST_COMPLETED)
-        done, _ = await wait(timeout=0 if doubt.is_certain else displacement.PROBE_SECONDS)
+        done, _ = await wait(timeout=0 if suspicion.is_certain else displacement.PROBE_SECONDS)
         if not done:
             async with _serve_as_fenced(config, environment, await open_store()):
-                _log.error("fenced: this server looks like a copy", reason=doubt.reason)
+                _log.error("fenced: this server looks like a copy", reason=suspicion.reason)
                 done, _ = await wait()
         await asyncio.gather(*done)
     return not stop_events.stopped.is_set()

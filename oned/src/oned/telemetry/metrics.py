@@ -259,9 +259,9 @@ class Metrics:
             self._observe_fitness(status["fitness"])
         self._observe_problems(status.get("problems", ()))
         self._floating.clear()
-        for address, doubt in status["floating_addresses"].items():
-            if doubt is not None:
-                self._floating.labels(address, doubt).set(1)
+        for address, problem in status["floating_addresses"].items():
+            if problem is not None:
+                self._floating.labels(address, problem).set(1)
         self._unrouted.clear()
         unrouted = self.route_seconds()
         if unrouted is not None:

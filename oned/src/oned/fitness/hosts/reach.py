@@ -11,8 +11,8 @@ from oned.fitness.hosts.questions import Answer, Asked, Board, Heard, HostFacts,
 from oned.fitness.impairments import HOSTS, NO_HOSTS, Finding, listed
 from oned.fitness.reports import FRESH_SECONDS
 
-DOUBTS_MAX = 16
-DOUBT_TURN_SECONDS = 10.0
+FAILING_HOSTS_MAX = 16
+FAILING_TURN_SECONDS = 10.0
 FENCINGS_MAX = 64
 
 SILENT_SECONDS = 2.5
@@ -61,7 +61,7 @@ class Reach:
         self.asked: set[str] = set()
         self._name = name
         self._factor = max(factor, 1.0)
-        self._doubts = Board(DOUBTS_MAX, DOUBT_TURN_SECONDS * self._factor)
+        self._failing_hosts = Board(FAILING_HOSTS_MAX, FAILING_TURN_SECONDS * self._factor)
         self._fencings = Board(FENCINGS_MAX, 1.5 * ANSWER_SECONDS * self._factor)
         self._to_fence: dict[str, None] = {}
         self._tasks: dict[str, dict[Question, _Task]] = {}
@@ -70,10 +70,10 @@ class Reach:
 
     def facts(self, now: float) -> HostFacts:
         """Return this server's current questions and answers."""
-        self._doubts.arrange(self.logins.failing, now, lambda it: bool(_reached_by(it, now)))
+        self._failing_hosts.arrange(self.logins.failing, now, lambda it: bool(_reached_by(it, now)))
         self._fencings.arrange(self._to_fence, now)
         questions = (
-            *self._doubts.questions(is_for_fencing=False),
+            *self._failing_hosts.questions(is_for_fencing=False),
             *self._fencings.questions(is_for_fencing=True),
         )
         facts = HostFacts(questions, tuple(self._answers(now)))
@@ -83,7 +83,7 @@ class Reach:
     def hear(self, server: str, facts: HostFacts, now: float) -> None:
         known = self._tasks.get(server, {})
         tasks = {}
-        for question in facts.questions[: DOUBTS_MAX + FENCINGS_MAX]:
+        for question in facts.questions[: FAILING_HOSTS_MAX + FENCINGS_MAX]:
             if question.host in self.logins.trails:  # only hosts of this server's own tables
                 tasks[question] = known.get(question) or _Task(now)
                 if question not in known:
@@ -94,7 +94,7 @@ class Reach:
             if answer.asker == self._name and answer.question.is_for_fencing:
                 self._fencings.hear(server, answer, now)
             elif answer.asker == self._name != server:
-                self._hear_doubt(server, answer, now)
+                self._record_login_answer(server, answer, now)
 
     def keep(self, peers: Collection[str]) -> None:
         """Forget the questions of all other peers."""
@@ -106,7 +106,7 @@ class Reach:
         if not self.logins.record(host, outcome, began, now):
             return
         if outcome is Outcome.REACHED:
-            self._doubts.open.pop(host, None)
+            self._failing_hosts.open.pop(host, None)
         for tasks in self._tasks.values() if host in self.asked else ():
             for question, task in tasks.items():
                 if question.host == host and task.arrived <= began:
@@ -134,9 +134,9 @@ class Reach:
 
     # --- impairments -------------------------------------------------------------------
 
-    def _hear_doubt(self, server: str, answer: Answer, now: float) -> None:
-        self._doubts.hear(server, answer, now)
-        if asked := self._doubts.open.get(answer.question.host):
+    def _record_login_answer(self, server: str, answer: Answer, now: float) -> None:
+        self._failing_hosts.hear(server, answer, now)
+        if asked := self._failing_hosts.open.get(answer.question.host):
             if all(it.outcome is not Outcome.REACHED for it in asked.heard.values()):
                 asked.reached_at = None
             elif asked.reached_at is None:
@@ -151,7 +151,7 @@ class Reach:
         """
         return {
             host: peers
-            for host, asked in self._doubts.open.items()
+            for host, asked in self._failing_hosts.open.items()
             if (trail := self.logins.failing.get(host))
             and asked.reached_at is not None
             and trail.failed_at >= asked.reached_at

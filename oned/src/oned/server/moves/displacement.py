@@ -34,19 +34,21 @@ PROBE_SECONDS = 3.0
 _POD_ADDRESS = re.compile(r"[^.]+\.(?P<service>[^.]+)\.(?P<namespace>[^.]+)\.svc:\d+")
 
 
-class Doubt(NamedTuple):
+class CopySuspicion(NamedTuple):
     """Why a server may be a copy. If that is certain, no connection can disprove it."""
 
     reason: str
     is_certain: bool = False
 
 
-def find_doubt(members: Configuration, config: Config, environment: Environment) -> Doubt | None:
+def find_copy_suspicion(
+    members: Configuration, config: Config, environment: Environment
+) -> CopySuspicion | None:
     """Compare a server's own address with the registered one. Return None if it may start."""
     if config.federation.solo:
         return None
     if is_copied_pod(members, environment):
-        return Doubt(
+        return CopySuspicion(
             f"its volume is a copy from the zone at {members.members[0].peer_endpoint}. To open"
             " the copy, run 'kubectl onezone recover'",
             is_certain=True,
@@ -59,7 +61,7 @@ def find_doubt(members: Configuration, config: Config, environment: Environment)
         return None
     if stated.lower() == member.peer_endpoint.lower():
         return None
-    return Doubt(
+    return CopySuspicion(
         f"it is at {stated}, and its address in the zone, {member.peer_endpoint}, does not lead to"
         " it. If it has moved, run 'oned move'. For a separate zone, restore a backup with"
         " 'onedb restore --first-server'"

@@ -71,7 +71,7 @@ class _Dialer:
         async with asyncio.timeout(self._seconds):
             return await loop.create_connection(factory, last, port)
 
-    async def is_address_in_doubt(self) -> bool:
+    async def is_address_unconfirmed(self) -> bool:
         """Whether DNS fails to confirm the address that was tried."""
         if self._resolved is None:
             return bool(self._host)
@@ -109,7 +109,7 @@ class Login:
             raise
         except Unreachable:
             # Silence or a foreign key at an outdated address says nothing about the host.
-            if await dialer.is_address_in_doubt():
+            if await dialer.is_address_unconfirmed():
                 raise NotAttempted(settings.advice.not_resolved()) from None
             raise
 

@@ -187,7 +187,7 @@ def _check_inherited(template: Template) -> None:
         checks.validate(VECTORS["NIC"], inherited, new=Fault.VALUE)
 
 
-def doubts(template: Template, *applied: Template) -> list[str]:
+def stored_warnings(template: Template, *applied: Template) -> list[str]:
     """Return warnings about all faults of a template that is only stored, so is not refused.
 
     Values that are also in an ``applied`` template are skipped.
@@ -197,7 +197,9 @@ def doubts(template: Template, *applied: Template) -> list[str]:
 
 def _declared(template: Template) -> Template:
     """Return a template with only those attributes that may be refused or get a warning."""
-    names = [name for name in filter(VM.concerns, template.names()) if _is_doubtful(template, name)]
+    names = [
+        name for name in filter(VM.concerns, template.names()) if _needs_validation(template, name)
+    ]
     return Template.stored(
         attribute
         for name in names
@@ -206,7 +208,7 @@ def _declared(template: Template) -> Template:
     )
 
 
-def _is_doubtful(template: Template, name: str) -> bool:
+def _needs_validation(template: Template, name: str) -> bool:
     """Return True if an attribute needs full validation.
 
     It does if the cached check finds a fault or a warning, or if it is too long for the cache.

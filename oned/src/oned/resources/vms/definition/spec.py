@@ -67,7 +67,7 @@ def check_template(new: Template, old: Template) -> None:
     checks.validate(attributes.VM, devices, old, new=Fault.NAME)
     hardware.check_password(new, old)
     new.remove(warnings.ATTRIBUTE)
-    checks.warn(new, *attributes.doubts(new))
+    checks.warn(new, *attributes.stored_warnings(new))
 
 
 def updated(call: Call, vm: Vm, old: Template) -> None:
@@ -86,7 +86,7 @@ def updated(call: Call, vm: Vm, old: Template) -> None:
         for attribute in vm.template
         if isinstance(attribute.value, Vector) or attribute.name not in attributes.VECTORS
     )
-    messages = attributes.doubts(checked, vm.spec)
+    messages = attributes.stored_warnings(checked, vm.spec)
     for check in (schedules.check_update, backups.check_update, group_membership.check_update):
         try:
             check(vm, old)
