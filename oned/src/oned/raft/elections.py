@@ -1,4 +1,8 @@
-"""Terms, campaigns and votes (paper, 5.2 and 5.4.1)."""
+"""Raft's elections: terms, campaigns and votes (paper, 5.2 and 5.4.1).
+
+A follower *promises* its leader not to vote for another server for a while. The leader's *lease*,
+during which it serves reads by itself, rests on these promises.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +24,11 @@ NEXT_TURN = 1 / 3
 
 
 def become_follower(state: State, now: float, term: Term, why: Ending) -> None:
-    """Become a follower, in the current term or a higher one."""
+    """Become a follower without a known leader, and restart the election timer.
+
+    A higher ``term`` is adopted, which clears the vote and unsent replies. If this server was the
+    leader, ``why`` is the reason for stepping down.
+    """
     if term > state.term:
         state.term = term
         state.voted_for = NO_SERVER
@@ -77,11 +85,11 @@ def ask_for_vote(state: State, peer: ServerId) -> None:
 
 
 def on_leader_gone(state: State, now: float) -> None:
-    """Campaign as soon as the lease expires, because the leader's process seems to have ended.
+    """Bring the election deadline forward, because the leader's process seems to have ended.
 
-    It may still be alive, if something else closes and refuses its connections. The promise behind
-    its lease is therefore kept, and a leader that is heard again stays. All voters notice the end
-    at once, so they take turns by ID to avoid a split vote.
+    The leader may still be alive, if something else closes and refuses its connections. So the
+    campaign still waits for its lease to expire, and a new message from it restores the normal
+    timer. All voters notice the end simultaneously, so they take turns by ID to avoid a split vote.
     """
     if not state.may_campaign or state.hurried_until != NOT_YET:
         return
@@ -95,9 +103,13 @@ def on_leader_gone(state: State, now: float) -> None:
 
 
 def on_vote_request(state: State, now: float, request: VoteRequest) -> None:
-    """Grant or refuse a vote. The reply is sent once the vote is durable."""
+    """Grant or refuse a vote or pre-vote, and queue the reply until the vote is durable.
+
+    A real request with a higher term makes this server a follower. But while it leads or has
+    promised a leader, it ignores higher terms, unless they come from a leadership transfer.
+    """
     if state.is_bound(now) and not request.transfer and request.term > state.term:
-        return  # a server that hears its leader ignores candidates
+        return  # a server with a live leader ignores candidates
     if not request.pre and request.term > state.term:
         become_follower(state, now, request.term, Ending.HIGHER_TERM)
     current = request.term > state.term if request.pre else request.term == state.term
@@ -128,7 +140,10 @@ def on_vote_request(state: State, now: float, request: VoteRequest) -> None:
 
 
 def on_vote_reply(state: State, now: float, reply: VoteReply) -> bool:
-    """Count a vote, and return whether the election is won."""
+    """Count a vote, and return whether the election is won.
+
+    A majority of pre-votes starts the real election.
+    """
     if state.role is not Role.CANDIDATE or reply.pre != state.pre_campaign:
         return False
     if not reply.granted:

@@ -1,4 +1,9 @@
-"""The follower's side: appending the leader's entries, replying, and requesting read indexes."""
+"""The follower's side of Raft: appending entries, replying, and requesting read indexes.
+
+The leader numbers its heartbeats in *rounds*. With each round, a follower *promises* not to vote
+for another server during the leader's *lease*. A *read index* is a commit index that the follower
+must apply before it serves a read.
+"""
 
 from __future__ import annotations
 
@@ -11,10 +16,10 @@ from oned.raft.types import NO_SERVER, Disk, Entry, Index, Role, ServerId, Term
 def hear_leader(
     state: State, now: float, leader: ServerId, lease: float = 0.0, round_: int = 0
 ) -> None:
-    """Record a message from this term's leader, and the lease that it relies on.
+    """Follow this term's ``leader``, restart the election timer, and promise it ``lease`` seconds.
 
     The leader counts its lease from the start of a round, so only the first message of each round
-    extends the promise.
+    extends the promise. An open read index request is sent again if the leader is new.
     """
     assert state.leadership is None, f"two leaders in term {state.term}: {leader} too"
     another = state.leader_id != leader
@@ -39,7 +44,11 @@ def reply(
     index: Index,
     hint_term: Term = Term(0),
 ) -> None:
-    """Queue a reply to the leader, which is sent once its entries are durable."""
+    """Queue a reply to the leader, which is sent once its entries are durable.
+
+    The first reply of a round may also request a read index. If the disk is slow, that round is
+    confirmed separately, without waiting.
+    """
     heard = request if isinstance(request, AppendRequest) else None
     if request.term != state.term:
         heard = None  # its sender may lead again, and must not apply an old round to this term
@@ -84,7 +93,10 @@ def confirm_round(state: State, request: AppendRequest) -> None:
 
 
 def on_append_request(state: State, request: AppendRequest) -> None:
-    """Append the leader's entries if the logs match at ``prev_index`` (paper, 5.3)."""
+    """Append the leader's entries if the logs match at ``prev_index`` (paper, 5.3), and reply.
+
+    Also advance the commit index, and handle a read index that the request carries.
+    """
     if request.answers:
         on_answer(state, state.last_contact, request.answers, request.commit)
     if request.prev_index < state.log.base_index and request.prev_index < state.commit:
@@ -147,7 +159,10 @@ def ask(state: State, number: int) -> None:
 
 
 def on_answer(state: State, now: float, number: int, index: Index) -> None:
-    """Handle a read index from the leader."""
+    """Record the read index for request ``number``, and release the reads that it satisfies.
+
+    Send the next request if further reads are waiting.
+    """
     state.reads.answer(number, index)
     state.reads.applied(state.applied)
     ask_for_readers(state, now)

@@ -2,6 +2,9 @@
 
 It is created when an election is won and discarded when leadership ends, so nothing can leak from
 one term into the next.
+
+Heartbeats are numbered in *rounds*. A round that a quorum answers renews the *lease*: the time in
+which no other leader can be elected. A *question* is a follower's request for a read index.
 """
 
 from __future__ import annotations
@@ -105,7 +108,7 @@ class Leadership:
         self.follow(log.configuration)
 
     def follow(self, configuration: Configuration) -> None:
-        """Keep progress for exactly the other members of ``configuration``."""
+        """Add and remove ``progress`` entries to match the other members of ``configuration``."""
         wanted = [m.server_id for m in configuration.members if m.server_id != self.server_id]
         self.progress = {
             peer: self.progress.get(peer) or Progress(next=Index(self.log.last_index + 1))
@@ -124,7 +127,10 @@ class Leadership:
     def quorum_contact(
         self, now: float, voters: frozenset[ServerId], *, with_stuck: bool = True
     ) -> float:
-        """Return the latest time at which a quorum, including the leader, had been heard."""
+        """Return the latest time since which a quorum of voters, counting the leader, has replied.
+
+        Without ``with_stuck``, replies from servers whose disk is stuck do not count.
+        """
         times = {
             peer: p.last_contact(otherwise=self.started, with_stuck=with_stuck)
             for peer, p in self.progress.items()
@@ -141,15 +147,17 @@ class Leadership:
             progress.probing = False
 
     def answer_questions(self) -> None:
-        """Let the commit index answer all piggybacked questions.
+        """Mark the questions that came with append replies as answered. Call only under the lease.
 
-        Call only while holding the lease.
+        The next append request to each follower carries the answer, which is its commit index.
         """
         for progress in self.progress.values():
             progress.answers = progress.asks
 
     def acknowledge_round(self, voters: frozenset[ServerId]) -> bool:
-        """Record the newest round that a quorum has answered, and return whether it advanced."""
+        """Renew the lease from the newest round that a quorum answered; return True if it is
+        new.
+        """
         answered: dict[ServerId, int] = {peer: p.round for peer, p in self.progress.items()}
         answered[self.server_id] = self.round
         reached = quorum.reached(answered, voters)
@@ -172,7 +180,10 @@ class Leadership:
         return now < self.lease_start + self.lease * (1 - CLOCK_DRIFT)
 
     def give_up_transfer(self) -> None:
-        """Abandon the transfer, and continue leading."""
+        """Abandon the leadership transfer.
+
+        If TimeoutNow was sent, disable the lease for this term.
+        """
         if self.transfer is not None and self.transfer.told:
             self._lease_broken = True  # for the rest of the term, as TimeoutNow may still arrive
         self.transfer = None
@@ -188,7 +199,10 @@ class Leadership:
         ]
 
     def requests(self, peer: ServerId, commit: Index) -> Iterator[AppendRequest]:
-        """Yield the append requests that flow control allows for ``peer`` now."""
+        """Yield the append requests that flow control allows for ``peer``, and record them as sent.
+
+        If the entries that it lacks are compacted, mark it as needing a snapshot instead.
+        """
         progress = self.progress[peer]
         # Also when the window is full: if the requests in flight were lost, only a refused
         # heartbeat would reopen it, and a heartbeat cannot name a compacted entry.
@@ -219,6 +233,10 @@ class Leadership:
     def _request(
         self, peer: ServerId, previous: Index, term: Term, entries: tuple[Entry, ...], commit: Index
     ) -> AppendRequest:
+        """Build an append request, and record that ``peer`` was sent this commit index.
+
+        ``previous`` and ``term`` identify the entry before ``entries``.
+        """
         progress = self.progress[peer]
         progress.told_commit = commit
         return AppendRequest(

@@ -79,6 +79,9 @@ class Log:
 
     @property
     def configuration_index(self) -> Index:
+        """The index at which the newest configuration took effect, or the base if that is
+        compacted.
+        """
         return self._configurations[-1][0]
 
     def configuration_at(self, index: Index) -> Configuration:
@@ -159,10 +162,10 @@ class Log:
         """
         at = Index(min(index, self.last_index))
         for _ in range(HINT_STEPS):
-            found = self.term_at(at)
-            if found is None:
+            entry_term = self.term_at(at)
+            if entry_term is None:
                 return Index(0), Term(0)
-            if found <= term:
+            if entry_term <= term:
                 break
             at = Index(at - 1)
         return at, self.term_at(at) or Term(0)
@@ -203,7 +206,9 @@ class Log:
             self._last_before_tail = (index, term)
 
     def reset(self, index: Index, term: Term, configuration: Configuration) -> None:
-        """Discard the whole log after a snapshot."""
+        """Discard all entries, and restart the log at a snapshot's index, term and
+        configuration.
+        """
         self.base_index = index
         self.base_term = term
         self._tail = []

@@ -61,9 +61,10 @@ class Raft(State):
     # --- queries -------------------------------------------------------------------
 
     def keeps_quorum(self, now: float, configuration: Configuration) -> bool:
-        """Whether a majority of the proposed voters was heard within an election timeout.
+        """Return True if a majority of the proposed voters has replied within an election timeout.
 
-        A change that leaves the zone without a reachable quorum could not be undone.
+        A change that leaves the zone without a reachable quorum could not be undone. On a server
+        that is not the leader, this is always True.
         """
         if self.leadership is None:
             return True
@@ -90,7 +91,7 @@ class Raft(State):
         return None if fresh_at == NOT_YET else max(0.0, now - fresh_at)
 
     def hears_leader(self, now: float) -> bool:
-        """Whether this server follows a leader that it heard within an election timeout."""
+        """Return True if this follower got a message from its leader within an election timeout."""
         follows = self.role is Role.FOLLOWER and self.leader_id != NO_SERVER
         return follows and now < self.last_contact + self.options.election_timeout
 
@@ -107,7 +108,9 @@ class Raft(State):
     # --- inputs --------------------------------------------------------------------
 
     def tick(self, now: float) -> None:
-        """Handle expired timers."""
+        """Handle expired timers: run the leader's, start a pre-vote, or retry a read index
+        request.
+        """
         if self.leadership is not None:
             replication.tick(self, self.leadership, now)
             return
@@ -262,7 +265,10 @@ class Raft(State):
         elections.ask_for_vote(self, peer)
 
     def gone(self, now: float, peer: ServerId) -> None:
-        """Report that ``peer`` refuses connections, so its process has probably ended."""
+        """Report that ``peer`` refuses connections, so its process has probably ended.
+
+        If it is this follower's leader, the next election is brought forward.
+        """
         if self.role is Role.FOLLOWER and peer == self.leader_id:
             elections.on_leader_gone(self, now)
 
@@ -281,7 +287,7 @@ class Raft(State):
             progress.probe_from(Index((progress.match if index is None else index) + 1))
 
     def force_snapshot(self, peer: ServerId) -> None:
-        """Send ``peer`` a snapshot regardless of its log (``one.zone.resetserver``)."""
+        """Mark ``peer`` as needing a snapshot, regardless of its log (``one.zone.resetserver``)."""
         if self.leadership is not None and peer in self.leadership.progress:
             self.leadership.progress[peer].needs_snapshot()
 
@@ -326,23 +332,29 @@ class Raft(State):
 
     @property
     def _hard_state(self) -> HardState:
+        """The current term and vote, which may not be durable yet."""
         stored = self.writes.stored_hard_state
         if stored.term == self.term and stored.voted_for == self.voted_for:
             return stored
         return HardState(self.term, self.voted_for)
 
     def _campaign(self, now: float, *, pre: bool, transfer: bool = False) -> None:
+        """Start an election or, with ``pre``, a pre-vote.
+
+        A sole voter becomes leader immediately.
+        """
         if elections.campaign(self, now, pre=pre, transfer=transfer):
             replication.begin(self, now)
 
     def _count(self, now: float, reply: VoteReply) -> None:
+        """Count a vote or pre-vote, and become the leader if the election is won."""
         if elections.on_vote_reply(self, now, reply):
             replication.begin(self, now)
 
     # --- outputs -------------------------------------------------------------------
 
     def take_messages(self) -> list[Message]:
-        """Return the messages that may be sent now, without waiting for a write.
+        """Remove and return the messages that may be sent now, without waiting for a write.
 
         There are none until this server's term is durable. Otherwise a sole voter could win a term,
         forget it in a crash, and win it again with other entries.
@@ -356,12 +368,17 @@ class Raft(State):
         return messages
 
     def take_write(self) -> Write | None:
-        """Return the next transaction, or None if there is nothing to write, apply or send."""
+        """Start and return the next transaction; None if there is nothing to write, apply or
+        send.
+        """
         commit = self.applied if following.gathers_commits(self) else self.commit
         return self.writes.take(self.log, self._hard_state, commit=commit, applied=self.applied)
 
     def written(self, now: float, write: Write) -> None:
-        """Report that the transaction is durable, and its committed entries are applied."""
+        """Report that the transaction is durable, and its committed entries are applied.
+
+        This may advance the commit index, and release waiting reads.
+        """
         self.writes.ended(write, self.log.last_index)
         self.applied = write.apply_to
         self.log.forget(self.applied)

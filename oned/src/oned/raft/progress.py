@@ -53,7 +53,10 @@ class Progress:
     last_stuck_reply: float | None = None
 
     def last_contact(self, *, otherwise: float, with_stuck: bool = True) -> float:
-        """Return when it last answered, or ``otherwise`` if it never has."""
+        """Return when the server last replied, or ``otherwise`` if it never has.
+
+        Replies that report a stuck disk count only if ``with_stuck`` is set.
+        """
         heard = otherwise if self.last_reply is None else self.last_reply
         if with_stuck and self.last_stuck_reply is not None:
             return max(heard, self.last_stuck_reply)
@@ -105,6 +108,7 @@ class Progress:
         self.inflight.clear()
 
     def needs_snapshot(self) -> None:
+        """Switch to waiting for a snapshot, and forget the requests in flight."""
         self.flow = Flow.SNAPSHOT
         self.probing = False
         self.inflight.clear()

@@ -99,16 +99,19 @@ class Reads:
         return bool(self._answers)
 
     def sent(self, now: float, *, retry_seconds: float, patience_seconds: float) -> int:
-        """Create the question that covers all waiting reads, and return its number."""
+        """Start a read index request for all waiting reads, and return its question's number.
+
+        It is due again every ``retry_seconds``, and fails after ``patience_seconds``.
+        """
         self.outstanding = self.put(now)
         self._give_up_at = now + patience_seconds
         self.deadline = min(now + retry_seconds, self._give_up_at)
         return self.outstanding
 
     def repeat(self, now: float, retry_seconds: float) -> bool:
-        """Handle the deadline.
+        """Return True and set the next deadline if the outstanding request should be sent again.
 
-        Return True to resend the request, or fail the reads and return False.
+        If it has timed out, fail the waiting reads and return False.
         """
         if now >= self._give_up_at:
             self.give_up()
@@ -143,12 +146,13 @@ class Reads:
             self.deadline = self._give_up_at = NEVER
 
     def applied(self, index: Index) -> None:
-        """Record that everything up to ``index`` is applied."""
+        """Release the reads whose read index is at most ``index``, which is now applied."""
         while self._answers and self._answers[0][1] <= index:
             self.reached, _, at = self._answers.popleft()
             self.fresh_at = max(self.fresh_at, at)
 
     def _newest(self) -> int:
+        """Return the last question number, and choose a random starting number on first use."""
         if not self._last:
             self._last = 1 + int(self._random() * _NUMBERS)
         return self._last

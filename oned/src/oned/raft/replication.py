@@ -1,4 +1,8 @@
-"""The leader's side: heartbeats, replication, commits, followers' reads and transfers."""
+"""The leader's side of Raft: heartbeats, replication, commits, followers' reads and transfers.
+
+Heartbeats are numbered in *rounds*. A round that a quorum answers proves that this server still led
+when the round began. Messages are sent by adding them to ``state.outbox``.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +18,7 @@ from oned.raft.types import Entry, Proposal, Role
 
 
 def begin(state: State, now: float) -> None:
-    """Become the leader, after winning an election."""
+    """Become the leader after an election: append the term's no-op, and start replicating."""
     state.role = Role.LEADER
     state.leader_id = state.server_id
     state.reads.give_up()  # waiting follower reads must be repeated as leader reads
@@ -33,7 +37,7 @@ def begin(state: State, now: float) -> None:
 
 
 def tick(state: State, leadership: Leadership, now: float) -> None:
-    """Check the quorum, expire a transfer, and send the heartbeats that are due."""
+    """Step down without a quorum. Otherwise expire a transfer, and send any due heartbeats."""
     silence = now - leadership.quorum_contact(now, state.voters)
     if state.voters != {state.server_id} and silence > state.options.election_timeout:
         # Check-quorum: the others may have elected another leader.
@@ -59,7 +63,7 @@ def heartbeat(state: State, leadership: Leadership, now: float) -> None:
 
 
 def round_from_now(state: State, leadership: Leadership, now: float) -> int:
-    """Return a round that starts now or later, so its replies prove leadership as of now.
+    """Start or schedule a round whose replies prove leadership as of now, and return its number.
 
     While a round is in progress, all new reads share the next one.
     """
@@ -71,7 +75,10 @@ def round_from_now(state: State, leadership: Leadership, now: float) -> int:
 
 
 def on_read_index_request(state: State, now: float, request: ReadIndexRequest) -> None:
-    """Handle a follower's read index request (dissertation, 6.4)."""
+    """Queue a follower's read index request, and answer it once leadership is confirmed.
+
+    Under the lease, that needs no further round (dissertation, 6.4).
+    """
     leadership = state.leadership
     if leadership is None or request.sender not in leadership.progress:
         return
@@ -86,7 +93,7 @@ def on_read_index_request(state: State, now: float, request: ReadIndexRequest) -
 
 
 def answer_questions(state: State, leadership: Leadership) -> None:
-    """Answer the read index requests that may be answered now."""
+    """Reply to the read index requests whose round is confirmed, once the no-op is applied."""
     if not leadership.questions or not state.serving:
         return
     for peer, question in list(leadership.questions.items()):
@@ -101,7 +108,7 @@ def answer_questions(state: State, leadership: Leadership) -> None:
 
 
 def continue_reads(state: State, leadership: Leadership, now: float) -> None:
-    """Continue the reads that wait for a round, which a quorum may just have answered."""
+    """Start the round that reads wait for, if the last is confirmed; answer confirmed requests."""
     if leadership.round_wanted > leadership.round == leadership.quorum_round:
         heartbeat(state, leadership, now)
     answer_questions(state, leadership)
@@ -117,7 +124,7 @@ def replicate(state: State) -> None:
 
 
 def on_append_reply(state: State, now: float, reply: AppendReply) -> None:
-    """Handle a reply: send more entries, advance the commit index, and continue what waits."""
+    """Handle a reply: send more entries, commit, and continue any transfer and waiting reads."""
     leadership = state.leadership
     if leadership is None:
         return
@@ -133,7 +140,11 @@ def on_append_reply(state: State, now: float, reply: AppendReply) -> None:
 
 
 def advance_commit(state: State, leadership: Leadership, now: float) -> None:
-    """Commit the highest entry on a quorum, if it is from this term (paper, 5.4.2)."""
+    """Commit the highest entry on a quorum, if it is from this term (paper, 5.4.2).
+
+    Then tell the followers, possibly after a delay, or step down if this server is no longer a
+    voter.
+    """
     index = leadership.committed(state.voters)
     if index <= state.commit or state.log.term_at(index) != state.term:
         return
@@ -148,7 +159,7 @@ def advance_commit(state: State, leadership: Leadership, now: float) -> None:
 
 
 def tell_commit(state: State, leadership: Leadership) -> None:
-    """Send the commit index to the servers that no request has told."""
+    """Send the commit index to the followers that were sent all entries, but not this index."""
     leadership.tell_commit_at = NEVER
     state.outbox.extend(
         leadership.heartbeat_to(peer, state.commit) for peer in leadership.untold(state.commit)
@@ -167,7 +178,11 @@ def continue_transfer(state: State, leadership: Leadership) -> None:
 
 
 def check_configurations(state: State, proposals: Sequence[Proposal]) -> None:
-    """Raise unless the proposed configuration may be appended: see ``Raft.propose``."""
+    """Raise ``ChangePending`` or ``UnsafeChange`` if a membership change is not allowed now.
+
+    Only one may be uncommitted, it must follow the commit of this term's no-op, and it may add or
+    remove at most one voter.
+    """
     changes = [configuration for _, configuration in proposals if configuration is not None]
     if not changes:
         return

@@ -88,10 +88,12 @@ class State:
 
     @property
     def configuration(self) -> Configuration:
+        """The newest list of members in the log, whether or not it is committed."""
         return self.log.configuration
 
     @property
     def voters(self) -> frozenset[ServerId]:
+        """The IDs of the voting members; only this server's in solo mode."""
         return (
             frozenset((self.server_id,))
             if self.role is Role.SOLO
@@ -123,7 +125,10 @@ class State:
 
     @property
     def may_campaign(self) -> bool:
-        """Whether it campaigns at its deadline. Any configuration entry can change this."""
+        """Whether this server may start an election: it is an initialised voter, and does not lead.
+
+        Any configuration entry can change this.
+        """
         return (
             self.initialised
             and self.role in (Role.FOLLOWER, Role.CANDIDATE)
@@ -137,7 +142,7 @@ class State:
 
     @property
     def campaign_at(self) -> float:
-        """When it campaigns: at its deadline, or later while votes are being synced."""
+        """When to start an election: at the deadline, or later while votes are being synced."""
         return self.election_deadline + (self.disk_delay if self.awaits_votes else 0.0)
 
     def is_bound(self, now: float) -> bool:

@@ -80,16 +80,21 @@ class Configuration:
         return replace(self, members=tuple(sorted((*others, member), key=lambda m: m.server_id)))
 
     def without(self, server_id: ServerId) -> Configuration:
+        """Return a copy of this configuration without the given member."""
         return replace(self, members=tuple(m for m in self.members if m.server_id != server_id))
 
     def promoted(self, server_id: ServerId, disk: str) -> Configuration:
-        """This configuration with a learner made a voter, bound to its database."""
+        """Return a copy in which a member is a voter, bound to the database whose ID is
+        ``disk``.
+        """
         member = self.get(server_id)
         assert member is not None
         return self.with_member(replace(member, voter=True, disk=disk))
 
     def demoted(self, server_id: ServerId) -> Configuration:
-        """This configuration with a voter that lost its database made a learner again."""
+        """Return a copy in which a member that lost its database is a learner, without a disk
+        ID.
+        """
         member = self.get(server_id)
         assert member is not None
         return self.with_member(replace(member, voter=False, disk=""))

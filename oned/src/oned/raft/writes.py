@@ -75,13 +75,16 @@ class Writes:
     def take(
         self, log: Log, hard_state: HardState, *, commit: Index, applied: Index
     ) -> Write | None:
-        """Return the next transaction, or None if there is nothing to write, apply or send."""
+        """Collect the pending changes and messages into a transaction, and mark it as in progress.
+
+        Return it, or None if there is nothing to write, apply or send.
+        """
         assert self._under_way is None, "one write at a time"
         entries: tuple[Entry, ...] = ()
         if (count := log.last_index - self._handed_out) > 0:
-            found = log.slice(Index(self._handed_out + 1), count, _ANY_SIZE)
-            assert found is not None
-            entries = tuple(found)
+            unwritten = log.slice(Index(self._handed_out + 1), count, _ANY_SIZE)
+            assert unwritten is not None
+            entries = tuple(unwritten)
         changed = hard_state is not (stored := self._stored_hard_state) and hard_state != stored
         nothing = not (changed or entries or self.messages or commit > applied)
         if nothing and self._truncate_from is None:
@@ -120,7 +123,10 @@ class Writes:
             self._under_way = min(self._under_way, kept)
 
     def replaced(self, index: Index, *, log_agrees: bool) -> None:
-        """Record a durable snapshot up to ``index``. The log was discarded unless it agrees."""
+        """Record that a snapshot up to ``index`` is durable.
+
+        ``log_agrees`` is False if the log did not match the snapshot, and was discarded.
+        """
         if not log_agrees:
             self._handed_out = Index(0)
         if self._handed_out < index:

@@ -29,7 +29,7 @@ def unexpected(token: bytes, expected: str) -> SourceError:
 
 
 def row(tokens: Tokens, wanted: Container[int]) -> list[Literal]:
-    """Parse a row after its opening parenthesis. Values at other positions become None."""
+    """Parse a row after its opening parenthesis. Values at positions not in ``wanted`` are None."""
     values: list[Literal] = []
     token = b","
     while token == b",":
@@ -60,6 +60,11 @@ def _literal(tokens: Tokens, depth: int) -> tuple[Literal, bytes]:
 
 
 def _other(tokens: Tokens, token: bytes, depth: int) -> Literal:
+    """Parse a value that is not a quoted string: an integer, NULL, hex or a known function call.
+
+    ``token`` is its first token, and ``depth`` counts nested calls. Raise ``SourceError``
+    otherwise.
+    """
     word = token.lower()
     sign = 1
     if word == b"-":
@@ -80,18 +85,20 @@ def _other(tokens: Tokens, token: bytes, depth: int) -> Literal:
 
 
 def _arguments(tokens: Tokens, depth: int) -> list[Literal]:
+    """Parse a function's parenthesized list of up to three arguments."""
     if (token := tokens.next()) != b"(":
         raise unexpected(token, "(")
-    found: list[Literal] = []
-    while token in (b"(", b",") and len(found) < 3:  # noqa: PLR2004
+    arguments: list[Literal] = []
+    while token in (b"(", b",") and len(arguments) < 3:  # noqa: PLR2004
         value, token = _literal(tokens, depth)
-        found.append(value)
+        arguments.append(value)
     if token != b")":
         raise unexpected(token, ")")
-    return found
+    return arguments
 
 
 def _replace(text: Literal, old: Literal, new: Literal) -> bytes:
+    """Evaluate SQL's ``replace()``. Raise on invalid arguments, or an oversized result."""
     if not (isinstance(text, bytes) and isinstance(old, bytes) and isinstance(new, bytes)):
         raise TypeError
     if not old or len(text) + text.count(old) * len(new) > TOKEN_BYTES_MAX:
@@ -100,11 +107,15 @@ def _replace(text: Literal, old: Literal, new: Literal) -> bytes:
 
 
 def _char(code: int) -> bytes:
+    """Evaluate SQL's ``char()``: return a code point in UTF-8."""
     return chr(code).encode()
 
 
 def _unistr(text: bytes) -> bytes:
-    return _UNICODE_ESCAPE.sub(lambda it: _char(int(it[1], 16)) if it[1] else b"\\", text)
+    r"""Evaluate SQL's ``unistr()``: decode ``\uXXXX`` escapes and doubled backslashes."""
+    return _UNICODE_ESCAPE.sub(
+        lambda escape: _char(int(escape[1], 16)) if escape[1] else b"\\", text
+    )
 
 
 _FUNCTIONS: dict[bytes, Callable[..., bytes]] = {

@@ -1,4 +1,4 @@
-"""Users, groups, ACL rules and VDCs."""
+"""Imports OpenNebula's users, groups, ACL rules and VDCs. Problems go to the import's report."""
 
 from __future__ import annotations
 
@@ -18,25 +18,31 @@ from oned.resources.accounts.vdcs.model import Vdc
 
 
 def convert(space: Workspace) -> None:
+    """Store all users, groups, VLAN rules, ACL rules and VDCs, and fill ``space.names``."""
     members: defaultdict[int, set[int]] = defaultdict(set)
     group_ids = space.ids(Group.KIND)
     with_ldap = list[str]()
 
-    def user(found: User, _element: Element) -> None:
-        if found.gid not in group_ids:
-            raise ValueError(f"its group {found.gid} does not exist")
-        space.recount(found, "groups", (found.groups & group_ids) | {found.gid})
-        for gid in found.groups:
-            members[gid].add(found.oid)
-        if found.driver == LDAP_DRIVER:
-            with_ldap.append(found.name)
-        _check_user(space, found)
-        space.store(found)
+    def user(user: User, _element: Element) -> None:
+        """Drop a user's missing groups, record its memberships, check it, and store it.
 
-    def group(found: Group, _element: Element) -> None:
-        space.recount(found, "users", members[found.oid])
-        space.recount(found, "admins", found.admins & members[found.oid])
-        space.store(found)
+        Raise ``ValueError`` if its primary group does not exist.
+        """
+        if user.gid not in group_ids:
+            raise ValueError(f"its group {user.gid} does not exist")
+        space.recount(user, "groups", (user.groups & group_ids) | {user.gid})
+        for gid in user.groups:
+            members[gid].add(user.oid)
+        if user.driver == LDAP_DRIVER:
+            with_ldap.append(user.name)
+        _check_user(space, user)
+        space.store(user)
+
+    def group(group: Group, _element: Element) -> None:
+        """Rebuild a group's list of users, drop admins who are not members, and store it."""
+        space.recount(group, "users", members[group.oid])
+        space.recount(group, "admins", group.admins & members[group.oid])
+        space.store(group)
 
     for kind in (User.KIND, Group.KIND):
         for oid, body in space.staging.rows(kind.table):
@@ -53,6 +59,7 @@ def convert(space: Workspace) -> None:
 
 
 def _check_user(space: Workspace, user: User) -> None:
+    """Report a user's unsupported auth driver, WebAuthn-only second factor or outdated labels."""
     if user.driver not in WORKING_DRIVERS:
         space.report(
             Severity.ERROR if user.oid == ONEADMIN else Severity.NOTE,
@@ -68,26 +75,29 @@ def _check_user(space: Workspace, user: User) -> None:
 
 
 def _vlan_rules(space: Workspace, group_ids: set[int]) -> None:
+    """Import the VLAN rules of the groups in ``group_ids``."""
     for gid, body in space.staging.rows("group_vlans"):
         with space.reading(Group.KIND.root, gid):
-            given = bodies.template(bodies.parse(body, "VLAN_RULES"), only=("RULE",))
-            if given and gid in group_ids:
-                space.insert(vlans.RULES, [(gid, vlans.written(gid, given))])
+            template = bodies.template(bodies.parse(body, "VLAN_RULES"), only=("RULE",))
+            if template and gid in group_ids:
+                space.insert(vlans.RULES, [(gid, vlans.written(gid, template))])
 
 
 def _rules_and_vdcs(space: Workspace, group_ids: set[int]) -> None:
+    """Copy the ACL rules, and import the VDCs. ``group_ids`` are the groups that exist."""
     for oid, *parts in space.staging.rows(rules.TABLE):
         space.counts["ACL"] += 1
         with space.reading("ACL", oid):
             space.insert(rules.ROWS, [(oid, *parts)])
     known = space.target.rules
 
-    def vdc(found: Vdc, _element: Element) -> None:
-        space.recount(found, "groups", set(found.groups) & group_ids)
+    def vdc(vdc: Vdc, _element: Element) -> None:
+        """Drop a VDC's missing groups, record which existing ACL rules it grants, and store it."""
+        space.recount(vdc, "groups", set(vdc.groups) & group_ids)
         # Leave the ACL rules alone: an administrator may have deleted one that a VDC added.
-        for gid in found.groups:
-            wanted = grants.wanted(space.config, found, gid)
-            space.insert(grants.GRANTS, [it for it in wanted if known.equal_to(it.rule())])
-        space.store(found)
+        for gid in vdc.groups:
+            wanted = grants.wanted(space.config, vdc, gid)
+            space.insert(grants.GRANTS, [grant for grant in wanted if known.equal_to(grant.rule())])
+        space.store(vdc)
 
     space.each(Vdc, vdc)

@@ -1,4 +1,4 @@
-"""Backup jobs, and the backups of each VM. The files stay where OpenNebula wrote them."""
+"""Imports backup jobs, and the backups of each VM. The files stay where OpenNebula wrote them."""
 
 from __future__ import annotations
 
@@ -27,6 +27,10 @@ class Backups:
     """Converts the jobs, and then links each VM to its job and its images."""
 
     def __init__(self, space: Workspace, actions: Actions) -> None:
+        """Index the backup images by VM, and convert and store all backup jobs.
+
+        The jobs' scheduled actions are removed from ``actions``.
+        """
         self._space = space
         self._actions = actions
         self._jobs: dict[int, int] = {}
@@ -37,6 +41,10 @@ class Backups:
         space.each(BackupJob, self._job)
 
     def _job(self, job: BackupJob, _element: Element) -> None:
+        """Validate and store a backup job and its schedules, and remember its VMs.
+
+        Its unfinished backups are marked as failed.
+        """
         with self._space.checking(job, "Change it with 'onebackupjob update'."):
             checks.validate(attributes.SCHEMA, job.template)
         datastore_id = attributes.DATASTORE_ID.read(job.template.get("DATASTORE_ID"), -1)
@@ -54,7 +62,12 @@ class Backups:
         self._space.store(job)
 
     def link(self, space: Workspace, vm: Vm) -> dict[int, set[int]]:
-        """Return the disks in each of its backups, if the version does not record them."""
+        """Update ``vm.backups`` to match the imported images and jobs, and report any problems.
+
+        A VM whose increments are being merged is made read-only. For sources before 6.10, which do
+        not record them, return the disk IDs in each backup by image ID. Otherwise return an empty
+        dict.
+        """
         images = self._images.get(vm.oid, [])
         backups = vm.backups
         ids = frozenset(each.oid for each in images)
@@ -69,15 +82,17 @@ class Backups:
             backups = backups.configured(BACKUP_JOB_ID=job if job >= 0 else "")
         if not is_done and checks.is_yes(backups.config, "ACTIVE_FLATTEN"):
             space.unsupported(vm, "The increments of its backup are being merged", WAIT)
-        own = {key: it for key, it in backups.config.items() if key in backup_settings.FIELDS}
-        if own and not is_done:
+        settings = {
+            key: value for key, value in backups.config.items() if key in backup_settings.FIELDS
+        }
+        if settings and not is_done:
             try:
-                checks.validate(_CONFIG, own)
+                checks.validate(_CONFIG, settings)
             except Failure as failure:
                 space.note(vm, f"In its BACKUP_CONFIG, {failure.text}", "It has no effect here.")
         vm.backups = backups
         if space.version >= (6, 10) or not images:
             return {}
         left_out = ("swap",) if backups.has_volatile else ("swap", "fs")
-        disks = [it for it in vm.spec.vectors("DISK") if it["TYPE"].lower() not in left_out]
+        disks = [disk for disk in vm.spec.vectors("DISK") if disk["TYPE"].lower() not in left_out]
         return {image.oid: {int(disk["DISK_ID"]) for disk in disks} for image in images}

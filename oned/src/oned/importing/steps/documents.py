@@ -1,4 +1,4 @@
-"""Documents, and the templates of VMs and networks."""
+"""Imports OpenNebula's documents, VM templates and network templates."""
 
 from __future__ import annotations
 
@@ -15,23 +15,28 @@ _EDIT = "Change the template before you instantiate it."
 
 
 def convert(space: Workspace) -> None:
-    def document(found: Document, _element: Element) -> None:
+    """Store all documents and templates, and report their unsupported content."""
+
+    def document(document: Document, _element: Element) -> None:
+        """Upgrade a document's JSON and store it. If the upgrade fails, report that and keep it."""
         try:
-            service_documents.upgrade(found, space.version)
+            service_documents.upgrade(document, space.version)
         except (LookupError, ValueError, TypeError, AttributeError, RecursionError):
             problem = "Its JSON cannot be converted to the format of 7.4, and is kept as it is"
-            space.note(found, problem, "Check it with the service that it belongs to.")
-        space.store(found)
+            space.note(document, problem, "Check it with the service that it belongs to.")
+        space.store(document)
 
-    def vm_template(found: VmTemplate, _element: Element) -> None:
-        for problem in vm_attributes.template_faults(found.template):
-            space.note(found, problem, _EDIT)
-        space.store(found)
+    def vm_template(source: VmTemplate, _element: Element) -> None:
+        """Report a VM template's unsupported attributes, and store it unchanged."""
+        for problem in vm_attributes.template_faults(source.template):
+            space.note(source, problem, _EDIT)
+        space.store(source)
 
-    def network_template(found: NetworkTemplate, _element: Element) -> None:
-        if (driver := found.template.get("VN_MAD")) and not VN_MAD.read(driver, ""):
-            space.note(found, f"VN_MAD {driver} is not supported", _EDIT)
-        space.store(found)
+    def network_template(source: NetworkTemplate, _element: Element) -> None:
+        """Report a network template's unsupported VN_MAD, and store it unchanged."""
+        if (driver := source.template.get("VN_MAD")) and not VN_MAD.read(driver, ""):
+            space.note(source, f"VN_MAD {driver} is not supported", _EDIT)
+        space.store(source)
 
     space.each(Document, document)
     space.each(VmTemplate, vm_template)

@@ -1,4 +1,7 @@
-"""A VM's history records, their accounting rows, and its calculated bills."""
+"""Imports a VM's history records, their accounting rows, and its showback bills.
+
+A history record describes one *stay* on a host. OpenNebula may embed a copy of the VM in it.
+"""
 
 from __future__ import annotations
 
@@ -61,13 +64,20 @@ def detach_last(element: Element) -> HistoryRecord | None:
 
 
 def _built(items: Mapping[str, str]) -> HistoryRecord:
-    given = {**items, **{tag: it for tag, it in _SINCE_7.items() if items.get(tag) is None}}
-    values: dict[str, Any] = {name: read(given[tag]) for name, tag, read in _FIELDS}
+    """Build a history record from its fields by XML tag, with defaults for those new in 7.0."""
+    texts = {
+        **items,
+        **{tag: default for tag, default in _SINCE_7.items() if items.get(tag) is None},
+    }
+    values: dict[str, Any] = {name: read(texts[tag]) for name, tag, read in _FIELDS}
     return HistoryRecord(**values)
 
 
 def convert(space: Workspace, draft: Draft, vm: Vm, rows: list[tuple[int, str]]) -> None:
-    """Write the rows of all records. Only the last one of a VM on a host stays open."""
+    """Write a VM's history and accounting rows, and set ``vm.record`` to its last record.
+
+    ``rows`` has each record's SEQ and XML. Only the last record of a VM on a host stays open.
+    """
     stays = [_Stay(_head(vm.oid, seq, body), body) for seq, body in rows]
     if vm.record and (not stays or stays[-1].record.seq < vm.record.seq):
         stays.append(_Stay(vm.record, ""))
@@ -87,9 +97,9 @@ def convert(space: Workspace, draft: Draft, vm: Vm, rows: list[tuple[int, str]])
 
 
 def _head(oid: int, seq: int, body: str) -> HistoryRecord:
-    """Parse a record without its VM, which comes last and is far larger."""
-    if found := _RECORD.match(body):
-        record = _built(found.groupdict())
+    """Parse a history record without its copy of the VM, which comes last and is far larger."""
+    if match := _RECORD.match(body):
+        record = _built(match.groupdict())
     else:
         record = _built(bodies.fields(bodies.parse(body, "HISTORY")))
     record.oid = oid
@@ -98,15 +108,19 @@ def _head(oid: int, seq: int, body: str) -> HistoryRecord:
 
 
 def _closed(vm: Vm, stay: _Stay, until: int) -> Account:
+    """Return the accounting row of a stay, and end its record at ``until`` if it is still open.
+
+    The row describes the record's copy of the VM if there is one, and otherwise ``vm``.
+    """
     record = stay.record
     if not record.etime:
         record.close(max(until, record.stime, 1))
     copy = _fast_copy(stay.body) or _parsed_copy(stay.body)
     if copy is None:
         return ledger.closed(vm, record, "")
-    given = copy.fields
+    texts = copy.fields
     values: dict[str, Any] = {
-        tag.lower(): read(given[tag]) for tag, read in _OF_VM.items() if tag in given
+        tag.lower(): read(texts[tag]) for tag, read in _OF_VM.items() if tag in texts
     }
     then = Vm(
         **{"name": vm.name, "stime": vm.stime, **values},
@@ -121,6 +135,7 @@ def _closed(vm: Vm, stay: _Stay, until: int) -> Account:
 
 
 def _fast_copy(body: str) -> _Copy | None:
+    """Extract a record's copy of the VM without an XML parser. Return None if that fails."""
     parts = fast_templates.split(body, _KEPT)
     if not parts or not (head := fast_templates.split_head(parts.head)):
         return None
@@ -130,6 +145,7 @@ def _fast_copy(body: str) -> _Copy | None:
 
 
 def _parsed_copy(body: str) -> _Copy | None:
+    """Extract a record's copy of the VM with the XML parser. Return None if it has none."""
     copy = bodies.parse(body, "HISTORY").find("VM") if body else None
     if copy is None:
         return None
@@ -141,7 +157,7 @@ def _parsed_copy(body: str) -> _Copy | None:
 
 
 def convert_bills(space: Workspace) -> None:
-    """Keep the costs that OpenNebula has calculated, also those of VMs that were purged."""
+    """Import the monthly costs that OpenNebula has calculated, including those of purged VMs."""
     for vm_id, year, month, body in space.staging.rows("vm_showback"):
         with space.reading("SHOWBACK", vm_id):
             items = bodies.fields(bodies.parse(body, "SHOWBACK"))

@@ -1,4 +1,4 @@
-"""Hooks and their execution log. None runs before the zone is activated."""
+"""Imports hooks and their execution log. No hook runs before the zone is activated."""
 
 from __future__ import annotations
 
@@ -19,32 +19,39 @@ from oned.resources.hooks.queue import Job
 
 
 def convert(space: Workspace) -> None:
-    def hook(found: Hook, _element: Element) -> None:
-        normal = replace(found, template=found.template.copy())
-        with space.checking(found, "Change or delete the hook in OpenNebula."):
+    """Validate and store all hooks, with their execution logs."""
+
+    def hook(hook: Hook, _element: Element) -> None:
+        """Store a hook and its readable log records, and report the program that it needs.
+
+        An invalid hook is reported as unsupported, and made read-only.
+        """
+        normal = replace(hook, template=hook.template.copy())
+        with space.checking(hook, "Change or delete the hook in OpenNebula."):
             attributes.normalize(normal, methods(), space.config)
-            where = "the hosts" if found.is_remote else "the new servers"
-            program = found.template.get("COMMAND").split()[0]
-            space.note(found, f"It runs {program} after activation", f"Install that on {where}.")
-            if normal.trigger != found.trigger:
-                found.template = normal.template
-        space.store(found)
-        for _, execution, body in space.staging.rows(LOG.name, found.oid):
+            where = "the hosts" if hook.is_remote else "the new servers"
+            program = hook.template.get("COMMAND").split()[0]
+            space.note(hook, f"It runs {program} after activation", f"Install that on {where}.")
+            if normal.trigger != hook.trigger:
+                hook.template = normal.template
+        space.store(hook)
+        for _, execution, body in space.staging.rows(LOG.name, hook.oid):
             try:
-                space.insert(LOG, [_record(found.oid, execution, body)])
+                space.insert(LOG, [_record(hook.oid, execution, body)])
             except (LookupError, ValueError):
                 problem = f"Its log record {execution} cannot be read, and is left out"
-                space.report(Severity.NOTE, found, problem, NO_ACTION)
+                space.report(Severity.NOTE, hook, problem, NO_ACTION)
 
     methods = cache(all_methods)
     space.each(Hook, hook)
 
 
 def _record(hook: int, execution: int, body: str) -> Record:
+    """Parse a HOOK_EXECUTION_RECORD into a row of the hook log."""
     element = bodies.parse(body, "HOOK_EXECUTION_RECORD")
-    given = bodies.fields(element)
+    fields = bodies.fields(element)
     result = bodies.fields(element.find("EXECUTION_RESULT"))
-    job = Job(given["ARGUMENTS"], host=given.get("REMOTE_HOST", ""), is_retry="RETRY" in given)
+    job = Job(fields["ARGUMENTS"], host=fields.get("REMOTE_HOST", ""), is_retry="RETRY" in fields)
     outcome = Outcome(result["COMMAND"], result["STDOUT"], result["STDERR"], int(result["CODE"]))
     texts = json.dumps(job._asdict()), json.dumps(outcome._asdict())
-    return Record(hook, execution, int(given["TIMESTAMP"]), outcome.code, *texts)
+    return Record(hook, execution, int(fields["TIMESTAMP"]), outcome.code, *texts)

@@ -1,4 +1,4 @@
-"""Hosts and clusters. A host's usage is booked again from its VMs."""
+"""Imports OpenNebula's hosts and clusters. A host's usage is recomputed from its VMs."""
 
 from __future__ import annotations
 
@@ -33,28 +33,39 @@ _USAGE = ("CPU_USAGE", "MEM_USAGE", "DISK_USAGE", "RUNNING_VMS")
 
 
 def read(space: Workspace) -> None:
-    def host(found: Host, element: Element) -> None:
-        found.state = _WHILE_MONITORING.get(found.state, found.state)
-        if found.vm_mad not in DRIVERS:
-            action = f"Move its VMs to a host with {', '.join(DRIVERS)}, and delete it."
-            space.unsupported(found, f"VM_MAD {found.vm_mad} is not supported", action)
-            found.state = OFFLINE
-        elif found.im_mad not in DRIVERS:
-            space.note(found, f"The probes of IM_MAD {found.im_mad} will not run")
-        if found.cluster_id not in clusters:
-            space.note(found, "Its cluster does not exist, so it joins the default one")
-            found.cluster_id = DEFAULT
-        found.cluster = clusters[found.cluster_id].name
-        found.vms = set()
-        found.share.update(dict.fromkeys(_USAGE, 0))
-        _inventory(space, found, element)
-        if not found.read_only:
-            _check_template(space, found, methods.RESOURCE.schema)
-        space.hold(found)
+    """Parse and check all clusters and hosts, and keep them in memory until ``store``.
 
-    def cluster(found: Cluster, _element: Element) -> None:
-        _check_template(space, found, host_settings.CLUSTER)
-        space.hold(found)
+    The hosts' PCI and NUMA inventories are written now.
+    """
+
+    def host(host: Host, element: Element) -> None:
+        """Check a host, reset its usage, store its inventory, and keep it in memory.
+
+        With an unsupported VM_MAD it becomes read-only and OFFLINE. If its cluster is missing, it
+        joins the default one.
+        """
+        host.state = _WHILE_MONITORING.get(host.state, host.state)
+        if host.vm_mad not in DRIVERS:
+            action = f"Move its VMs to a host with {', '.join(DRIVERS)}, and delete it."
+            space.unsupported(host, f"VM_MAD {host.vm_mad} is not supported", action)
+            host.state = OFFLINE
+        elif host.im_mad not in DRIVERS:
+            space.note(host, f"The probes of IM_MAD {host.im_mad} will not run")
+        if host.cluster_id not in clusters:
+            space.note(host, "Its cluster does not exist, so it joins the default one")
+            host.cluster_id = DEFAULT
+        host.cluster = clusters[host.cluster_id].name
+        host.vms = set()
+        host.share.update(dict.fromkeys(_USAGE, 0))
+        _inventory(space, host, element)
+        if not host.read_only:
+            _check_template(space, host, methods.RESOURCE.schema)
+        space.hold(host)
+
+    def cluster(cluster: Cluster, _element: Element) -> None:
+        """Report the problems in a cluster's template, and keep the cluster in memory."""
+        _check_template(space, cluster, host_settings.CLUSTER)
+        space.hold(cluster)
 
     space.each(Cluster, cluster)
     clusters = space.held(Cluster)
@@ -62,12 +73,15 @@ def read(space: Workspace) -> None:
 
 
 def _check_template(space: Workspace, holder: Host | Cluster, schema: Schema | None) -> None:
-    """Report attributes without effect. The object stays writable, so that they can be fixed."""
+    """Report the invalid or ineffective attributes of a host or cluster.
+
+    The object stays writable, so that they can be fixed.
+    """
     command = f"one{holder.KIND.word} update {holder.oid}"
     concerns = list(old_settings.of_template(holder.template, command))
-    for each in concerns:
-        severity = Severity.UNSUPPORTED if each.is_loss else Severity.NOTE
-        space.report(severity, holder, each.problem, each.action)
+    for concern in concerns:
+        severity = Severity.UNSUPPORTED if concern.is_loss else Severity.NOTE
+        space.report(severity, holder, concern.problem, concern.action)
     named = " ".join(it.problem for it in concerns)
     for name in (it for it in holder.template.names() if f"{it}/" not in named):
         trial = replace(holder, template=Template.stored(holder.template.attributes(name)))
@@ -93,6 +107,7 @@ def join_clusters(space: Workspace, member: Member) -> None:
 
 
 def store(space: Workspace) -> None:
+    """Write the hosts, and the clusters with rebuilt lists of hosts, datastores and networks."""
     for host in space.held(Host).values():
         with space.reading(Host.KIND.root, host.oid):
             space.store(host)
@@ -120,6 +135,7 @@ def device(items: Mapping[str, str]) -> Device:
 
 
 def _inventory(space: Workspace, host: Host, element: Element) -> None:
+    """Store the PCI devices and NUMA nodes in a host's XML, and report devices PCI_FILTER hides."""
     devices = [device(bodies.fields(it)) for it in element.iterfind("HOST_SHARE/PCI_DEVICES/PCI")]
     nodes = [_node(it) for it in element.iterfind("HOST_SHARE/NUMA_NODES/NODE")]
     if devices or nodes:
@@ -132,6 +148,7 @@ def _inventory(space: Workspace, host: Host, element: Element) -> None:
 
 
 def _node(element: Element) -> Node:
+    """Convert the XML of a NUMA node to an entry of the host's inventory."""
     cores = [
         sorted({int(use.partition(":")[0]) for use in (core.findtext("CPUS") or "").split(",")})
         for core in element.iterfind("CORE")

@@ -1,4 +1,4 @@
-"""Marketplaces and their apps. No site is contacted."""
+"""Imports marketplaces and their apps. No site is contacted."""
 
 from __future__ import annotations
 
@@ -12,40 +12,49 @@ from oned.resources.markets.model import DISABLED, HTTP, App, AppState, Marketpl
 
 
 def convert(space: Workspace) -> None:
+    """Check and store all marketplaces and apps, and rebuild each marketplace's list of apps."""
     markets = space.held(Marketplace)
     members = defaultdict[int, set[int]](set)
     zone_id = membership.zone_id(space.target)
 
-    def market(found: Marketplace, _element: Element) -> None:
-        if not found.is_supported:
-            problem = f"MARKET_MAD {found.market_mad} is not supported, so it is kept disabled"
-            space.note(found, problem, "Delete it if you do not need the list of its apps.")
-            found.state = DISABLED
-        elif found.is_writable and found.zone_id != zone_id:
-            problem = f"It belongs to zone {found.zone_id}, and takes new apps only there"
-            space.note(found, problem, "All zones can still export its apps.")
-        elif found.market_mad == HTTP and not found.template.get("BRIDGE_LIST"):
-            action = "To add or delete apps, name the host of its web server in BRIDGE_LIST."
-            space.note(found, "Its files are on the old front-end", action)
-        if cipher := space.target.cipher:
-            secrets = space.config.encrypted_attributes.get(found.KIND.setting_prefix, ())
-            encryption.seal(found.template, secrets, cipher)
-        space.hold(found)
+    def market(market: Marketplace, _element: Element) -> None:
+        """Report a marketplace's limitations, and keep it in memory for storing later.
 
-    def app(found: App, _element: Element) -> None:
-        if found.market_id not in markets:
-            raise ValueError(f"its marketplace {found.market_id} does not exist")
-        found.market = markets[found.market_id].name
-        if found.state in (AppState.INIT, AppState.LOCKED):
+        It is disabled if its driver is unsupported. Its secrets are encrypted if the key is known.
+        """
+        if not market.is_supported:
+            problem = f"MARKET_MAD {market.market_mad} is not supported, so it is kept disabled"
+            space.note(market, problem, "Delete it if you do not need the list of its apps.")
+            market.state = DISABLED
+        elif market.is_writable and market.zone_id != zone_id:
+            problem = f"It belongs to zone {market.zone_id}, and takes new apps only there"
+            space.note(market, problem, "All zones can still export its apps.")
+        elif market.market_mad == HTTP and not market.template.get("BRIDGE_LIST"):
+            action = "To add or delete apps, name the host of its web server in BRIDGE_LIST."
+            space.note(market, "Its files are on the old front-end", action)
+        if cipher := space.target.cipher:
+            secrets = space.config.encrypted_attributes.get(market.KIND.setting_prefix, ())
+            encryption.seal(market.template, secrets, cipher)
+        space.hold(market)
+
+    def app(app: App, _element: Element) -> None:
+        """Store an app, in state ERROR if it was incomplete.
+
+        Raise if its marketplace is missing.
+        """
+        if app.market_id not in markets:
+            raise ValueError(f"its marketplace {app.market_id} does not exist")
+        app.market = markets[app.market_id].name
+        if app.state in (AppState.INIT, AppState.LOCKED):
             action = "Delete it, and create it again."
-            space.note(found, "Its file was still being written, so it is in state ERROR", action)
-            found.state = AppState.ERROR
-        members[found.market_id].add(found.oid)
-        space.store(found)
+            space.note(app, "Its file was still being written, so it is in state ERROR", action)
+            app.state = AppState.ERROR
+        members[app.market_id].add(app.oid)
+        space.store(app)
 
     space.each(Marketplace, market)
     space.each(App, app)
-    for each in markets.values():
-        with space.reading(each.KIND.root, each.oid):
-            space.recount(each, "marketplaceapps", members[each.oid])
-            space.store(each)
+    for marketplace in markets.values():
+        with space.reading(marketplace.KIND.root, marketplace.oid):
+            space.recount(marketplace, "marketplaceapps", members[marketplace.oid])
+            space.store(marketplace)

@@ -1,4 +1,4 @@
-"""Virtual networks and security groups."""
+"""Imports virtual networks and security groups. Unsupported ones are reported, and read-only."""
 
 from __future__ import annotations
 
@@ -21,40 +21,54 @@ _CHANGE = "Change it with 'onevnet update' or 'onevnet updatear', or move its VM
 
 
 def read(space: Workspace, leases: Leases) -> None:
-    def group(found: SecurityGroup, _element: Element) -> None:
-        with space.checking(found, "Change the rule with 'onesecgroup update'."):
-            checks.validate(rules.SCHEMA, found.template)
-            rules.normalize(found.template.copy())
-        space.hold(found)
-        space.store(found)
+    """Store the security groups, and check the networks and keep them in memory until ``store``.
+
+    The leases that the networks list are passed to ``leases``.
+    """
+
+    def group(group: SecurityGroup, _element: Element) -> None:
+        """Validate and store a security group, and keep it in memory for the import of VMs."""
+        with space.checking(group, "Change the rule with 'onesecgroup update'."):
+            checks.validate(rules.SCHEMA, group.template)
+            rules.normalize(group.template.copy())
+        space.hold(group)
+        space.store(group)
 
     def prepare(element: Element) -> None:
+        """Convert a network's XML to the current format in place, and move its leases to
+        ``leases``.
+        """
         moved = element.find("TEMPLATE/TEMPLATE_ID")  # before 7.4
         template_id = element.findtext("TEMPLATE_ID") or element.findtext("TEMPLATE/TEMPLATE_ID")
         bodies.set_text(element, "TEMPLATE_ID", template_id or "-1")
         if moved is not None:
             moved.getparent().remove(moved)  # type: ignore[union-attr]
-        for each in element.iterfind("AR_POOL/AR"):
-            items = bodies.fields(each)
+        for address_range in element.iterfind("AR_POOL/AR"):
+            items = bodies.fields(address_range)
             leases.take_over(int(element.findtext("ID") or -1), items)
-            _complete_range(each, items)
+            _complete_range(address_range, items)
 
-    def network(found: Network, element: Element) -> None:
-        hosts.join_clusters(space, found)
+    def network(network: Network, element: Element) -> None:
+        """Validate a network, drop its missing clusters, count its quota, and keep it in memory."""
+        hosts.join_clusters(space, network)
         if (state := element.findtext("STATE") or _READY) != _READY:
             action = "Let it finish in OpenNebula, or run 'onevnet recover' there."
-            space.unsupported(found, f"It is in state {state}, not READY", action)
-        with space.checking(found, _CHANGE):
-            _check(found)
-            _note_lost_filters(space, found)
-        space.charge(found, reservations.quota_usage(found))
-        space.hold(found)
+            space.unsupported(network, f"It is in state {state}, not READY", action)
+        with space.checking(network, _CHANGE):
+            _check(network)
+            _note_lost_filters(space, network)
+        space.charge(network, reservations.quota_usage(network))
+        space.hold(network)
 
     space.each(SecurityGroup, group)
     space.each(Network, network, prepare=prepare)
 
 
 def _complete_range(element: Element, items: Mapping[str, str]) -> None:
+    """Normalize the XML of an address range in place. ``items`` are its present values.
+
+    Give NEXT_INDEX and MAC defaults, empty ALLOCATED, and remove an IP that its TYPE does not use.
+    """
     has_cursor = 0 <= int(items.get("NEXT_INDEX") or -1) < int(items["SIZE"])
     bodies.set_text(element, "NEXT_INDEX", items["NEXT_INDEX"] if has_cursor else "0")
     bodies.set_text(element, "ALLOCATED", "")
@@ -66,16 +80,21 @@ def _complete_range(element: Element, items: Mapping[str, str]) -> None:
 
 
 def _check(network: Network) -> None:
-    """Validate the attributes that hosts act on. Those that only guests read stay unchecked."""
-    own = {name: network.template.get(name) for name in attributes.NETWORK.fields}
+    """Raise ``Failure`` if an attribute that hosts act on is invalid.
+
+    Those that only guests read stay unchecked.
+    """
+    values = {name: network.template.get(name) for name in attributes.NETWORK.fields}
     checks.validate(
         attributes.NETWORK,
-        checks.given(own | {"VN_MAD": network.vn_mad}, without=attributes.GUEST),
+        checks.given(values | {"VN_MAD": network.vn_mad}, without=attributes.GUEST),
     )
-    for each in network.ranges:
-        with checks.within(f"Address range {each.id}"):
+    for address_range in network.ranges:
+        with checks.within(f"Address range {address_range.id}"):
             known = {
-                key: it for key, it in each.attributes.items() if key in attributes.RANGE.fields
+                key: value
+                for key, value in address_range.attributes.items()
+                if key in attributes.RANGE.fields
             }
             checks.validate(attributes.RANGE, checks.given(known, without=attributes.GUEST))
     checks.required({"VN_MAD": network.vn_mad}, "VN_MAD", attributes.NETWORK.fields["VN_MAD"])  # type: ignore[arg-type]
@@ -84,9 +103,13 @@ def _check(network: Network) -> None:
 
 
 def _note_lost_filters(space: Workspace, network: Network) -> None:
-    """OpenNebula has no security groups on Open vSwitch, so turning them on is a decision."""
-    found = links.by_range(network).values()
-    if any(filtering.is_on_switch(it) and not filtering.is_filtered(it) for it in found):
+    """Report that a network loses its anti-spoofing filters, if it is unfiltered on Open vSwitch.
+
+    Filtering is not turned on automatically, since it also enforces security groups, which
+    OpenNebula does not do there.
+    """
+    range_links = links.by_range(network).values()
+    if any(filtering.is_on_switch(it) and not filtering.is_filtered(it) for it in range_links):
         problem = (
             "On Open vSwitch, guests that start or migrate get no filters against ARP, MAC or IP"
             " spoofing until you turn filtering on"
@@ -99,12 +122,15 @@ def _note_lost_filters(space: Workspace, network: Network) -> None:
 
 
 def store(space: Workspace) -> None:
+    """Write the networks, with their VLAN IDs and the parent of each reservation."""
     for network in space.held(Network).values():
         with space.reading(Network.KIND.root, network.oid):
             draft = space.draft()
             if network.is_reservation:
                 space.insert(RESERVATIONS, [(network.oid, network.parent_id)])
-            own = {"VLAN_ID": network.vlan_id, "OUTER_VLAN_ID": network.outer_vlan_id}
-            found = [checks.given(own)] if network.read_only else links.by_range(network).values()
-            vlan_ids.claim(draft, network, found)
+            vlans = {"VLAN_ID": network.vlan_id, "OUTER_VLAN_ID": network.outer_vlan_id}
+            vlan_links = (
+                [checks.given(vlans)] if network.read_only else links.by_range(network).values()
+            )
+            vlan_ids.claim(draft, network, vlan_links)
             space.store(network, draft)

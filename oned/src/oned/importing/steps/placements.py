@@ -1,4 +1,4 @@
-"""Records a VM's current host and datastore, and books its capacity and console port."""
+"""Creates an imported VM's *placement*: the row with its host, datastore, capacity and port."""
 
 from __future__ import annotations
 
@@ -25,21 +25,32 @@ _NO_HOST = -2
 
 
 def place(space: Workspace, draft: Draft, vm: Vm, uses: Uses) -> None:
-    """Give a VM that has not ended the placement of its last history record, if that applies."""
+    """Add a placement from the last history record to ``draft``, if the VM is deployed or stored.
+
+    A stopped or undeployed VM gets one without a host. On a host, also reserve its console port,
+    NUMA nodes and PCI devices, and record the placement in ``uses``. The VM is updated to match,
+    and becomes read-only if its host, datastore or drivers are unsupported.
+
+    Raises:
+        ValueError: its host or system datastore does not exist.
+    """
     _record_pci_selectors(vm)
     if vm.lifecycle_state in stored_files.STORED and not stored_files.is_stored(vm):
         is_stopped = vm.lifecycle_state is stored_files.STORED[0]
         vm.current_history.action = stored_files.STOP if is_stopped else stored_files.UNDEPLOY
     if not (vm.lifecycle_state.is_on_host or stored_files.is_stored(vm)):
         return
-    at = vm.current_history
-    datastore = space.held(Datastore).get(at.ds_id)
+    record = vm.current_history
+    datastore = space.held(Datastore).get(record.ds_id)
     if datastore is None:
-        raise ValueError(f"its system datastore {at.ds_id} does not exist")
-    host = space.held(Host).get(at.hid) if vm.lifecycle_state.is_on_host else None
+        raise ValueError(f"its system datastore {record.ds_id} does not exist")
+    host = space.held(Host).get(record.hid) if vm.lifecycle_state.is_on_host else None
     space.depends(vm, datastore)
     space.depends(vm, host)
-    for name, driver, known in (("VM_MAD", at.vm_mad, DRIVERS), ("TM_MAD", at.tm_mad, BY_TM_MAD)):
+    for name, driver, known in (
+        ("VM_MAD", record.vm_mad, DRIVERS),
+        ("TM_MAD", record.tm_mad, BY_TM_MAD),
+    ):
         if driver not in known and not vm.read_only:
             space.unsupported(vm, f"It was deployed with {name} {driver}", "Deploy it anew.")
     placement = compat.placement(vm)._replace(booking=_booking(vm))
@@ -50,9 +61,9 @@ def place(space: Workspace, draft: Draft, vm: Vm, uses: Uses) -> None:
             vnc_ports.show(vm, 0)
         return
     if host is None:
-        raise ValueError(f"its host {at.hid} does not exist")
-    at.hostname = host.name
-    at.cid = host.cluster_id
+        raise ValueError(f"its host {record.hid} does not exist")
+    record.hostname = host.name
+    record.cid = host.cluster_id
     former_port = placement.port
     placement = placement._replace(
         hostname=host.name,
@@ -68,6 +79,10 @@ def place(space: Workspace, draft: Draft, vm: Vm, uses: Uses) -> None:
 
 
 def _take_port(space: Workspace, draft: Draft, vm: Vm) -> int:
+    """Reserve a console port for the VM on its host, and return it; 0 if it gets none.
+
+    If its former port is missing or taken, write a new one into its GRAPHICS, and report that.
+    """
     host_id = vm.current_history.hid
     port = vnc_ports.port_of(vm)
     if port is not None and vnc_ports.is_free(draft.call, host_id, port):
@@ -85,26 +100,32 @@ def _take_port(space: Workspace, draft: Draft, vm: Vm) -> int:
 
 
 def _record_pci_selectors(vm: Vm) -> None:
-    """Infer which items of each PCI vector its owner wrote. OpenNebula does not record it."""
+    """Record in each PCI vector which items its owner probably wrote to select the device.
+
+    OpenNebula does not record this.
+    """
     if devices := [dict(each) for each in vm.spec.vectors("PCI")]:
         for device in devices:
-            given = [key for key in PCI_IDS if device.get(key)]
-            device[pci.SELECTED_BY] = ",".join(given or ["SHORT_ADDRESS"])
+            selectors = [key for key in PCI_IDS if device.get(key)]
+            device[pci.SELECTED_BY] = ",".join(selectors or ["SHORT_ADDRESS"])
         bodies.replace(vm.spec, "PCI", devices)
 
 
 def _booking(vm: Vm) -> str:
+    """Return the NUMA nodes and PCI devices that are assigned to a VM as JSON, or "" if none."""
     cells = tuple(
         Cell(
-            int(it["NODE_ID"]),
-            tuple(int(cpu) for cpu in it.get("CPUS", "").split(",") if cpu),
-            int(it["MEMORY"]),
+            int(node["NODE_ID"]),
+            tuple(int(cpu) for cpu in node.get("CPUS", "").split(",") if cpu),
+            int(node["MEMORY"]),
         )
-        for it in vm.spec.vectors("NUMA_NODE")
-        if it.get("NODE_ID")
+        for node in vm.spec.vectors("NUMA_NODE")
+        if node.get("NODE_ID")
     )
     devices = {
-        int(it["PCI_ID"]): hosts.device(it) for it in vm.spec.vectors("PCI") if it.get("ADDRESS")
+        int(device["PCI_ID"]): hosts.device(device)
+        for device in vm.spec.vectors("PCI")
+        if device.get("ADDRESS")
     }
     if not (cells or devices):
         return ""

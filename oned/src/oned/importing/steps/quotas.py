@@ -1,4 +1,4 @@
-"""Quotas. Limits are kept, and usage is what the other steps have counted."""
+"""Imports quotas. Limits are kept, and usage is recomputed from the imported objects."""
 
 from __future__ import annotations
 
@@ -25,6 +25,7 @@ _COUNTED = ("VMS", "RUNNING_VMS", "MEMORY", "IMAGES", "LEASES", "RVMS")
 
 
 def convert(space: Workspace) -> None:
+    """Write the quotas of all users and groups, and the default quotas."""
     for position, (kind, holder) in enumerate(
         ((User.KIND, quotas.USERS), (Group.KIND, quotas.GROUPS))
     ):
@@ -43,6 +44,7 @@ def convert(space: Workspace) -> None:
 
 
 def _of_owner(space: Workspace, kind: Kind, holder: Holder, oid: int, usage: Usage) -> None:
+    """Write one user's or group's limits with the recounted ``usage``; report wrong counters."""
     row = next(space.staging.rows(holder.table.name, oid), (oid, "<QUOTAS/>"))
     element = bodies.parse(row[1], "QUOTAS")
     limits = _limits(space, element, kind.root, oid).limits
@@ -58,24 +60,31 @@ def _of_owner(space: Workspace, kind: Kind, holder: Holder, oid: int, usage: Usa
 
 
 def _limits(space: Workspace, element: Element, kind: str, oid: int | None) -> Quotas:
-    """Read the limits, with those that older versions lack. ``oid`` is None for the defaults."""
+    """Return the limits in a quota's XML, and report those that cannot be enforced.
+
+    Limits that older versions lack are first added to ``element``. ``oid`` is None for the
+    defaults.
+    """
     for section in SECTIONS:
         for item in element.iterfind(f"{section.element}/{section.item}"):
-            given = bodies.fields(item)
-            has_default = oid is not None and not given.get("CLUSTER_IDS")
+            fields = bodies.fields(item)
+            has_default = oid is not None and not fields.get("CLUSTER_IDS")
             for name in section.limits:
-                limit = Decimal(given.get(name) or (USE_DEFAULT if has_default else UNLIMITED))
+                limit = Decimal(fields.get(name) or (USE_DEFAULT if has_default else UNLIMITED))
                 bodies.set_text(item, name, str(int(limit) if limit == int(limit) else limit))
-            for name in sorted(given.keys() - {*section.limits, section.key}):
-                if f"{name}_USED" in given and Decimal(given[name] or USE_DEFAULT) >= 0:
-                    problem = f"The quota {name} = {given[name]} cannot be enforced"
+            for name in sorted(fields.keys() - {*section.limits, section.key}):
+                if f"{name}_USED" in fields and Decimal(fields[name] or USE_DEFAULT) >= 0:
+                    problem = f"The quota {name} = {fields[name]} cannot be enforced"
                     action = "Remove the limit. With --keep-unsupported it is left out."
                     space.add(Severity.UNSUPPORTED, kind, oid, problem, action)
-    found = Quotas.parse(etree.tostring(element, encoding="unicode"))
-    return Quotas(found.limits)
+    parsed = Quotas.parse(etree.tostring(element, encoding="unicode"))
+    return Quotas(parsed.limits)
 
 
 def _miscounted(element: Element, usage: Usage) -> list[str]:
+    """Return the names of the counters, such as VMS, in which a quota's XML and ``usage``
+    differ.
+    """
     stored = {
         (str(item.tag), item.findtext("ID") or "", name): Decimal(text)
         for item in element.iterfind("*/*")
@@ -83,6 +92,6 @@ def _miscounted(element: Element, usage: Usage) -> list[str]:
         for name in _COUNTED
         if (text := item.findtext(f"{name}_USED"))
     }
-    counted = {key: it for key, it in usage.items() if key[0] != "VM" or not key[1]}
+    counted = {key: amount for key, amount in usage.items() if key[0] != "VM" or not key[1]}
     keys = {key for key in stored.keys() | counted.keys() if key[2] in _COUNTED}
     return sorted({key[2] for key in keys if stored.get(key, 0) != counted.get(key, 0)})

@@ -1,4 +1,4 @@
-"""Virtual routers and VM groups: the objects that list their VMs."""
+"""Imports virtual routers and VM groups. Their lists of VMs are rebuilt from the VMs."""
 
 from __future__ import annotations
 
@@ -17,27 +17,39 @@ from oned.resources.vmgroups.model import VmGroup
 
 
 def read(space: Workspace, leases: Leases) -> None:
-    def group(found: VmGroup, _element: Element) -> None:
-        for role in found.roles:
-            role.pop("VMS", None)
-        space.hold(found)
-        space.store(found)
+    """Store the VM groups, and convert the virtual routers and keep them in memory for
+    ``store``.
+    """
 
-    def router(found: VirtualRouter, _element: Element) -> None:
-        nics = [_floating(found, dict(nic), leases) for nic in found.nics]
-        bodies.replace(found.template, "NIC", nics)
+    def group(group: VmGroup, _element: Element) -> None:
+        """Store a VM group without its roles' lists of VMs, and keep it in memory."""
+        for role in group.roles:
+            role.pop("VMS", None)
+        space.hold(group)
+        space.store(group)
+
+    def router(router: VirtualRouter, _element: Element) -> None:
+        """Record a router's floating addresses, NICs and quota usage, and keep it in memory.
+
+        It becomes read-only if one of its networks is.
+        """
+        nics = [_floating(router, dict(nic), leases) for nic in router.nics]
+        bodies.replace(router.template, "NIC", nics)
         for nic in nics:
-            space.depends(found, space.held(Network).get(int(nic["NETWORK_ID"])))
-        space.insert(PORTS, [interfaces.port(found.oid, nic) for nic in nics])
-        space.charge(found, interfaces.quota_usage(nics))
-        space.hold(found)
+            space.depends(router, space.held(Network).get(int(nic["NETWORK_ID"])))
+        space.insert(PORTS, [interfaces.port(router.oid, nic) for nic in nics])
+        space.charge(router, interfaces.quota_usage(nics))
+        space.hold(router)
 
     space.each(VmGroup, group)
     space.each(VirtualRouter, router)
 
 
 def _floating(router: VirtualRouter, nic: dict[str, str], leases: Leases) -> dict[str, str]:
-    """Take a NIC's floating address, and name its range."""
+    """Lease a NIC's floating address, if any, to the router, and return the NIC.
+
+    Such a NIC is changed in place: it gets VROUTER_AR_ID, and its IP6 becomes VROUTER_IP6.
+    """
     if checks.is_yes(nic, "FLOATING_IP"):
         if "IP6" in nic:  # OpenNebula leaves this one without the prefix.
             nic["VROUTER_IP6"] = nic.pop("IP6")
@@ -48,19 +60,22 @@ def _floating(router: VirtualRouter, nic: dict[str, str], leases: Leases) -> dic
 
 
 def link(router: VirtualRouter, nics: list[dict[str, str]]) -> None:
-    """Name the router's NIC in each NIC of one of its VMs."""
+    """Copy the ID and VROUTER_* items of the matching router NIC into each of a VM's ``nics``."""
     unused = router.nics
     for nic in nics:
-        same = [it for it in unused if it["NETWORK_ID"] == nic.get("NETWORK_ID")]
-        same.sort(key=lambda it: it.get("VROUTER_MAC") != nic.get("VROUTER_MAC"))
+        same = [
+            candidate for candidate in unused if candidate["NETWORK_ID"] == nic.get("NETWORK_ID")
+        ]
+        same.sort(key=lambda candidate: candidate.get("VROUTER_MAC") != nic.get("VROUTER_MAC"))
         if same:
             unused.remove(same[0])
-            nic.update({key: it for key, it in same[0].items() if key.startswith("VROUTER_")})
+            nic.update({key: value for key, value in same[0].items() if key.startswith("VROUTER_")})
             nic[interfaces.ROUTER_NIC_ID] = same[0]["NIC_ID"]
             nic.update(interfaces.uncounted(nic))
 
 
 def store(space: Workspace, members: Mapping[int, set[int]]) -> None:
+    """Write the virtual routers. ``members`` has the IDs of their VMs, by router ID."""
     for router in space.held(VirtualRouter).values():
         with space.reading(VirtualRouter.KIND.root, router.oid):
             space.recount(router, "vms", members.get(router.oid, ()))

@@ -1,4 +1,4 @@
-"""Scheduled actions. None runs before the zone is activated."""
+"""Imports scheduled actions. None runs before the zone is activated."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from oned.resources.vms.schedules import reading
 from oned.resources.vms.schedules.model import SCHEDULES, ScheduledAction
 
 Actions: TypeAlias = dict[tuple[str, int], list[ScheduledAction]]
-"""By the type and ID of their parent."""
+"""Scheduled actions by the type and ID of their VM or backup job."""
 
 _KIND = "SCHED_ACTION"
 _NUMBERS = {
@@ -24,7 +24,8 @@ _NUMBERS = {
 
 
 def read(space: Workspace) -> Actions:
-    found = defaultdict(list)
+    """Parse and count all scheduled actions, and return them by their parent's type and ID."""
+    by_parent = defaultdict(list)
     for oid, body in space.staging.rows("schedaction_pool"):
         space.counts[_KIND] += 1
         with space.reading(_KIND, oid):
@@ -38,11 +39,15 @@ def read(space: Workspace) -> Actions:
                 },  # type: ignore[arg-type]
                 **{name: int(items[tag]) for name, tag in _NUMBERS.items() if items.get(tag)},  # type: ignore[arg-type]
             )
-            found[items["TYPE"], action.vm].append(action)
-    return found
+            by_parent[items["TYPE"], action.vm].append(action)
+    return by_parent
 
 
 def store(space: Workspace, vm: Vm, actions: list[ScheduledAction]) -> None:
+    """Write a VM's scheduled actions, and set ``vm.sched_actions``.
+
+    If a pending one is invalid, the VM is reported as unsupported, and made read-only.
+    """
     vm.sched_actions = {each.id for each in actions}
     for each in (it for it in actions if it.is_pending):
         remedy = f"Run 'onevm sched-delete {vm.oid} {each.id}' in OpenNebula."

@@ -1,4 +1,8 @@
-"""Converts one VM. It changes no other object, so VMs can be converted in any process."""
+"""Converts one of OpenNebula's VMs. It changes no other object, so it can run in any process.
+
+``Uses`` collects the VM's images, leases and host, which the parent process updates afterwards. A
+VM that cannot be managed here is reported as *unsupported*, and made read-only.
+"""
 
 from __future__ import annotations
 
@@ -59,17 +63,23 @@ class VmConverter:
         self._files = {it.source: it for it in space.held(Image).values() if it.is_file}
 
     def convert(self, batch: Sequence[VmRows], *, sees_ports: bool = False) -> list[Converted]:
-        """Return the rows and findings of VMs. Without ``sees_ports``, no database is read.
+        """Convert VMs, and return each one's SQL statements, problems and ``Uses``.
+
+        Nothing is written. The database is read only with ``sees_ports``, to find free console
+        ports.
 
         All VMs take each stage together, which keeps its code in the processor's caches. One by
         one, a VM of ``benchmarks.importing`` takes 30 % more CPU time.
         """
-        each = [(rows, self._space.branch(reads=sees_ports), Uses()) for rows in batch]
-        for _ in zip_longest(*starmap(self._stages, each)):
+        jobs = [(rows, self._space.branch(reads=sees_ports), Uses()) for rows in batch]
+        for _ in zip_longest(*starmap(self._stages, jobs)):
             pass
-        return [Converted(rows.oid, space.part(), uses) for rows, space, uses in each]
+        return [Converted(rows.oid, space.part(), uses) for rows, space, uses in jobs]
 
     def _stages(self, rows: VmRows, space: Workspace, uses: Uses) -> Iterator[None]:
+        """Parse, check and store one VM in ``space``, fill ``uses``, and yield between the
+        stages.
+        """
         with space.reading(Vm.KIND.root, rows.oid):
             vm = _read(rows.body)
             yield
@@ -91,6 +101,10 @@ class VmConverter:
             space.store(vm, draft)
 
     def _check(self, space: Workspace, vm: Vm) -> None:
+        """Normalize the state and attributes of a VM that is not DONE, and report its problems.
+
+        Raise ``ValueError`` if its state needs a history record, and it has none.
+        """
         _check_state(space, vm)
         state = vm.lifecycle_state
         if vm.record is None and (state.is_on_host or state in stored_files.STORED):
@@ -115,6 +129,10 @@ class VmConverter:
             space.note(vm, problem, "Check that its backup datastore has room for full backups.")
 
     def _book_resources(self, space: Workspace, draft: Draft, vm: Vm, uses: Uses) -> None:
+        """Record a VM's references, host, scheduled actions and quota usage.
+
+        A read-only VM is kept from the scheduler: RESCHED is cleared, and PENDING becomes HOLD.
+        """
         state = vm.lifecycle_state
         References(space, draft, vm, uses).add(self._leases, self._files)
         placements.place(space, draft, vm, uses)
@@ -126,6 +144,7 @@ class VmConverter:
 
 
 def _read(body: str) -> Vm:
+    """Parse a VM's XML, and keep only its last history record."""
     parts = fast_templates.split(body)
     element = bodies.parse(parts.head + parts.tail if parts else body, Vm.KIND.root)
     record = history.detach_last(element)
@@ -138,7 +157,10 @@ def _read(body: str) -> Vm:
 
 
 def _check_state(space: Workspace, vm: Vm) -> None:
-    """Make a VM in an unsteady state read-only, in a steady state with the same bookings."""
+    """Mark a VM in a transient or failed state as unsupported, and give it a stable state.
+
+    The new state uses the same capacity and quota.
+    """
     state = _STATES.get((vm.state, vm.lcm_state))
     if state in _STEADY:
         return

@@ -1,4 +1,4 @@
-"""Datastores and images."""
+"""Imports datastores and images. Unsupported ones are reported, and made read-only."""
 
 from __future__ import annotations
 
@@ -26,11 +26,16 @@ _OF_IMAGES = ("LUKS_SECRET", "PERSISTENT_TYPE")
 
 
 def read(space: Workspace) -> None:
-    space.each(Datastore, lambda found, _element: _datastore(space, found))
-    space.each(Image, lambda found, _element: _image(space, found), prepare=_add_modtime)
+    """Parse and check all datastores and images, and keep them in memory until ``store``."""
+    space.each(Datastore, lambda datastore, _element: _datastore(space, datastore))
+    space.each(Image, lambda image, _element: _image(space, image), prepare=_add_modtime)
 
 
 def _datastore(space: Workspace, datastore: Datastore) -> None:
+    """Validate and normalize a datastore, report any manual steps, and keep it in memory.
+
+    Its S3 keys are encrypted if the key is known. An unsupported system datastore is disabled.
+    """
     hosts.join_clusters(space, datastore)
     with space.checking(datastore, _MOVE):
         trial = replace(datastore, template=datastore.template.copy())
@@ -68,7 +73,10 @@ def _datastore(space: Workspace, datastore: Datastore) -> None:
 
 
 def _take_derived(datastore: Datastore, checked: Datastore) -> None:
-    """New disks copy these, and some versions and clients have stored other values."""
+    """Copy the disk type, LN_TARGET and CLONE_TARGET from ``checked`` to ``datastore``.
+
+    New disks inherit these, and some versions and clients have stored wrong values.
+    """
     datastore.disk_type = checked.disk_type
     for name in ("DISK_TYPE", "LN_TARGET", "CLONE_TARGET"):
         if value := checked.template.get(name):
@@ -76,11 +84,16 @@ def _take_derived(datastore: Datastore, checked: Datastore) -> None:
 
 
 def _add_modtime(element: Element) -> None:
+    """Add MODTIME to an image's XML if it is missing, with the value of REGTIME."""
     if element.find("MODTIME") is None:  # before 7.0
         bodies.set_text(element, "MODTIME", element.findtext("REGTIME") or "0")
 
 
 def _image(space: Workspace, image: Image) -> None:
+    """Validate and normalize an image, count its quota usage, and keep it in memory.
+
+    A transient state becomes ERROR. Raise ``ValueError`` if its datastore does not exist.
+    """
     datastore = space.held(Datastore).get(image.datastore_id)
     if datastore is None:
         raise ValueError(f"its datastore {image.datastore_id} does not exist")
@@ -93,7 +106,7 @@ def _image(space: Workspace, image: Image) -> None:
     if image.type not in set(images.Type):
         space.unsupported(image, f"Images of type {image.type} are not supported", "Delete it.")
     elif image.is_backup:
-        if title := backends.titles(lambda it: it.imports.backup_format == image.format):
+        if title := backends.titles(lambda backend: backend.imports.backup_format == image.format):
             problem = f"{title}'s incremental backups can be deleted here, but not restored"
             space.note(image, problem, "Make a full backup after activation.")
     elif not (datastore.is_dummy or image.is_file or image.has_failed):
@@ -104,8 +117,8 @@ def _image(space: Workspace, image: Image) -> None:
             action = "Convert it to qcow2 with qemu-img, and register it again."
             space.unsupported(image, f"FORMAT {image.format} is not supported", action)
     with space.checking(image, "Remove the attribute with 'oneimage update'."):
-        given = {name: image.template.get(name) for name in _OF_IMAGES}
-        checks.validate(image_attributes.TEMPLATE, given)
+        values = {name: image.template.get(name) for name in _OF_IMAGES}
+        checks.validate(image_attributes.TEMPLATE, values)
     image.clones = set()
     image.app_clones = set()
     image.cloning_id = image.target_snapshot = -1
@@ -114,7 +127,10 @@ def _image(space: Workspace, image: Image) -> None:
 
 
 def store(space: Workspace, users: Mapping[int, set[int]]) -> None:
-    """Store them, given the VMs that use each image."""
+    """Write the images and datastores, with recomputed image states and lists of members.
+
+    ``users`` has the IDs of the VMs that use each image.
+    """
     members: defaultdict[int, set[int]] = defaultdict(set)
     for image in space.held(Image).values():
         members[image.datastore_id].add(image.oid)

@@ -1,7 +1,8 @@
 """Checks the attributes of a VM against our types, and puts them into canonical form.
 
 OpenNebula has already resolved them, so they include items that no user may write. Each item is
-checked separately, so that thousands of VMs can share cached results.
+checked separately, so that thousands of VMs can share cached results. A *fault* is a validation
+error or warning.
 """
 
 from __future__ import annotations
@@ -50,17 +51,21 @@ class Fault(NamedTuple):
 
 
 def normalize(vm: Vm, secrets: tuple[str, ...]) -> list[Fault]:
-    """Make a VM's TEMPLATE canonical, and return its faults."""
+    """Rewrite a VM's TEMPLATE in canonical form, and return its faults.
+
+    The original spelling of changed vectors is recorded in the VM. ``secrets`` names the encrypted
+    attributes.
+    """
     spec = vm.spec
     faults = list[Fault]()
     respelt = list[Attribute]()
     for name in spec.names():
         if name in attributes.VECTORS:
-            changes = [(it, _changes(name, it, faults)) for it in spec.vectors(name)]
+            changes = [(vector, _changes(name, vector, faults)) for vector in spec.vectors(name)]
             if name != "CONTEXT" and any(changed for _, changed in changes):
                 respelt += spec.attributes(name)
-                canonical = [_applied(*each) for each in changes]
-                bodies.replace(spec, name, [each for each in canonical if each])
+                canonical = [_applied(*change) for change in changes]
+                bodies.replace(spec, name, [vector for vector in canonical if vector])
         elif name in attributes.SINGLES:
             text, fault = _check_item("", name, spec.get(name))
             faults += [fault] if fault else []
@@ -74,36 +79,47 @@ def normalize(vm: Vm, secrets: tuple[str, ...]) -> list[Fault]:
 
 
 def template_faults(template: Template, *, vectors: bool = True) -> Iterator[str]:
-    """Yield what is not supported in a template that is not resolved."""
+    """Yield a message for each unsupported attribute in a template as its user wrote it.
+
+    Items with ``$`` variables are skipped. Without ``vectors``, DISK, NIC and the like are too.
+    """
     for name in template.names():
         if name in attributes.VECTORS:
             faults: list[Fault] = []
             for vector in template.vectors(name) if vectors else ():
-                _changes(name, {k: it for k, it in vector.items() if "$" not in it}, faults)
+                _changes(
+                    name, {k: value for k, value in vector.items() if "$" not in value}, faults
+                )
             yield from (each.text for each in faults)
         elif name not in attributes.SINGLES and (fault := _other_fault(name, template)):
             yield fault.text
 
 
 def _changes(name: str, vector: Mapping[str, str], faults: list[Fault]) -> dict[str, str]:
-    """Return the canonical form of the items that are written otherwise, or are empty."""
+    """Return the canonical form of a vector's non-canonical or empty items; extend ``faults``."""
     changes = {}
     for key in sorted(_CHECKED[name].intersection(vector)):
-        text, fault = _check_item(name, key, given := vector[key])
+        text, fault = _check_item(name, key, original := vector[key])
         if fault:
             faults.append(fault)
-        if text != given or not text:
+        if text != original or not text:
             changes[key] = text
     return changes
 
 
 def _applied(vector: Mapping[str, str], changes: Mapping[str, str]) -> dict[str, str]:
-    return {key: it for key, it in {**vector, **changes}.items() if it or key not in changes}
+    """Return a copy of ``vector`` with ``changes`` applied. An empty change removes its item."""
+    return {
+        key: value for key, value in {**vector, **changes}.items() if value or key not in changes
+    }
 
 
 @lru_cache(maxsize=4096)
 def _check_item(name: str, key: str, text: str) -> tuple[str, Fault | None]:
-    """Return the canonical form of an item, and its fault if it has one."""
+    """Return the canonical form of a value, and its fault or None. A refused value is unchanged.
+
+    ``name`` is the vector that has the item ``key``, or "" for a top-level attribute.
+    """
     schema = attributes.VECTORS[name] if name else _SINGLES
     if text in _DUMMY or not bare(text):
         return bare(text), None
@@ -112,15 +128,22 @@ def _check_item(name: str, key: str, text: str) -> tuple[str, Fault | None]:
 
 
 def _other_fault(name: str, template: Template) -> Fault | None:
+    """Validate the attribute ``name`` against the general VM schema, and return its fault or None.
+
+    Unknown attributes, VROUTER_ID and SCHED_ACTION are not checked.
+    """
     if name not in attributes.VM.fields or name in ("VROUTER_ID", "SCHED_ACTION"):
         return None
     return _fault(attributes.VM, Template.stored(template.attributes(name)), "")
 
 
 def _fault(schema: Schema, values: checks.Values, place: str) -> Fault | None:
+    """Return the validation error or else the first warning, prefixed with ``place``, or None."""
     try:
         checks.validate(schema, values)
     except Failure as failure:
         return Fault(place + failure.text, is_refused=True)
-    doubts = (Fault(place + it.rstrip("."), is_refused=False) for it in schema.warnings(values))
-    return next(doubts, None)
+    warnings = (
+        Fault(place + text.rstrip("."), is_refused=False) for text in schema.warnings(values)
+    )
+    return next(warnings, None)

@@ -1,4 +1,7 @@
-"""Records the images, leases, security groups, router and VM group that a VM uses."""
+"""Records the images, leases, security groups, router and VM group that an imported VM uses.
+
+A VM that needs a read-only (unsupported) image, network or security group becomes read-only too.
+"""
 
 from __future__ import annotations
 
@@ -42,7 +45,10 @@ class References:
         self._uses = uses
 
     def add(self, leases: Leases, files: Mapping[str, Image]) -> None:
-        """Record the references. ``files`` has the images of file datastores by their SOURCE."""
+        """Record all the VM's references in its draft and ``Uses``, and update its template.
+
+        ``files`` has the images of file datastores by their SOURCE.
+        """
         vm = self._vm
         self._disks(vm)
         self._file_images(vm, files)
@@ -53,28 +59,37 @@ class References:
         self._vm_group(vm)
 
     def _use(self, vm: Vm, image: Image) -> None:
+        """Record that the VM uses an image, and make the VM read-only if the image is."""
         self._space.depends(vm, image)
         self._uses.images.add(image.oid)
 
     def _disks(self, vm: Vm) -> None:
+        """Record the images of the VM's disks, and report formats that differ from the image's.
+
+        Raise ``ValueError`` if an image does not exist.
+        """
         for disk in vm.spec.vectors("DISK"):
             if "IMAGE_ID" in disk:
                 self._use(vm, image := self._space.view(Image, int(disk["IMAGE_ID"])))
                 backend = backends.of_disk(disk)
                 is_converted = backend.only_format and backend.has_image_files
-                if image.format not in ("", own := disk["FORMAT"]) and not is_converted:
+                if image.format not in ("", actual := disk["FORMAT"]) and not is_converted:
                     problem = (
-                        f"DISK {disk['DISK_ID']} is used as {own}, but new disks of its image"
+                        f"DISK {disk['DISK_ID']} is used as {actual}, but new disks of its image"
                         f" {image.oid} are {image.format}"
                     )
                     action = (
-                        f"If qemu-img info shows that the image is {own}, run: onedb change-body"
-                        f" image --id {image.oid} /IMAGE/FORMAT {own}"
+                        f"If qemu-img info shows that the image is {actual}, run: onedb change-body"
+                        f" image --id {image.oid} /IMAGE/FORMAT {actual}"
                     )
                     self._space.note(vm, problem, action)
 
     def _file_images(self, vm: Vm, files: Mapping[str, Image]) -> None:
-        """Find file images by their paths. OpenNebula does not protect them from deletion."""
+        """Look up the VM's kernel, initrd and context images by path, and add them to its template.
+
+        Missing ones are reported, since OpenNebula does not protect them from deletion. So is any
+        use of CONTEXT/FILES.
+        """
         system = hardware.section(vm, "OS")
         context = hardware.section(vm, "CONTEXT")
         named = [(use, system.get(f"{use}_DS_SOURCE")) for use in ("KERNEL", "INITRD")]
@@ -94,20 +109,29 @@ class References:
                 self._space.note(vm, problem, "Change it with 'onevm updateconf'.")
 
     def _router(self, vm: Vm) -> None:
-        if not (given := vm.spec.get("VROUTER_ID")):
+        """Link the VM and its NICs to its virtual router, if it has one.
+
+        Report a missing router.
+        """
+        if not (router_id := vm.spec.get("VROUTER_ID")):
             return
-        if (router := self._space.held(VirtualRouter).get(int(given))) is None:
-            self._space.note(vm, f"Its virtual router {given} does not exist")
+        if (router := self._space.held(VirtualRouter).get(int(router_id))) is None:
+            self._space.note(vm, f"Its virtual router {router_id} does not exist")
             return
-        own = [dict(each) for each in vm.spec.vectors("NIC")]
-        routers.link(router, own)
-        bodies.replace(vm.spec, "NIC", own)
+        vm_nics = [dict(each) for each in vm.spec.vectors("NIC")]
+        routers.link(router, vm_nics)
+        bodies.replace(vm.spec, "NIC", vm_nics)
         self._uses.router = router.oid
-        for nic in own:
+        for nic in vm_nics:
             if interfaces.ROUTER_NIC_ID in nic:
                 self._draft.put(PORTS, interfaces.port(router.oid, nic, vm.oid))
 
     def _nics(self, vm: Vm, leases: Leases) -> None:
+        """Record the leases of the VM's NICs and aliases, and report those whose range is gone.
+
+        The VM becomes read-only if a NIC has an unsupported driver, or no network and is not
+        automatic.
+        """
         space = self._space
         for nic in nics.unconnected(vm):
             if nic.get("NETWORK_MODE") != "auto":
@@ -126,32 +150,39 @@ class References:
                 space.note(vm, f"The address range of NIC {nic['NIC_ID']} no longer exists")
 
     def _security_groups(self, vm: Vm) -> None:
+        """Remove missing security groups from the VM's NICs, and report them.
+
+        The VM becomes read-only if one of its groups is.
+        """
         known = self._space.held(SecurityGroup)
-        own = [dict(it) for it in vm.spec.vectors("NIC")]
-        for nic in own:
+        vm_nics = [dict(it) for it in vm.spec.vectors("NIC")]
+        for nic in vm_nics:
             named = filtering.group_ids(nic)
             for oid in sorted(named):
                 self._space.depends(vm, known.get(oid))
             if gone := sorted(named - known.keys()):
                 self._space.note(vm, f"Its security group {gone[0]} does not exist, and is removed")
                 nic[filtering.GROUPS] = ",".join(map(str, sorted(named & known.keys())))
-                bodies.replace(vm.spec, "NIC", own)
+                bodies.replace(vm.spec, "NIC", vm_nics)
 
     def _own_limits(self, vm: Vm) -> None:
         """Mark the bandwidth limits that differ from the network's, so that updates keep them."""
-        own = [dict(each) for each in vm.spec.vectors("NIC")]
+        vm_nics = [dict(each) for each in vm.spec.vectors("NIC")]
         for nic in (
-            it for it in own if not (vm.read_only or it.keys().isdisjoint(BANDWIDTH_LIMITS))
+            candidate
+            for candidate in vm_nics
+            if not (vm.read_only or candidate.keys().isdisjoint(BANDWIDTH_LIMITS))
         ):
             if network := self._space.held(Network).get(int(nic.get("NETWORK_ID", -1))):
                 link = links.of(network, int(nic["AR_ID"]))
                 if keys := [
-                    it for it in BANDWIDTH_LIMITS if nic.get(it) not in (None, link.get(it))
+                    key for key in BANDWIDTH_LIMITS if nic.get(key) not in (None, link.get(key))
                 ]:
                     nic.update(nic_links.own_limits(nic, keys))
-                    bodies.replace(vm.spec, "NIC", own)
+                    bodies.replace(vm.spec, "NIC", vm_nics)
 
     def _vm_group(self, vm: Vm) -> None:
+        """Add the row that makes the VM a member of its VM group, if that group exists."""
         member = group_membership.of(vm)
         if member and member.group_id in self._space.held(VmGroup):
             host_id = vm.current_history.hid if vm.lifecycle_state.is_on_host else NOWHERE

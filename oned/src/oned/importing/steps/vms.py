@@ -1,4 +1,4 @@
-"""Converts all VMs, in several processes if there are many, and books what they use."""
+"""Imports all VMs, in several processes if there are many, and records the resources they use."""
 
 from __future__ import annotations
 
@@ -39,6 +39,10 @@ class Vms:
         self._ports: set[tuple[int, int]] = set()
 
     def convert(self) -> None:
+        """Convert and store all VMs, backup jobs, scheduled actions and showback bills.
+
+        Also fill ``images`` and ``routers``, and update the leases and the hosts' usage.
+        """
         space = self._space
         oids = self._space.ids(Vm.KIND)
         actions = schedules.read(space)
@@ -57,15 +61,17 @@ class Vms:
             ((_, body),) = space.staging.rows(Vm.KIND.table, oid)
             self._book(*converter.convert([self._rows(oid, body)], sees_ports=True)[0])
         history.convert_bills(space)
-        for (kind, oid), own in actions.items():
-            for each in own if kind != Vm.KIND.root or oid not in oids else ():
+        for (kind, oid), scheduled in actions.items():
+            for action in scheduled if kind != Vm.KIND.root or oid not in oids else ():
                 problem = f"Its {kind} {oid} does not exist, so it is left out"
-                space.add(Severity.NOTE, "SCHED_ACTION", each.id, problem, NO_ACTION)
+                space.add(Severity.NOTE, "SCHED_ACTION", action.id, problem, NO_ACTION)
 
     def _rows(self, oid: int, body: str) -> VmRows:
+        """Return a VM's XML together with its history records from the source."""
         return VmRows(oid, body, [row[1:] for row in self._space.staging.rows("history", oid)])
 
     def _batches(self) -> Iterator[list[VmRows]]:
+        """Yield the source's VMs with their history, in batches of about 512 KiB of XML."""
         batch = list[VmRows]()
         size = 0
         for oid, body in self._space.staging.rows(Vm.KIND.table):
@@ -78,6 +84,10 @@ class Vms:
         yield batch
 
     def _book(self, oid: int, part: Part, uses: Uses) -> None:
+        """Write a converted VM, and record its use of images, leases, a router, a host and a port.
+
+        Its backup images get their disk IDs, if the source lacks them.
+        """
         space = self._space
         with space.reading(Vm.KIND.root, oid):
             space.merge(part)
@@ -96,5 +106,6 @@ class Vms:
 
 
 def _port(uses: Uses) -> tuple[int, int]:
+    """Return the host ID and console port of a VM that is on a host."""
     assert uses.home is not None
     return uses.home.host_id, uses.home.port

@@ -1,4 +1,8 @@
-"""The zone itself: its first rows, its counters, and the mark that it is not activated."""
+"""Imports the zone objects, and writes the new database's initial rows and ID counters.
+
+An imported zone is marked as inactive: it sends nothing to its hosts until it is *activated*.
+``place`` is the zone's ID and federation role, from the old oned.conf.
+"""
 
 from __future__ import annotations
 
@@ -37,9 +41,13 @@ _COUNTERS = {
 
 
 def begin(space: Workspace, version: str, place: Place | None) -> None:
-    """Create a zone without objects. ``place`` is None if the old oned.conf is not known."""
+    """Write a new database's initial rows without default objects, and import the zone objects.
+
+    ``place`` is None if the old oned.conf is not known. Report an error if it does not fit the
+    source.
+    """
     target = space.target
-    own = place or Place()
+    local = place or Place()
     new = bootstrap_change(
         oneadmin=("", ""), serveradmin_password="", zone_endpoint="", server=None, now=space.now
     )
@@ -49,32 +57,40 @@ def begin(space: Workspace, version: str, place: Place | None) -> None:
     target.execute([attributes.delete(services.ATTRIBUTE)])
     if target.cipher:
         space.insert(attributes.ROWS, [sealing.key_mark(target.cipher)])
-    if own.zone_id != LOCAL_ZONE:
-        space.insert(attributes.ROWS, [Membership(zone_id=own.zone_id).row()])
-    if own.is_slave:
+    if local.zone_id != LOCAL_ZONE:
+        space.insert(attributes.ROWS, [Membership(zone_id=local.zone_id).row()])
+    if local.is_slave:
         space.insert(attributes.ROWS, [imported.MARK])
 
     def convert(zone: Zone, _element: Element) -> None:
-        if zone.oid == own.zone_id:
+        """Store a zone as enabled and without servers. If it is the local one, mark it inactive."""
+        if zone.oid == local.zone_id:
             mark = activation.Import(version=version, front_ends=tuple(_front_ends(zone)))
             space.insert(attributes.ROWS, [mark.row()])
             _adapt_local_zone(space, zone)
         else:
-            zone.servers, zone.state = {}, ENABLED  # Each zone knows only its own.
+            # A zone stores only its own servers and state.
+            zone.servers = {}
+            zone.state = ENABLED
         _note_next_step(space, zone, place)
         space.store(zone)
 
     space.each(Zone, convert)
-    if own.zone_id not in space.ids(Zone.KIND):
-        problem = f"It has no zone {own.zone_id}, which the old oned.conf names as ZONE_ID"
+    if local.zone_id not in space.ids(Zone.KIND):
+        problem = f"It has no zone {local.zone_id}, which the old oned.conf names as ZONE_ID"
         space.add(Severity.ERROR, "DATABASE", None, problem, _GIVE_CONFIG)
     versions = space.staging.rows("local_db_versioning")
-    if own.zone_id == LOCAL_ZONE and not own.is_slave and any(it for *_, it in versions):
+    if (
+        local.zone_id == LOCAL_ZONE
+        and not local.is_slave
+        and any(is_slave for *_, is_slave in versions)
+    ):
         problem = "The database is that of a slave in a federation, but does not say of which zone"
         space.add(Severity.ERROR, "DATABASE", None, problem, _GIVE_CONFIG)
 
 
 def _note_next_step(space: Workspace, zone: Zone, place: Place | None) -> None:
+    """Report what the administrator must do about a federated zone, if anything."""
     invitation = f"'onezone federation invite {zone.name}'"
     if place is None:
         if zone.oid != LOCAL_ZONE:
@@ -90,6 +106,7 @@ def _note_next_step(space: Workspace, zone: Zone, place: Place | None) -> None:
 
 
 def _front_ends(zone: Zone) -> Iterator[str]:
+    """Yield the hosts of a zone's servers or, without servers, of its ENDPOINT. Skip loopback."""
     endpoints = [each.get("ENDPOINT", "") for each in zone.servers.values()]
     for endpoint in endpoints or [zone.template.get("ENDPOINT")]:
         with suppress(ValueError):
@@ -98,6 +115,7 @@ def _front_ends(zone: Zone) -> Iterator[str]:
 
 
 def _adapt_local_zone(space: Workspace, zone: Zone) -> None:
+    """Remove the zone's old servers and enable it. Report these changes, and its old ENDPOINT."""
     if zone.servers:
         names = ", ".join(each.get("NAME", "") for each in zone.servers.values())
         action = "Add the new servers with 'onezone server-add'."
