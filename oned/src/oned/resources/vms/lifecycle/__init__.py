@@ -1,16 +1,25 @@
 """Runs the operations that ``oned.resources.vms.operations`` declares.
 
-A VM has at most one open operation, which waits for one order or is parked after a failure. It has
-a placement on each host that may have its domain or files. State, operation, placements, orders,
-quotas and log always change in one entry.
+An *operation*, such as a poweroff or a migration, is a sequence of *steps*. Each step stores an
+*order* for a host, whose *work* says what to do, and the order's result chooses the next step. A VM
+has at most one *open* operation, which waits for one order or, after a failure, is *parked* until
+an administrator recovers it.
+
+A VM has a *placement*, a row that reserves capacity, on each host that may have its domain or
+files. Its current one is its *home*. State, operation, placements, orders, quotas and log always
+change in one transaction.
+
+Begin with ``declaration``, and then read ``engine``.
 
 declaration       ``Operation``, its ``Kind`` and its steps
-run               the VM as an operation sees it
+run               ``Run``, through which an operation reads and changes its VM
 work              builds the work of the common orders, such as a boot
-placements        books hosts; ``group_membership`` records them in the VM's group
+expectations      limits which data an order may delete
+placements        reserves capacity on hosts; ``group_membership`` records them in the VM's group
 engine            starts, continues and recovers operations
 deployment        puts a VM on a host
 takeover          moves an operation off a fenced host
+restore_guard     refuses operations that are unsafe after a restore of the zone
 rights            the right that each action needs
 store             loads and saves the rows; ``compat`` has the format of level 3
 """

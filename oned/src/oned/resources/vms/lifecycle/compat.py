@@ -1,4 +1,8 @@
-"""The format of release 0.2, in which a VM's state and its one order imply all other rows."""
+"""Reads and writes VMs in the format of release 0.2 (zone level 3).
+
+That format has no rows for a VM's *placement* (its reservation on a host) or its operation in
+progress. Both are derived from the VM and its one *order*, the pending request to its host.
+"""
 
 from __future__ import annotations
 
@@ -31,17 +35,31 @@ _PURPOSES = {"inspect": _INSPECTION, "wake": "RESUME"}
 
 
 def placement(vm: Vm) -> Placement:
-    at = vm.current_history
+    """Derive a VM's placement from its last history record, its size and its console port."""
+    record = vm.current_history
     return Placement(
-        *(vm.oid, 0, Role.HOME.value, at.hid, at.hostname, at.cid, at.vm_mad, at.ds_id, at.tm_mad),
+        *(
+            vm.oid,
+            0,
+            Role.HOME.value,
+            record.hid,
+            record.hostname,
+            record.cid,
+            record.vm_mad,
+            record.ds_id,
+            record.tm_mad,
+        ),
         *(*demand.capacity(vm), vnc_ports.port_of(vm) or 0),
     )
 
 
 def operation(run: Run) -> OpenOperation | None:
-    """Derive the open operation. Its id is 0, as in its order."""
+    """Derive the operation in progress from the VM's state and order; None if there is none.
+
+    Its ID is 0, as in its order.
+    """
     row = run.awaited
-    at = run.vm.current_history
+    record = run.vm.current_history
     verdict = -1
     action, purpose = (row.order["work"]["action"], row.purpose) if row else ("", "")
     if run.state in _BY_STATE:
@@ -59,12 +77,12 @@ def operation(run: Run) -> OpenOperation | None:
         began_in = run.state
     else:
         return None
-    since = row.since if row else at.stime
+    since = row.since if row else record.stime
     return OpenOperation(run.vm.oid, 0, kind, step, began_in.name, "{}", since, 0, 0, "", verdict)
 
 
 def order(run: Run, row: OpenOrder) -> OpenOrder:
-    """Reduce an order to the fields of 0.2, whose purpose is the name of one of its events."""
+    """Return an order with only the fields of 0.2, and that release's event name as its purpose."""
     kind = run.current.kind
     verdict = run.current.verdict
     purpose = _VERDICTS[verdict] if verdict >= 0 else _PURPOSES.get(kind, kind.upper())

@@ -1,4 +1,10 @@
-"""The parts from which a module declares a kind of operation."""
+"""The base class and decorator with which VM operations, such as a poweroff, are declared.
+
+Each *step* of an operation sends one *order* to a host. The step's handler gets the result, and
+returns a ``Next``: another step, or an outcome such as ``COMMIT``. An operation is *open* until it
+commits or aborts. A *hidden* one does not show in the VM's state, and does not block others.
+``Run`` gives access to the VM, and ``engine`` calls the methods of ``Operation``.
+"""
 
 from __future__ import annotations
 
@@ -79,19 +85,23 @@ class Step:
 
     @property
     def name(self) -> str:
+        """The name of the step's method, under which the step is stored."""
         return self.work.__name__
 
     @property
     def summary(self) -> str:
+        """The docstring of the step's method, for the life cycle reference."""
         return self.work.__doc__ or ""
 
     def result(self, handler: F) -> F:
-        """Declare the method that gets the order's result and returns how to continue."""
+        """Register the decorated method as the handler of this step's result, and return it."""
         self.handler = handler.__name__
         return handler
 
     def shown_as(self, state: Shown, *, fails_to: Shown = None) -> Step:
-        """Copy an inherited step, with the states that it has in one operation."""
+        """Return a copy of an inherited step, with other VM states for while it runs and if it
+        fails.
+        """
         return replace(self, state=state, fails_to=fails_to)
 
 
@@ -131,8 +141,13 @@ class Operation(Struct):
     STEPS: ClassVar[dict[str, Step]]
 
     def __init_subclass__(cls) -> None:
-        members = {name: it for base in reversed(cls.__mro__) for name, it in vars(base).items()}
-        cls.STEPS = {name: it for name, it in members.items() if isinstance(it, Step)}
+        """Collect the class's steps in ``STEPS``, and register it in ``KINDS`` if it sets
+        ``KIND``.
+        """
+        members = {
+            name: member for base in reversed(cls.__mro__) for name, member in vars(base).items()
+        }
+        cls.STEPS = {name: member for name, member in members.items() if isinstance(member, Step)}
         if "KIND" in vars(cls):
             former = KINDS.setdefault(cls.KIND.name, cls)
             assert former is cls, f"{former.__name__} has the kind {cls.KIND.name} too"
@@ -144,40 +159,60 @@ class Operation(Struct):
         )
 
     def begin(self, run: Run, /) -> Next:
-        """Check and reserve."""
+        """Validate the request, reserve its resources, and return the first step or an outcome.
+
+        Raise ``Failure`` to refuse it. Each subclass implements this.
+        """
         raise NotImplementedError
 
     def commit(self, run: Run, /) -> State:
-        """Complete the operation, and return the VM's next state."""
+        """Apply the changes of a successful operation, and return the VM's next state.
+
+        By default, change nothing, and return the state in which the operation began.
+        """
         return run.began_in
 
     def abort(self, run: Run, /) -> State:
-        """Undo the reservations, and return the VM's next state."""
+        """Undo the operation's reservations, and return the VM's next state.
+
+        By default, change nothing, and return the state in which the operation began.
+        """
         return run.began_in
 
     def afterwards(self, _outcome: Outcome, /) -> Operation | None:
-        """Return a hidden operation to begin when this one has ended, if the host needs one."""
+        """Return a hidden clean-up operation to start after this one. The default is None."""
         return None
 
     def yields_to(self, _run: Run, _other: Operation, /) -> bool:
-        """Whether it ends at once for an operation that could begin without it."""
+        """Return True if this operation may be ended early to let the other begin; False by
+        default.
+        """
         return False
 
     def give_way(self, _run: Run, _other: Operation, /) -> Next:
-        """Prepare for that, and return ``COMMIT`` or ``ABORT``."""
+        """Prepare to end early for the other operation, and return ``COMMIT`` or ``ABORT``.
+
+        Only subclasses whose ``yields_to`` can return True implement this.
+        """
         raise NotImplementedError
 
     def recover(self, run: Run, /, *, success: bool) -> Next:
-        """Handle ``recover --success`` or ``--failure``."""
+        """Return how to continue after ``onevm recover --success`` or ``--failure``.
+
+        By default, store the administrator's choice in ``run.verdict``, and inspect the host.
+        """
         run.verdict = success
         return Outcome.INSPECT
 
     def retry(self, run: Run, /) -> Next:
-        """Handle ``recover --retry``."""
+        """Return how to continue after ``onevm recover --retry``: by default, repeat the step."""
         return self.STEPS[run.step]
 
     def abandon(self, run: Run, /) -> None:
-        """Undo the reservations after another operation has taken the VM off its hosts."""
+        """Undo the reservations after another operation has taken the VM off its hosts.
+
+        Does nothing by default.
+        """
 
     def wants_guest(self, run: Run, /) -> bool:
         """Whether a guest that is lost with its host should boot again after this operation."""
@@ -188,9 +223,9 @@ class Operation(Struct):
         return True
 
     def redirect(self, _run: Run, _fenced: set[Role], _is_portable: bool, /) -> Next | None:
-        """Continue without the fenced ones of several hosts; None to wait for them.
+        """Return how to continue when some of the operation's hosts are fenced (forced off).
 
-        A VM is portable if another host can take over its files.
+        The default, None, waits for them. A VM is portable if another host can take over its files.
         """
         return None
 

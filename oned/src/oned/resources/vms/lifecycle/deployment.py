@@ -21,12 +21,17 @@ _TOO_LATE = (
 
 
 def default_datastore(call: Call, vm: Vm, host: Host) -> Datastore:
-    """Choose the system datastore of a host's cluster that suits the VM best."""
+    """Return the system datastore in a host's cluster that suits the VM best, or raise ``Failure``.
+
+    A stopped or undeployed VM keeps its previous one, if the cluster has it.
+    """
     cluster = call.load(Cluster, host.cluster_id)
     if stored_files.is_stored(vm) and vm.current_history.ds_id in cluster.datastores:
         return call.load(Datastore, vm.current_history.ds_id)
-    if found := [it for it in Datastore.load_all(call.reader, cluster.datastores) if it.is_system]:
-        return min(found, key=lambda datastore: volumes.rank(vm, datastore))
+    if candidates := [
+        store for store in Datastore.load_all(call.reader, cluster.datastores) if store.is_system
+    ]:
+        return min(candidates, key=lambda datastore: volumes.rank(vm, datastore))
     raise action_error(
         f"cluster [{cluster.oid}] does not have any datastore of type SYSTEM_DS. Add one with"
         f" 'onecluster adddatastore {cluster.oid} 0'"
@@ -34,7 +39,11 @@ def default_datastore(call: Call, vm: Vm, host: Host) -> Datastore:
 
 
 def check_capacity(vm: Vm, host: Host, booked: Capacity | None = None) -> None:
-    """A VM may keep what it has ``booked`` on the host, even if that is overcommitted."""
+    """Raise ``Failure`` if the host has too little free CPU or memory for the VM.
+
+    ``booked`` is the VM's existing reservation there, which it may keep even on an overcommitted
+    host.
+    """
     needs = demand.capacity(vm)
     free = host.free
     if booked:
@@ -49,7 +58,11 @@ def check_capacity(vm: Vm, host: Host, booked: Capacity | None = None) -> None:
 
 
 def deploy(draft: Draft, vm: Vm, host: Host, datastore: Datastore, *, by: str) -> None:
-    """Open the VM's history record on a host, and order its disks there."""
+    """Start the operation that deploys a VM on this host and datastore, and clear SCHED_MESSAGE.
+
+    ``by`` names the requester in the VM's log. Raise ``Failure`` if the VM's state, the host or the
+    datastore does not allow it.
+    """
     kind = "deploy"
     if stored_files.is_stored(vm):
         kind = "deploy-stopped" if stored_files.has_memory(vm) else "deploy-undeployed"

@@ -1,4 +1,10 @@
-"""Starts operations, continues them with the results of their orders, and recovers them."""
+"""Starts VM operations, continues them with the results from hosts, and recovers them.
+
+Each *step* of an operation stores an *order* for a host. A VM has at most one *open* (unfinished)
+operation; a *hidden* one does not block others. A *retirement* is the background clean-up of a host
+that the VM has left. A ``Run`` holds all of this for one VM, and a ``Draft`` collects the changes
+of one transaction.
+"""
 
 from __future__ import annotations
 
@@ -37,12 +43,19 @@ from oned.resources.vms.model import Vm
 
 
 def accepts(draft: Draft, vm: Vm, operation: Operation) -> bool:
-    """Whether the operation may begin now."""
+    """Return True if the VM's state and open operation let ``operation`` begin now.
+
+    As in ``may_begin``, a user may get a ``Failure`` with an explanation instead of False.
+    """
     return may_begin(store.load(draft, vm), operation)
 
 
 def may_begin(run: Run, operation: Operation) -> bool:
-    """As ``Operation.may_begin``; a user gets the ``refusal`` of the open one as a ``Failure``."""
+    """Return True if ``operation`` may begin, possibly by ending the open one early.
+
+    If not, and the open one declares a ``refusal`` message, raise that as a ``Failure``, unless the
+    caller is the server itself.
+    """
     if _displaces(run, operation) or operation.may_begin(run):
         return True
     reason = KINDS[run.open.kind].KIND.refusal if run.open else ""
@@ -57,9 +70,13 @@ def conclude(run: Run, outcome: Next, changed: Operation | None = None) -> None:
 
 
 def _displaces(run: Run, operation: Operation) -> bool:
+    """Return True if the open operation would end early for ``operation``, which could then
+    begin.
+    """
     if run.open is None or not operation_of(run).yields_to(run, operation):
         return False
-    freed, (state, lcm_state) = copy(run), run.began_in.value
+    freed = copy(run)
+    state, lcm_state = run.began_in.value
     freed.open = None
     freed.vm = replace(run.vm, state=state, lcm_state=lcm_state)
     return operation.may_begin(freed)
@@ -116,20 +133,30 @@ def start(draft: Draft, vm: Vm, operation: Operation, *, cause: str = "") -> Non
 
 
 def impose(run: Run, operation: Operation) -> None:
-    """Begin one of the zone's own operations on an idle VM, in place of a hidden one."""
+    """Start an internal operation, such as a restart, without the checks of ``start``.
+
+    The VM must have no open operation, or a hidden one, which is replaced. RESCHED is cleared.
+    """
     run.open = _new_row(run, operation)._replace(id=run.draft.new_id(store.OPERATIONS.name))
     run.vm.resched = 0
     _continue(run, operation, operation.begin(run))
 
 
 def restart_afterwards(run: Run, *, is_booting: bool = False) -> None:
-    """Have the guest booted when the open operation ends, unless that is meant to stop it."""
+    """Mark the open operation so that the guest is booted when it ends, if the guest should run.
+
+    With ``is_booting`` it always should. Otherwise the operation's ``wants_guest`` decides.
+    """
     if is_booting or operation_of(run).wants_guest(run):
         run.open = run.current._replace(restarts_guest=1)
 
 
 def redirect(run: Run, fenced: set[Role], *, is_portable: bool, restarts: bool) -> bool:
-    """Let an operation on several hosts continue without the fenced ones, if it can."""
+    """Continue the open operation without its fenced hosts. Return False if it must wait for them.
+
+    ``is_portable`` means that another host can take over the VM's files. With ``restarts``, a guest
+    that was lost with its current host is booted afterwards, if it should run.
+    """
     if restarts and Role.HOME in fenced:
         restart_afterwards(run)
     operation = operation_of(run)
@@ -139,9 +166,20 @@ def redirect(run: Run, fenced: set[Role], *, is_portable: bool, restarts: bool) 
 
 
 def finish(draft: Draft, sent: OpenOrder, result: Result) -> None:
-    """Continue with the result of an order, unless it was finished or replaced meanwhile."""
+    """Close the order ``sent``, and continue its operation or retirement with the host's result.
+
+    The result is logged, and an unhandled error becomes the VM's ERROR. The result is ignored if
+    the order was finished or replaced meanwhile.
+    """
     with store.editing(draft, draft.edit(Vm, sent.oid)) as run:
-        row = next((it for it in run.orders.values() if it.order["id"] == sent.order["id"]), None)
+        row = next(
+            (
+                candidate
+                for candidate in run.orders.values()
+                if candidate.order["id"] == sent.order["id"]
+            ),
+            None,
+        )
         if row is None:
             return
         del run.orders[row.host_id]
@@ -165,7 +203,7 @@ def finish(draft: Draft, sent: OpenOrder, result: Result) -> None:
 
 
 def recover(run: Run, *, success: bool) -> None:
-    """Give the open operation an administrator's verdict."""
+    """Continue the open operation after ``onevm recover --success`` or ``--failure``."""
     operation = operation_of(run)
     _continue(run, operation, operation.recover(run, success=success))
 
@@ -193,7 +231,11 @@ def abandon_interrupted(run: Run) -> None:
 
 @contextmanager
 def transition(run: Run, cause: str, *, check: bool = False) -> Iterator[None]:
-    """Account for the changes in the block, and log them. ``check`` enforces the quotas."""
+    """Update quotas and reserved host capacity for the changes that the block makes to the VM.
+
+    Then write ``cause`` to the VM's log, with any new state and orders. With ``check``, raise
+    ``Failure`` if a quota is exceeded.
+    """
     state = run.state
     orders = dict(run.orders)
     with demand.recounted(run.draft, run.vm, check=check):
@@ -209,11 +251,12 @@ def transition(run: Run, cause: str, *, check: bool = False) -> Iterator[None]:
 
 
 def operation_of(run: Run) -> Operation:
-    """Decode the open operation."""
+    """Return a new ``Operation`` object, decoded from the open operation's row."""
     return msgspec.json.decode(run.current.arguments, type=KINDS[run.current.kind])
 
 
 def _new_row(run: Run, operation: Operation) -> OpenOperation:
+    """Return the row for an operation that the caller begins now, still without ID and step."""
     caller = run.call.caller
     return OpenOperation(
         *(run.vm.oid, 0, operation.KIND.name, "", run.state.name, "", run.call.now),
@@ -222,6 +265,10 @@ def _new_row(run: Run, operation: Operation) -> OpenOperation:
 
 
 def _repeat_step(run: Run) -> None:
+    """Order the current step, or a pending inspection, again after a takeover by another host.
+
+    An error of the takeover is only logged.
+    """
     # A takeover fails if the step has yet to create the volumes, or has deleted them. The step
     # itself reports any other cause.
     if run.problem:
@@ -234,6 +281,11 @@ def _repeat_step(run: Run) -> None:
 
 
 def _handle(run: Run, row: OpenOrder, result: Result) -> None:
+    """Pass a result to the current step's handler, and continue as the handler returns.
+
+    If the order belongs to an earlier operation, send this one's delayed first step instead, or
+    abort it if the guest unexpectedly runs.
+    """
     operation = operation_of(run)
     step = operation.STEPS[run.step]
     if row.operation != run.current.id:  # its first step waited for this order
@@ -250,7 +302,10 @@ def _handle(run: Run, row: OpenOrder, result: Result) -> None:
 
 
 def _withdraw(run: Run, operation: Operation) -> None:
-    """Abort an operation that has sent no order, and would copy or delete disks in use."""
+    """Abort an operation because its guest unexpectedly runs, and set the VM RUNNING with an ERROR.
+
+    The operation has sent no order yet, and would copy or delete disks in use.
+    """
     operation.abort(run)
     if run.has(Role.TARGET):
         run.unplace(Role.TARGET)
@@ -260,6 +315,10 @@ def _withdraw(run: Run, operation: Operation) -> None:
 
 
 def _continue_retirement(run: Run, host_id: int) -> None:
+    """Order the next clean-up work on a former host, or release the host if none is left.
+
+    After a failure, only add advice to ``run.problem``.
+    """
     (placement,) = (each for each in run.placements if each.host_id == host_id)
     if run.problem:
         run.problem += f". To clean up {placement.hostname}: onevm recover --retry {run.vm.oid}"
@@ -268,6 +327,12 @@ def _continue_retirement(run: Run, host_id: int) -> None:
 
 
 def _continue(run: Run, operation: Operation, following: Next, *, must_wait: bool = False) -> None:
+    """Advance the operation to ``following``, and update its row, its order and the VM's state.
+
+    A step or ``INSPECT`` replaces the pending order, unless ``must_wait`` is set or that order is a
+    takeover. ``FAIL`` leaves the VM in the step's failure state. ``COMMIT`` and ``ABORT`` end the
+    operation, and may start a restart or a clean-up.
+    """
     if isinstance(following, Step) or following is Outcome.INSPECT:
         must_wait |= run.awaited is not None and run.awaited.purpose == INTERPOSED
     if not must_wait and (replaced := run.awaited):
@@ -299,12 +364,20 @@ def _continue(run: Run, operation: Operation, following: Next, *, must_wait: boo
 
 
 def _show(run: Run, shown: Shown) -> None:
+    """Set the VM's state to ``shown``, unless that is None.
+
+    A mapping is looked up by the state in which the operation began.
+    """
     if shown is not None:
         state = shown if isinstance(shown, State) else shown[run.began_in]
         run.vm.state, run.vm.lcm_state = state.value
 
 
 def _end(run: Run, state: State) -> None:
+    """Close the open operation, and put the VM into ``state``.
+
+    For RUNNING, also set its DEPLOY_ID, and mark its history record as running.
+    """
     vm = run.vm
     _show(run, state)
     run.open = None

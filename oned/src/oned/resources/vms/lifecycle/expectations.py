@@ -1,4 +1,4 @@
-"""Tells a host which of a VM's data the zone knows, so that it deletes nothing else."""
+"""Lists a VM's known data in the orders that delete files, so that hosts delete nothing else."""
 
 from __future__ import annotations
 
@@ -17,7 +17,11 @@ _ACTIONS = frozenset(("delete", "delete-disk", "vacate", "save", "save-disk", "s
 
 
 def added(call: Call, vm: Vm, work: Work) -> Work:
-    """Return the work with the VM's present data as ``expected``, if it needs and lacks that."""
+    """Return an order's ``work`` with the VM's known disks and files added as ``expected``.
+
+    Return it unchanged if it cannot cause a deletion, already has that key, or the zone's level is
+    too low.
+    """
     if work["action"] not in _ACTIONS or "expected" in work or not call.has(Level.SHARED_FAULTS):
         return work
     next_ids = {

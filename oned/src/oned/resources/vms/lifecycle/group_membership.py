@@ -1,4 +1,4 @@
-"""Keeps a VM's VMGROUP and its row in that group in step."""
+"""Keeps a VM's VMGROUP attribute consistent with its row in the table of VM group members."""
 
 from __future__ import annotations
 
@@ -15,32 +15,42 @@ MEMBERS_MAX = 4096
 
 
 def of(vm: Vm) -> Member | None:
-    """Return the VM's group and role, without hosts. The group may have been deleted."""
+    """Return the VM's group and role without hosts, or None. The group may have been deleted."""
     named = vm.spec.vector("VMGROUP")
     return Member(int(named["VMGROUP_ID"]), vm.oid, named["ROLE"]) if named else None
 
 
 def resolve(draft: Draft, vm: Vm) -> None:
     """Add a new VM to the group that its template names."""
-    for given in attributes.take(vm, "VMGROUP"):
-        if "ROLE" not in given:
+    for vector in attributes.take(vm, "VMGROUP"):
+        if "ROLE" not in vector:
             raise internal_error("Missing role name in VM Group definition")
-        given["VMGROUP"] = given.get("VMGROUP_NAME", "")
-        join(draft, vm, references.find_id(draft.call, VmGroup.KIND, given, vm.uid), given["ROLE"])
+        vector["VMGROUP"] = vector.get("VMGROUP_NAME", "")
+        join(
+            draft, vm, references.find_id(draft.call, VmGroup.KIND, vector, vm.uid), vector["ROLE"]
+        )
 
 
 def check_update(vm: Vm, old: Template) -> None:
     """Refuse a new VMGROUP in USER_TEMPLATE, where it would have no effect."""
     known = [
-        attributes.items("VMGROUP", it) for each in (old, vm.spec) for it in each.vectors("VMGROUP")
+        attributes.items("VMGROUP", vector)
+        for template in (old, vm.spec)
+        for vector in template.vectors("VMGROUP")
     ]
     if any(
-        attributes.items("VMGROUP", it) not in ({}, *known) for it in vm.template.vectors("VMGROUP")
+        attributes.items("VMGROUP", vector) not in ({}, *known)
+        for vector in vm.template.vectors("VMGROUP")
     ):
         raise action_error("An update cannot change VMGROUP. Use: onevm vmgroup-add")
 
 
 def join(draft: Draft, vm: Vm, group_id: int, role: str) -> None:
+    """Add a VM to a role of a VM group: set its VMGROUP, and write its member row.
+
+    Raise ``Failure`` if the caller may not use the group, the role is missing, or the group is
+    full.
+    """
     group = draft.call.load_authorized(VmGroup, group_id, Right.USE)
     if not group.find_role("NAME", role):
         raise action_error(f"Role does not exist in VM Group {group_id}: {role[:128]}")
@@ -51,11 +61,12 @@ def join(draft: Draft, vm: Vm, group_id: int, role: str) -> None:
 
 
 def release(draft: Draft, vm: Vm) -> None:
+    """Delete the VM's member row, if it is in a VM group. Its VMGROUP attribute stays."""
     if member := of(vm):
         draft.delete(MEMBERS, member.group_id, vm.oid)
 
 
 def locate(draft: Draft, vm: Vm, home: int, target: int) -> None:
-    """Record the hosts of a VM, if it is in a group."""
+    """Store the IDs of a VM's host and migration target in its member row, if it has one."""
     if (member := of(vm)) and draft.get(MEMBERS, member.group_id, vm.oid):
         draft.put(MEMBERS, member._replace(host_id=home, target_id=target))

@@ -1,4 +1,8 @@
-"""Placements: the hosts that may have a VM's domain or files, and what is booked there."""
+"""Placements: the rows that reserve a VM's resources on each host that may have it.
+
+The VM's current placement is its *home*. To *book* is to reserve, and a *booking* lists the CPUs,
+NUMA memory and PCI devices that are dedicated to the VM.
+"""
 
 from __future__ import annotations
 
@@ -62,18 +66,21 @@ class Placement(NamedTuple):
 
     @property
     def is_stored(self) -> bool:
+        """Whether this only holds the files of a stopped or undeployed VM, and reserves no host."""
         return self.host_id < 0
 
     @property
     def booked(self) -> Capacity:
+        """The CPU, memory and disk space that are reserved on the host."""
         return Capacity(self.cpu, self.memory_kb, self.disk_mb)
 
     @property
     def target(self) -> Target:
+        """The driver and host name to which this placement's orders are sent."""
         return Target(DRIVERS[self.vm_mad], self.hostname)
 
     def record(self, now: int) -> HistoryRecord:
-        """Build a history record that begins here."""
+        """Return a new history record for this host and datastore, starting at ``now``."""
         return HistoryRecord(
             oid=self.vm,
             hostname=self.hostname,
@@ -92,7 +99,10 @@ PLACEMENTS = Table(
 
 
 def rebook(draft: Draft, vm: int, before: Sequence[Placement], after: Sequence[Placement]) -> None:
-    """Book the difference in capacity, and free unused ports. A VM counts once on each host."""
+    """Update the hosts' usage and bookings for a change of placements, and free unused ports.
+
+    A VM counts once on each host.
+    """
     old, new = (
         {each.host_id: each.booked for each in side if not each.is_stored}
         for side in (before, after)
@@ -114,8 +124,13 @@ def rebook(draft: Draft, vm: int, before: Sequence[Placement], after: Sequence[P
 def _rebook_dedicated(
     draft: Draft, vm: int, before: Sequence[Placement], after: Sequence[Placement]
 ) -> None:
+    """Write or delete the VM's booking row on each host where ``before`` and ``after`` differ."""
     old, new = (
-        {each.host_id: each.booking for each in side if each.booking and not each.is_stored}
+        {
+            placement.host_id: placement.booking
+            for placement in side
+            if placement.booking and not placement.is_stored
+        }
         for side in (before, after)
     )
     for host_id in sorted(old | new):
@@ -126,6 +141,6 @@ def _rebook_dedicated(
 
 
 def last_booking(placements: Sequence[Placement]) -> str:
-    """Return the booking of the VM's home, or of its source while it has no home."""
+    """Return the booking (JSON) of the VM's home, or else of its migration source, or ""."""
     by_role = {each.role: each.booking for each in placements}
     return by_role.get(Role.HOME, by_role.get(Role.SOURCE, ""))

@@ -1,4 +1,10 @@
-"""Keeps a restored zone from acting on a VM that differs, or that a silent host may run."""
+"""Refuses operations on a VM whose data may be outdated after a restore of the zone.
+
+A restored zone compares its database with its *sources*: hosts and shared datastores. A VM's
+*standing* is the result so far. It is *confirmed* if it matches, *differs* if it has changed since
+the restored point, and is undecided while a source that may have it has not answered. ``kind`` is
+the name of an operation.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +24,7 @@ ENDINGS = ("terminate", "delete", "delete-db")
 """The operations that a VM accepts if it was terminated after the restored point."""
 
 RECOVERABLE = JsonRows(f"{comparison.PREFIX}RECOVERABLE_", bool)
-"""Marks the VMs that differ only in that their open operation has gone on."""
+"""Marks the VMs that differ only in that their open operation has progressed on the host."""
 
 _HARMLESS = ("inspect", "hold", "release")
 _STARTS = (
@@ -28,12 +34,12 @@ _STARTS = (
 
 
 def objection(call: Call, vm: Vm, kind: str) -> str:
-    """Say why an operation of this kind must neither begin nor go on; empty if it may."""
-    return _doubt(call, vm, kind) or _clash(call, vm, kind)
+    """Return why an operation of this kind must not begin or continue, or "" if it may."""
+    return _standing_refusal(call, vm, kind) or _clash(call, vm, kind)
 
 
 def passed_on(call: Call, vm: Vm) -> str:
-    """Name an address or persistent image of a VM that a differing VM uses; empty if none."""
+    """Describe an address or persistent image of this VM that a differing VM uses, or return ""."""
     for nic in (nic for name in ("NIC", "NIC_ALIAS", "PCI") for nic in vm.spec.vectors(name)):
         if "AR_ID" in nic and (network := call.peek(Network, int(nic["NETWORK_ID"]))):
             for lease in ranges.matching(network.ranges, {"MAC": nic["MAC"]}):
@@ -48,7 +54,10 @@ def passed_on(call: Call, vm: Vm) -> str:
 
 
 def _clash(call: Call, vm: Vm, kind: str) -> str:
-    """Object to starting a VM with what it has given up without leaving a record of that."""
+    """Return a refusal if ``kind`` starts a VM whose address or image another VM now uses, or "".
+
+    The VM may have released it after the restored point, without leaving a record of that.
+    """
     if kind in _STARTS and comparison.was_restored(call.reader) and (used := passed_on(call, vm)):
         return (
             f"Another VM has got the {used} of VM {vm.oid} since the zone's restored point."
@@ -57,7 +66,11 @@ def _clash(call: Call, vm: Vm, kind: str) -> str:
     return ""
 
 
-def _doubt(call: Call, vm: Vm, kind: str) -> str:
+def _standing_refusal(call: Call, vm: Vm, kind: str) -> str:
+    """Return a refusal if the VM differs, has ended, or may be on an unchecked host; otherwise "".
+
+    Harmless kinds are always allowed, and a VM that has ended may be terminated or deleted.
+    """
     standing = comparison.standing(call.reader, vm.oid)
     if standing is Standing.CONFIRMED or kind in _HARMLESS:
         return ""
@@ -71,7 +84,7 @@ def _doubt(call: Call, vm: Vm, kind: str) -> str:
         return ""
     hosts = _awaited_for(call, vm, standing)
     if standing is Standing.UNSEEN and vm.record and not hosts:
-        # Its home has answered without it, so only the answers of all can tell where it is.
+        # If its own host has answered without it, only the answers of all sources can locate it.
         if comparison.source(call.reader, vm.record.hostname):
             return ""
         hosts = comparison.awaited(call.reader)
@@ -83,13 +96,14 @@ def _doubt(call: Call, vm: Vm, kind: str) -> str:
 
 
 def _awaited_for(call: Call, vm: Vm, standing: Standing) -> list[Source]:
-    """Return the awaited sources that may have the VM, or a newer record of it."""
+    """Return the sources that have not answered, and may have the VM or a newer record of it."""
     clusters: set[int] | None = None
     for nic in vm.spec.vectors("NIC"):
         if "AR_ID" in nic and (network := call.peek(Network, int(nic["NETWORK_ID"]))):
             clusters = set(network.clusters) if clusters is None else clusters & network.clusters
 
     def matters(source: Source) -> bool:
+        """Return True if this source's answer could change the VM's standing."""
         if vm.record and source.host_id == vm.record.hid:
             return True
         if standing is Standing.RECORDED:
@@ -103,14 +117,20 @@ def _awaited_for(call: Call, vm: Vm, standing: Standing) -> list[Source]:
 
 
 def check(call: Call, vm: Vm, kind: str) -> None:
-    """Raise the ``objection`` as a ``Failure``. A client first waits for the hosts that answer."""
+    """Raise ``Failure`` if the restore makes this kind of operation unsafe for the VM.
+
+    A client's call first waits for a comparison in progress, and is then evaluated again.
+    """
     if reason := objection(call, vm, kind):
         comparison.wait_for_answers(call)
         raise action_error(reason)
 
 
 def check_start(draft: Draft, vm: Vm, kind: str) -> None:
-    """Like ``check``, but the draft itself may have confirmed the VM."""
+    """Raise ``Failure`` if the restore makes it unsafe to start this kind of operation.
+
+    Unlike ``check``, this accepts a confirmation of the VM that is still only in ``draft``.
+    """
     if comparison.drafted_standing(draft, vm.oid) is not Standing.CONFIRMED:
         check(draft.call, vm, kind)
     elif reason := _clash(draft.call, vm, kind):
@@ -118,7 +138,11 @@ def check_start(draft: Draft, vm: Vm, kind: str) -> None:
 
 
 def load_for_recovery(draft: Draft, vm_id: int, right: Right) -> Vm:
-    """Load a VM for ``onevm recover``, by which an administrator may settle an old operation."""
+    """Load a VM for editing by ``onevm recover``, and check that the caller has ``right``.
+
+    If its standing is undecided, wait for the comparison first. If it differs only in the progress
+    of its operation, an administrator bypasses its lock, and the difference is dismissed for good.
+    """
     call = draft.call
     if comparison.standing(call.reader, vm_id).is_undecided:
         comparison.wait_for_answers(call)
@@ -130,6 +154,9 @@ def load_for_recovery(draft: Draft, vm_id: int, right: Right) -> Vm:
 
 
 def note_action(draft: Draft, vm_id: int) -> None:
-    """Confirm a VM on which a host has acted: what silent hosts have of it is outdated now."""
+    """Mark an undecided VM as confirmed, because a host has acted on it.
+
+    Any copy on a host that has not answered is outdated now.
+    """
     if comparison.standing(draft.call.reader, vm_id).is_undecided:
         comparison.set_standing(draft, vm_id, Standing.CONFIRMED)

@@ -17,24 +17,31 @@ _LISTS = {f"VM_{it.name}_OPERATIONS": it for it in (Right.ADMIN, Right.MANAGE, R
 
 
 def right(call: Call, operation: str) -> Right:
-    """Look it up in VM_*_OPERATIONS of the user, of its group, or of oned.conf."""
+    """Return the right (USE, MANAGE or ADMIN) that the caller needs for an operation on a VM.
+
+    It comes from VM_*_OPERATIONS of the user, else of its group, else of oned.conf.
+    """
     return rights(call, [operation])[operation]
 
 
 def rights(call: Call, operations: Iterable[str]) -> dict[str, Right]:
-    """Like ``right``, for several operations."""
+    """Return the right that the caller needs for each operation, by VM_*_OPERATIONS."""
     holders = call.peek(User, call.caller.uid), call.peek(Group, call.caller.gid)
     configured = call.config.vm_operations
     named = _named(
-        *(it.template.get(name) for it in holders if it for name in _LISTS),
+        *(holder.template.get(name) for holder in holders if holder for name in _LISTS),
         *(configured.admin, configured.manage, configured.use),
     )
-    return {it: named.get(it, Right.MANAGE) for it in operations}
+    return {operation: named.get(operation, Right.MANAGE) for operation in operations}
 
 
 @lru_cache(maxsize=16)
 def _named(*lists: str) -> Mapping[str, Right]:
-    """Read each holder's lists, which come in the order of ``_LISTS``. The first mention counts."""
+    """Return the right for each operation in ``lists``. An operation's first mention counts.
+
+    The lists come in threes (ADMIN, MANAGE, USE). Unless listed, ``_ADMIN_UNLESS_NAMED`` need
+    ADMIN.
+    """
     named: dict[str, Right] = {}
     for needed, names in zip(cycle(_LISTS.values()), lists):
         for name in names.lower().replace(",", " ").split():

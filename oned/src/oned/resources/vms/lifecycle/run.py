@@ -1,4 +1,10 @@
-"""A VM with its operation, placements and orders, during one decision."""
+"""Holds a VM with its open operation, placements and orders, during one transaction.
+
+An *order* asks a host to do some *work*. A *placement* reserves (*books*) the VM's capacity and
+console port on a host, and is identified by its *epoch*. Its role is *home* for the current host,
+*target* or *source* during a migration, or *retired* while a former host cleans up. A *stored*
+placement only holds the files of a stopped or undeployed VM.
+"""
 
 from __future__ import annotations
 
@@ -90,6 +96,7 @@ class Run:
     """
 
     def __init__(self, draft: Draft, vm: Vm) -> None:
+        """Create a run without operation, placements or orders. ``store.load`` fills these in."""
         self.draft = draft
         self.call = draft.call
         self.vm = vm
@@ -105,20 +112,23 @@ class Run:
 
     @property
     def current(self) -> OpenOperation:
+        """The row of the open operation, which must exist."""
         assert self.open is not None, f"VM {self.vm.oid} has no open operation"
         return self.open
 
     @property
     def began_in(self) -> State:
+        """The VM's state when the open operation began."""
         return State[self.current.began_in]
 
     @property
     def step(self) -> str:
+        """The name of the open operation's current step."""
         return self.current.step
 
     @property
     def awaited(self) -> OpenOrder | None:
-        """The order that the open operation waits for; None if it is parked."""
+        """The order that the open operation waits for, or None, as after a failed step."""
         return next((each for each in self.orders.values() if each.purpose != RETIRE), None)
 
     @property
@@ -128,39 +138,46 @@ class Run:
 
     @property
     def active(self) -> list[Placement]:
-        """The placements on hosts that are not retired."""
+        """The placements that are neither retired nor stored."""
         return [it for it in self.placements if it.role != Role.RETIRED and not it.is_stored]
 
     @property
     def spans_hosts(self) -> bool:
+        """Whether the VM has active placements on several hosts, as during a migration."""
         return len({each.host_id for each in self.active}) > 1
 
     def control(self, action: str, role: Role = Role.HOME) -> Work:
-        """Build the work of an action that needs only the machine."""
+        """Return the work for an action without arguments, such as ``destroy``, at a placement."""
         machine = work.machine(self.call, self.vm_at(role))
         # A former host may get this work much later, when the VM has other disks.
         return expectations.added(self.call, self.vm, {"action": action, "machine": machine})
 
     def log(self, severity: str, message: str) -> None:
+        """Add a line to the VM's log. ``severity`` is "I", "W" or "E"."""
         transitions.log(self.draft, self.vm, severity, message)
 
     def warn(self, *texts: str) -> None:
+        """Add warnings to the call's response, the VM's template and the VM's log."""
         transitions.warn(self.draft, self.vm, *texts)
 
     def error(self, message: str) -> None:
-        """Set the VM's ERROR. The result's own error then goes only into the log."""
+        """Set the VM's ERROR, and clear ``problem``, the host's error, which is logged if
+        different.
+        """
         if self.problem not in ("", message):
             self.log("E", self.problem)
         self.problem = ""
         transitions.explain(self.draft, self.vm, "ERROR", message)
 
     def stamp(self, *times: str) -> None:
-        """Set times of the history record to now."""
+        """Set the named time fields of the current history record, such as ``rstime``, to now."""
         for name in times:
             setattr(self.vm.current_history, name, self.call.now)
 
     def set_reason(self, action: int) -> None:
-        """Set the history record's ACTION, by OpenNebula's numbers, and who asked for it."""
+        """Set the history record's ACTION (OpenNebula's number), and the operation's user and
+        group.
+        """
         record = self.vm.current_history
         record.action = action
         record.uid = self.current.uid
@@ -172,7 +189,11 @@ class Run:
         transitions.open_record(self.draft, self.vm, record)
 
     def split_record(self, action: int) -> None:
-        """Begin a new history record because the VM's size changes."""
+        """Close the history record with this ACTION and open another, because the VM's size
+        changes.
+
+        Does nothing for a stored VM.
+        """
         if self.is_stored:
             return
         self.set_reason(action)
@@ -181,14 +202,19 @@ class Run:
             self.stamp("rstime")
 
     def has(self, role: Role) -> bool:
+        """Return True if the VM has a placement in this role."""
         return any(each.role == role for each in self.placements)
 
     def placement(self, role: Role) -> Placement:
-        (found,) = (each for each in self.placements if each.role == role)
-        return found
+        """Return the placement in this role. Raise ``ValueError`` unless there is exactly one."""
+        (placement,) = (each for each in self.placements if each.role == role)
+        return placement
 
     def vm_at(self, role: Role) -> Vm:
-        """Return the VM with the history record and port of a placement, to build work from."""
+        """Return the VM as it would be at a placement, to build work from.
+
+        For any role but home, this is a copy with that placement's history record and console port.
+        """
         if role is Role.HOME:
             return self.vm
         placement = self.placement(role)
@@ -201,6 +227,9 @@ class Run:
     ) -> None:
         """Add a placement with a new epoch, and book its capacity, dedicated resources and port.
 
+        A new home also opens a history record. ``keeps_memory`` means that the guest moves without
+        a reboot.
+
         Raises:
             Failure: the host is fenced, has a retired placement, or lacks a resource or quota.
         """
@@ -210,15 +239,15 @@ class Run:
             raise action_error(
                 f"Host [{host.oid}] is fenced: see 'onehost show {host.oid}'", attribute="HOST_ID"
             )
-        there = next((each for each in self.placements if each.host_id == host.oid), None)
-        if there and there.role == Role.RETIRED:
+        existing = next((each for each in self.placements if each.host_id == host.oid), None)
+        if existing and existing.role == Role.RETIRED:
             raise action_error(
                 f"Host [{host.oid}] has not yet removed an earlier copy of VM [{vm.oid}]:"
                 f" see 'onevm show {vm.oid}'",
                 attribute="HOST_ID",
             )
-        if there:
-            dedicated = there.booking
+        if existing:
+            dedicated = existing.booking
         else:
             former = last_booking(self.placements)
             dedicated = booking.make(draft, vm, host, former, keeps_memory=keeps_memory)
@@ -226,7 +255,7 @@ class Run:
             port = vnc_ports.assign(draft, vm, host.oid)
         else:
             demand.check_cluster_quota(draft, vm, host.cluster_id)
-            port = there.port if there else vnc_ports.assign_second(draft, vm, host.oid)
+            port = existing.port if existing else vnc_ports.assign_second(draft, vm, host.oid)
         epoch = draft.new_id(PLACEMENTS.name) if self.call.has(PLACEMENTS.level) else 0
         new = Placement(
             *(vm.oid, epoch, role.value, host.oid, host.name, host.cluster_id, host.vm_mad),
@@ -238,17 +267,24 @@ class Run:
             self.move_in()
 
     def switch(self) -> None:
-        """Hand over: the target becomes the home, and the home the source."""
+        """Make the target the home and the home the source, and open a new history record."""
         for old, new in ((Role.HOME, Role.SOURCE), (Role.TARGET, Role.HOME)):
             self.revise(self.placement(old)._replace(role=new.value))
         self.move_in()
 
     def unplace(self, role: Role) -> None:
-        """End a placement whose host has confirmed that nothing of it runs or will run."""
+        """Delete the placement in this role, and free its resources.
+
+        Its host must have confirmed that nothing of the VM runs or will run there.
+        """
         self.end(self.placement(role))
 
     def end(self, placement: Placement) -> None:
-        """Delete a placement, and its host's order unless another placement is there."""
+        """Delete a placement, and free its resources.
+
+        Its host's order is dropped, unless another placement is there. For the home, also close the
+        history record, and clear the console port.
+        """
         self.book([each for each in self.placements if each.epoch != placement.epoch])
         if all(each.host_id != placement.host_id for each in self.placements):
             self.orders.pop(placement.host_id, None)
@@ -257,13 +293,18 @@ class Run:
             self.vm.current_history.close(self.call.now)
 
     def retire(self, role: Role, *works: Work) -> None:
-        """End a placement on another host in the background, once it has done these works."""
+        """Mark a placement as retired, and have its host do ``works`` in turn before it is deleted.
+
+        It must not be on the home's host. The operation does not wait for it.
+        """
         placement = self.placement(role)
         assert placement.host_id != self.placement(Role.HOME).host_id
         self.continue_retirement(placement._replace(role=Role.RETIRED.value), list(works))
 
     def continue_retirement(self, placement: Placement, works: list[Work]) -> None:
-        """Order the first of the remaining works; without any, end the placement."""
+        """Store a retired placement's remaining ``works`` and order the first; if none, delete
+        it.
+        """
         if works:
             self.revise(placement._replace(remaining=json.dumps(works)))
             self.order(placement, works[0], COMMAND_SECONDS, RETIRE)
@@ -271,7 +312,11 @@ class Run:
             self.end(placement)
 
     def order(self, placement: Placement, wanted: Work, seconds: int, purpose: str) -> None:
-        """Write an order. It replaces the host's open one, which the host's journal cancels."""
+        """Order a placement's host to do the work ``wanted``, with a timeout of ``seconds``.
+
+        This replaces the VM's open order for that host, which the host then cancels. ``purpose`` is
+        the operation's kind, ``RETIRE`` or ``INTERPOSED``.
+        """
         wanted = expectations.added(self.call, self.vm, wanted)
         if self.call.has(PLACEMENTS.level):
             wanted = {**wanted, "machine": {**wanted["machine"], "epoch": placement.epoch}}
@@ -296,36 +341,48 @@ class Run:
         self.orders[placement.host_id] = row
 
     def change_port(self) -> int | None:
-        """Move the console to the next free port, unless the VM asked for its own."""
+        """Move the console to the next free port, and return that port.
+
+        Return None if the VM has no port or asked for a specific one, or if no other is free.
+        """
         if port := vnc_ports.assign_next(self.draft, self.vm):
             self.revise(self.placement(Role.HOME)._replace(port=port))
             vnc_ports.show(self.vm, port)
         return port
 
     def resize_home(self) -> None:
-        """Book the VM's present size on its host."""
+        """Update the capacity that is booked at the home to the VM's present size."""
         home = self.placement(Role.HOME)
         if not home.is_stored and demand.capacity(self.vm) != home.booked:
             needs = self._needs(self.call.view(Datastore, home.ds_id))
             self.revise(home._replace(**needs._asdict()))
 
     def refit_home(self) -> None:
-        """Book the dedicated resources again, after the needs of a VM that is off have changed."""
+        """Choose the dedicated CPUs, NUMA memory and PCI devices at the VM's home again.
+
+        Call this after the needs of a VM that is off have changed. Does nothing without a host.
+        """
         if self.has(Role.HOME) and not self.is_stored:
             home = self.placement(Role.HOME)
             dedicated = booking.make(self.draft, self.vm, self.call.view(Host, home.host_id))
             self.revise(home._replace(booking=dedicated))
 
     def revise(self, placement: Placement) -> None:
-        """Replace the placement that has the same epoch."""
+        """Replace the placement that has the same epoch, and book the difference."""
         self.book([placement if it.epoch == placement.epoch else it for it in self.placements])
 
     def _needs(self, datastore: Datastore) -> Capacity:
+        """Return the CPU, memory and local disk space that the VM needs with this system
+        datastore.
+        """
         disk_mb = volumes.host_mb(self.vm.spec.vectors("DISK"), datastore)
         return demand.capacity(self.vm)._replace(disk_mb=disk_mb)
 
     def book(self, placements: list[Placement]) -> None:
-        """Replace all placements, and book the difference on their hosts."""
+        """Replace all placements, and book the difference on their hosts.
+
+        Also update the VM's group membership, and the dedicated resources that its template shows.
+        """
         rebook(self.draft, self.vm.oid, self.placements, placements)
         self.placements = placements
         self.update_group()
@@ -342,6 +399,6 @@ class Run:
         group_membership.locate(self.draft, self.vm, home, target)
 
     def move_in(self) -> None:
-        """Show a new home in the VM's history and GRAPHICS."""
+        """Open a history record at the VM's new home, and write its console port into GRAPHICS."""
         self.new_record()
         vnc_ports.show(self.vm, self.placement(Role.HOME).port)

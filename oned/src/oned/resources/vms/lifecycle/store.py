@@ -1,4 +1,8 @@
-"""Loads and saves the rows of a VM's operation, placements and orders."""
+"""Loads and saves a ``Run``: the rows of a VM's operation, placements and orders.
+
+A *placement* reserves the VM's resources on a host, and an *order* is a pending request to a host.
+The zone's *level* decides which stored format is written.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +25,7 @@ OPERATIONS = Table(
 
 
 def load(draft: Draft, vm: Vm) -> Run:
-    """Read a VM's rows, in either format."""
+    """Return a ``Run`` with the VM's rows, derived from the format of release 0.2 if need be."""
     run = Run(draft, vm)
     if vm.record is None:
         return run
@@ -58,13 +62,13 @@ def saving(run: Run) -> Iterator[Run]:
             draft.put(orders.ROWS, (order if has_rows else compat.order(run, order)).row(name))
     if not has_rows:
         return
-    for each in placements:
-        if each not in run.placements:
-            draft.delete(PLACEMENTS, vm.oid, each.epoch)
+    for placement in placements:
+        if placement not in run.placements:
+            draft.delete(PLACEMENTS, vm.oid, placement.epoch)
     stored = draft.find(PLACEMENTS, vm=vm.oid) if placements else ()  # not those of level 3
-    for each in run.placements:
-        if each not in stored:
-            draft.put(PLACEMENTS, each)
+    for placement in run.placements:
+        if placement not in stored:
+            draft.put(PLACEMENTS, placement)
     if run.open:
         draft.put(OPERATIONS, run.open)
     elif had_operation:
@@ -72,12 +76,13 @@ def saving(run: Run) -> Iterator[Run]:
 
 
 def _order_names(run: Run) -> dict[int, str]:
-    """The key of each host's order: ``vm-3`` at the VM's home, ``vm-3@7`` on host 7 otherwise."""
+    """Return the row key for each host's order: ``vm-3`` on the VM's own host, else ``vm-3@7``."""
     name = orders.name(Vm.KIND.root, run.vm.oid)
     names = {each.host_id: f"{name}@{each.host_id}" for each in run.placements}
     return names | {each.host_id: name for each in run.placements if each.role == Role.HOME}
 
 
 def _named_orders(run: Run) -> dict[str, OpenOrder]:
+    """Return the VM's open orders by the keys of their rows."""
     names = _order_names(run)
     return {names[host_id]: order for host_id, order in run.orders.items()}

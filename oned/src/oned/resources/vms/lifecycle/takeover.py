@@ -1,7 +1,10 @@
-"""Ends the placements on a fenced host, and lets an operation continue on another one.
+"""Moves a VM off a *fenced* host (powered off or cut off), so that its operation can continue.
 
 To the operation this looks like a host that has lost power and its journal: its current step is
 ordered again, and finds the volumes as the fenced host left them.
+
+A *placement* reserves the VM's resources on a host, and a *retired* one only awaits clean-up. A
+*leftover* stores that clean-up for a fenced host, without reserving anything.
 """
 
 from __future__ import annotations
@@ -22,7 +25,11 @@ _MIGRATE = 1
 
 
 def move(run: Run, host: Host) -> None:
-    """Replace the placements on the VM's fenced home. It must have an open operation."""
+    """Move the VM's placements from its fenced host to ``host``, and order the takeover there.
+
+    Also open a history record, and store a leftover for the fenced host. The VM must have an open
+    operation.
+    """
     former = run.active
     home = run.placement(Role.HOME)
     record = run.vm.current_history
@@ -30,15 +37,15 @@ def move(run: Run, host: Host) -> None:
     works = [run.control("release")]
     if not run.call.view(Datastore, home.ds_id).backend.shares_directories:
         works.append(run.control("delete"))  # the host's own directory, which has no disks
-    for each in former:
-        run.place(Role.TARGET, host, run.call.view(Datastore, each.ds_id))
+    for placement in former:
+        run.place(Role.TARGET, host, run.call.view(Datastore, placement.ds_id))
     for old, new in zip(former, run.placements[-len(former) :], strict=True):
         run.end(old)
         run.revise(new._replace(role=old.role))
     if run.has(Role.TARGET) and (stored := run.placement(Role.TARGET)).is_stored:
         # It will own the volumes next, so its epoch must stay the highest.
         renewed = stored._replace(epoch=run.draft.new_id(PLACEMENTS.name))
-        run.book([*(each for each in run.placements if each != stored), renewed])
+        run.book([*(other for other in run.placements if other != stored), renewed])
     remember(run, home, works)
     reason = (record.action, record.uid, record.gid)
     record.action = _MIGRATE
@@ -52,18 +59,21 @@ def move(run: Run, host: Host) -> None:
 
 
 def interpose(run: Run, wanted: Work) -> None:
-    """Replace the order at the VM's home. The operation's step is ordered again afterwards."""
+    """Replace the order for the VM's host with ``wanted``.
+
+    The current step is repeated after it.
+    """
     run.order(run.placement(Role.HOME), wanted, COPY_SECONDS, INTERPOSED)
 
 
 def write_off(run: Run, retired: Placement) -> None:
-    """End a retired placement without waiting for its host."""
+    """Delete a retired placement without waiting for its host, and store its work as a leftover."""
     remember(run, retired, json.loads(retired.remaining))
     run.end(retired)
 
 
 def remember(run: Run, placement: Placement, works: list[Work]) -> None:
-    """Keep the work that the host of a placement has to do if it returns."""
+    """Store a leftover with the ``works`` that the placement's host must do if it returns."""
     kept = placement._replace(role=Role.RETIRED.value, port=0, remaining=json.dumps(works))
     run.draft.put(LEFTOVERS, Leftover(placement.host_id, placement.vm, json.dumps(kept)))
 

@@ -1,4 +1,7 @@
-"""Builds the work of orders for the host and datastore in a VM's history record."""
+"""Builds *work*: the part of an order that tells a host's agent what to do with a VM.
+
+It is built for the host and datastore in the VM's current history record.
+"""
 
 from __future__ import annotations
 
@@ -22,30 +25,34 @@ from oned.resources.vms.storage import disks, file_images, volumes
 
 
 def machine(call: Call, vm: Vm) -> Machine:
+    """Describe a VM for its host: its directory, domain, NICs, volumes and further files."""
     datastore = call.view(Datastore, vm.current_history.ds_id)
-    found = Machine(
+    description = Machine(
         directory=f"{datastore.base_path}/{vm.oid}",
         domain=f"one-{vm.oid}",
         uuid=hardware.section(vm, "OS")["UUID"],
         storage=datastore.backend.name,
         nics=[nic(each) for each in vm.spec.vectors("NIC")],
     )
-    if outside := [it for it in vm.spec.vectors("DISK") if not volumes.is_in_directory(it)]:
-        found["volumes"] = [volumes.reference(call, disk) for disk in outside]
+    if outside := [
+        vector for vector in vm.spec.vectors("DISK") if not volumes.is_in_directory(vector)
+    ]:
+        description["volumes"] = [volumes.reference(call, disk) for disk in outside]
     links = list(filter(volumes.is_in_place, volumes.files(vm.spec.vectors("DISK"))))
     if links and call.has(Level.SAFEGUARDS):
-        found["links"] = list(map(disks.file_name, links))
+        description["links"] = list(map(disks.file_name, links))
     if state_files := firmware.state_files(vm):
-        found["state_files"] = state_files
+        description["state_files"] = state_files
     if files := file_images.for_host(call, vm):
-        found["files"] = files
+        description["files"] = files
     if paths := context_paths.for_host(call, vm):
-        found["context_paths"] = paths
-    return found
+        description["context_paths"] = paths
+    return description
 
 
 def nic(given: Mapping[str, str]) -> Nic:
-    found = Nic(
+    """Convert a VM's NIC attribute to the description that a host needs to connect it."""
+    description = Nic(
         backend=given["VN_MAD"],
         bridge=given["BRIDGE"],
         phydev=given.get("PHYDEV", ""),
@@ -53,17 +60,18 @@ def nic(given: Mapping[str, str]) -> Nic:
         mac=given["MAC"],
     )
     if link := nic_links.link(given):
-        found["link"] = link
+        description["link"] = link
     if filtering.is_filtered(given):
-        found["is_filtered"] = True
+        description["is_filtered"] = True
     if tags := nic_links.tags(given):
-        found["tags"] = tags
+        description["tags"] = tags
     if nic_links.VERSION in given or nic_links.OWN_LIMITS in given:
-        found["limits"] = bandwidth.limits(given)
-    return found
+        description["limits"] = bandwidth.limits(given)
+    return description
 
 
 def prepare(call: Call, vm: Vm) -> Prepare:
+    """Build the work that creates a VM's directory and disks."""
     files = [volumes.reference(call, disk) for disk in vm.spec.vectors("DISK")]
     return Prepare(action="prepare", machine=machine(call, vm), disks=files)
 
@@ -83,7 +91,10 @@ def take_over(call: Call, vm: Vm, port: int = 0, former_epoch: int = 0) -> TakeO
 
 
 def boot(call: Call, vm: Vm) -> Boot:
-    """Secrets of the context stay encrypted: an order is stored."""
+    """Build the work that boots a VM, with its domain XML and context variables.
+
+    Secrets in the context stay encrypted, because the order is stored.
+    """
     where = machine(call, vm)
     context = hardware.section(vm, "CONTEXT")
     # Only the agent of a level 3 server reads these.
@@ -109,7 +120,7 @@ def boot(call: Call, vm: Vm) -> Boot:
 
 
 def save(call: Call, vm: Vm) -> Save | None:
-    """None when the VM has no disk to copy back."""
+    """Build the work that copies disks back to their persistent images; None if there are none."""
     targets = {
         disks.file_name(disk): target
         for disk in vm.spec.vectors("DISK")
@@ -119,15 +130,19 @@ def save(call: Call, vm: Vm) -> Save | None:
         return None
     order = Save(action="save", machine=machine(call, vm), disks=targets)
     if call.has(Level.SAFEGUARDS):
-        found = (volumes.reference(call, disk) for disk in vm.spec.vectors("DISK"))
-        order["formats"] = {it["name"]: it["format"] for it in found if it["name"] in targets}
+        references = (volumes.reference(call, disk) for disk in vm.spec.vectors("DISK"))
+        order["formats"] = {
+            volume["name"]: volume["format"] for volume in references if volume["name"] in targets
+        }
     return order
 
 
 def drive(call: Call, disk: Mapping[str, str]) -> Drive:
+    """Return a DISK with its volume, and whether it has an OS image, for the domain XML."""
     return Drive(disk, volumes.reference(call, disk), is_system(call, disk))
 
 
 def is_system(call: Call, disk: Mapping[str, str]) -> bool:
+    """Return True if a DISK comes from an image of type OS."""
     image = volumes.image_of(call, disk)
     return image is not None and image.type == images.Type.OS

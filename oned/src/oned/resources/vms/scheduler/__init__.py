@@ -1,5 +1,13 @@
 """Chooses hosts, datastores and networks for VMs.
 
+An *offer* is a host or system datastore that accepts VMs. *Screening* evaluates a VM's requirement
+and rank expressions against the offers. Long computations are generators that yield after each
+*slice* of a few milliseconds, so that the server stays responsive. A cluster's *plan* is a list of
+live migrations that balance or pack its hosts.
+
+Begin with ``scheduling``, and then read ``choice``. The loops that call them are in
+``oned.controller``.
+
 offers        the hosts in order of preference
 screening     evaluates requirements and ranks, with ``scoring``; ``networks`` does so for NICs
 demands       describes a VM's needs, with ``owners``

@@ -6,7 +6,7 @@ import heapq
 from collections import OrderedDict
 
 LEAST_SECONDS = 0.001
-"""What one attempt costs at least."""
+"""The minimum time that one attempt is charged."""
 
 
 class Backlog:
@@ -22,12 +22,15 @@ class Backlog:
         self._clock = 0.0
 
     def __bool__(self) -> bool:
+        """Return True if any VM is queued."""
         return bool(self._vms)
 
     def has(self, uid: int, oid: int) -> bool:
+        """Return True if VM ``oid`` of user ``uid`` is queued."""
         return oid in self._vms.get(uid, ())
 
     def has_owner(self, uid: int) -> bool:
+        """Return True if this user has a queued VM."""
         return uid in self._vms
 
     def add(self, uid: int, oid: int) -> None:
@@ -47,7 +50,7 @@ class Backlog:
         return uid, next(iter(self._vms[uid]))
 
     def pop(self) -> tuple[int, int]:
-        """Remove and return what ``peek`` returns."""
+        """Remove the next VM of the owner who has used the least time; return (user ID, VM ID)."""
         uid, oid = self.peek()
         self._clock = self._used[uid]
         del self._vms[uid][oid]
@@ -57,5 +60,5 @@ class Backlog:
         return uid, oid
 
     def charge(self, uid: int, seconds: float) -> None:
-        """Record how long the attempt for a popped VM took."""
+        """Add the duration of a popped VM's attempt, at least 1 ms, to its owner's used time."""
         self._used[uid] += max(seconds, LEAST_SECONDS)

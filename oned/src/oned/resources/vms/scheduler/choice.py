@@ -25,7 +25,9 @@ class HostOffer(NamedTuple):
     vms: int
 
     def rank(self) -> tuple[int, int, int]:
-        """Sort the host with the fewest VMs first: OpenNebula's default policy, striping."""
+        """Return the sort key for striping, OpenNebula's default: fewest VMs, then most free
+        memory.
+        """
         return self.vms, -self.free.memory_kb, self.oid
 
 
@@ -48,9 +50,15 @@ class DatastoreOffer(NamedTuple):
     score: float = 0
 
     def rank(self) -> tuple[bool, float, int]:
+        """Return the sort key: datastores that are ``is_native`` first, then by descending
+        score.
+        """
         return not self.is_native, -self.score, self.oid
 
     def on_host(self, needs: Capacity) -> Capacity:
+        """Return the part of ``needs`` that the host provides: no disk space if this one is
+        shared.
+        """
         return needs._replace(disk_mb=0) if self.is_shared else needs
 
 
@@ -141,7 +149,7 @@ _CONDITIONS = (
 def choose(
     request: Request, hosts: Iterable[HostOffer], datastores: Sequence[DatastoreOffer]
 ) -> Placement:
-    """Return the first host that fits. Later ones are not examined.
+    """Return the first host that fits, with its datastore and networks. Later ones are skipped.
 
     Raises:
         NoPlacement: none fits.
@@ -164,7 +172,7 @@ def choose(
 
 
 def examine(request: Request, host: HostOffer, datastores: Sequence[DatastoreOffer]) -> Placement:
-    """Like ``choose`` for a single host, with a reason that is about this host."""
+    """Return the VM's placement on this host, or raise ``NoPlacement`` with the host's reason."""
     for condition in _CONDITIONS:
         if not condition.holds(request, host):
             raise NoPlacement(condition.for_one)
@@ -175,7 +183,10 @@ def examine(request: Request, host: HostOffer, datastores: Sequence[DatastoreOff
 
 
 def _full_ones_last(needs: Capacity, hosts: Iterable[HostOffer]) -> Iterator[HostOffer]:
-    """Thousands of full hosts may rank first. They matter only for the reason why none fits."""
+    """Yield the hosts in order, but those with too little free CPU or memory last.
+
+    Thousands of full hosts may rank first. They matter only for the reason why none fits.
+    """
     full = []
     for host in hosts:
         if needs.cpu > host.free.cpu or needs.memory_kb > host.free.memory_kb:
@@ -186,7 +197,10 @@ def _full_ones_last(needs: Capacity, hosts: Iterable[HostOffer]) -> Iterator[Hos
 
 
 def _fit(request: Request, host: HostOffer, stores: list[DatastoreOffer]) -> Placement | str:
-    """Return the placement, or else a reason, which is empty if the host has no datastore."""
+    """Return a placement on this host with the first datastore that fits, or the reason for none.
+
+    The reason is "" if the host's cluster has none of ``stores``.
+    """
     lack = ""
     for store in stores:
         if host.cluster in store.clusters and not (lack := _lack_of_room(request, host, store)):
@@ -199,6 +213,7 @@ def _fit(request: Request, host: HostOffer, stores: list[DatastoreOffer]) -> Pla
 
 
 def _lack_of_room(request: Request, host: HostOffer, store: DatastoreOffer) -> str:
+    """Return why the host is too small for the VM and those that must share its host, or ""."""
     lack = _lack(store.on_host(request.needs), host.free)
     if lack or not request.group_needs:
         return lack
@@ -206,17 +221,20 @@ def _lack_of_room(request: Request, host: HostOffer, store: DatastoreOffer) -> s
     return lack and f"{lack} for all affined VMs"
 
 
-def _suitable_datastores(request: Request, found: Iterable[DatastoreOffer]) -> list[DatastoreOffer]:
-    found = _some(found, "No system datastores found to run VMs")
-    found = _some(
-        (each for each in found if request.may_use_datastore(each.oid)),
+def _suitable_datastores(
+    request: Request, stores: Iterable[DatastoreOffer]
+) -> list[DatastoreOffer]:
+    """Return the system datastores that the VM can use, best first, or raise ``NoPlacement``."""
+    stores = _some(stores, "No system datastores found to run VMs")
+    stores = _some(
+        (store for store in stores if request.may_use_datastore(store.oid)),
         "User is not authorized to use any system datastore",
     )
-    matching = (each for each in found if each.meets_requirements)
-    found = sorted(_some(matching, "No system datastore meets SCHED_DS_REQUIREMENTS"))
+    matching = (store for store in stores if store.meets_requirements)
+    stores = sorted(_some(matching, "No system datastore meets SCHED_DS_REQUIREMENTS"))
     usable = _some(
-        (each for each in found if not each.refusal),
-        "; ".join(each.refusal for each in found[:_IDS_SHOWN]),
+        (store for store in stores if not store.refusal),
+        "; ".join(store.refusal for store in stores[:_IDS_SHOWN]),
     )
     return sorted(usable, key=DatastoreOffer.rank)
 
@@ -232,11 +250,12 @@ def _some(candidates: Iterable[T], otherwise: str) -> Iterator[T]:
 
 
 def _lack(needs: Capacity, free: Capacity) -> str:
-    """What a host has too little of; empty when the VM fits."""
+    """Return a message such as "Not enough CPU" for the first shortage, or "" if there is none."""
     amounts = zip(("CPU", "MEMORY", "disk space"), needs, free, strict=True)
     return next((f"Not enough {name}" for name, needed, left in amounts if needed > left), "")
 
 
 def _ids(hosts: list[HostOffer]) -> str:
+    """Join the ten lowest host IDs with commas, for a message."""
     ids = sorted({host.oid for host in hosts})
     return ",".join(map(str, ids[:_IDS_SHOWN])) + (",..." if len(ids) > _IDS_SHOWN else "")

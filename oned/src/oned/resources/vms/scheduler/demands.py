@@ -1,4 +1,4 @@
-"""Describes what a VM needs of hosts and datastores, in the terms of ``choice``."""
+"""Turns a VM and the system datastores into the input from which ``choice`` picks a host."""
 
 from __future__ import annotations
 
@@ -54,9 +54,10 @@ def build_request(
     quota = cache(partial(_quota_refusal, call, vm)) if checks_quota else None
     # After a host failure, restarting some of the affined VMs is better than restarting none.
     followers = group.followers if group and not evacuation.has_fenced_home(call, vm) else []
-    own = demand.capacity(vm)
+    needs = demand.capacity(vm)
 
     def refusal(oid: int) -> str:
+        """Return why software, affinity rules or a cluster quota exclude host ``oid``, or ""."""
         host = offers.hosts[oid]
         return (
             missing(host)
@@ -67,14 +68,16 @@ def build_request(
         )
 
     return Request(
-        own,
+        needs,
         spec.clusters(call, vm),
         accepts_host=lambda host: screening.accepts(HOSTS, host),
         has_port_on=lambda host: port is None or vnc_ports.is_free(call, host, port),
         may_use_host=lambda host: may(Right.MANAGE, offers.hosts[host]),
         may_use_datastore=lambda store: moves or may(Right.USE, offers.datastores[store]),
         has_architecture=lambda host: architectures.runs_on(vm, offers.hosts[host]),
-        uncleared_hosts=frozenset(it.host_id for it in placed if it.role == Role.RETIRED),
+        uncleared_hosts=frozenset(
+            placement.host_id for placement in placed if placement.role == Role.RETIRED
+        ),
         can_resume_on=lambda host: (
             offers.hosts[host].vm_mad == vm.current_history.vm_mad
             if moves
@@ -82,7 +85,7 @@ def build_request(
         ),
         refusal=refusal,
         hardware_refusal=lambda host: hardware(offers.hosts[host]),
-        group_needs=_total(own, *map(demand.capacity, followers)) if followers else None,
+        group_needs=_total(needs, *map(demand.capacity, followers)) if followers else None,
         networks=cache(screening.networks.choose) if screening.networks else lambda _cluster: (),
     )
 
@@ -92,10 +95,13 @@ def _total(*needs: Capacity) -> Capacity:
 
 
 def _quota_refusal(call: Call, vm: Vm, cluster: int) -> str:
+    """Return the error if the VM would exceed a quota for this cluster, or "". Charges nothing."""
     if vm.lifecycle_state.is_on_host and vm.current_history.cid == cluster:
         return ""
     amounts = demand.usage(vm).items()
-    added = {("VM", str(cluster), key[2]): it for key, it in amounts if key[:2] == ("VM", "")}
+    added = {
+        ("VM", str(cluster), key[2]): amount for key, amount in amounts if key[:2] == ("VM", "")
+    }
     try:
         usage.charge(Draft(call), vm.uid, vm.gid, added)
     except Failure as failure:
@@ -104,26 +110,26 @@ def _quota_refusal(call: Call, vm: Vm, cluster: int) -> str:
 
 
 def datastores(vm: Vm, screening: Screening, found: Iterable[Datastore]) -> list[DatastoreOffer]:
-    """Describe system datastores for a VM that has no host."""
+    """Return the suitability and rank of each datastore in ``found``, for a VM without a host."""
     has_own_rank = RANKS[DATASTORES] in screening.wanted
     return [
         DatastoreOffer(
-            it.oid,
-            it.cluster_ids,
-            screening.accepts(DATASTORES, it.oid),
-            volumes.refusal(vm, it),
-            it.oid == vm.current_history.ds_id
+            store.oid,
+            store.cluster_ids,
+            screening.accepts(DATASTORES, store.oid),
+            volumes.refusal(vm, store),
+            store.oid == vm.current_history.ds_id
             if stored_files.is_stored(vm)
-            else has_own_rank or volumes.is_native(vm, it),
-            it.has_own_space and not volumes.host_mb(vm.spec.vectors("DISK"), it),
-            screening.score(it),
+            else has_own_rank or volumes.is_native(vm, store),
+            store.has_own_space and not volumes.host_mb(vm.spec.vectors("DISK"), store),
+            screening.score(store),
         )
-        for it in found
+        for store in found
     ]
 
 
 def own_datastore(call: Call, vm: Vm) -> DatastoreOffer:
-    """Describe the system datastore of a VM that moves."""
+    """Return a deployed VM's current system datastore, as the only candidate for a migration."""
     store = call.view(Datastore, vm.current_history.ds_id)
     return DatastoreOffer(
         store.oid, store.cluster_ids, True, is_shared=store.backend.shares_directories

@@ -1,4 +1,7 @@
-"""Says where the scheduler would put a VM, and why not on each of the other hosts."""
+"""Explains where the scheduler would put a VM, and why not on each of the other hosts.
+
+Nothing is changed. The generators yield regularly, so that other calls can run meanwhile.
+"""
 
 from __future__ import annotations
 
@@ -27,6 +30,7 @@ _HOSTS_A_SLICE = 16
 
 
 def register(registry: Registry) -> None:
+    """Register the API method ``one.vm.why``."""
     registry.read(
         "one.vm.why",
         _why,
@@ -38,6 +42,7 @@ def register(registry: Registry) -> None:
 
 
 def _why(call: Call, oid: int) -> Stream:
+    """Handle ``one.vm.why``: return the explanation as XML. Refuse a VM that is DONE."""
     vm = call.load_authorized(Vm, oid, Right.USE, lock=False)
     if not vm.lifecycle_state.exists:
         raise engine.wrong_state("why", vm)
@@ -45,11 +50,12 @@ def _why(call: Call, oid: int) -> Stream:
 
 
 def explain(call: Call, vm: Vm) -> Stream:
-    """Explain the placement of a VM, which need not be stored."""
+    """Return the explanation as a stream of PLACEMENT XML. The VM need not be in the database."""
     return Stream("PLACEMENT", partial(_parts, call, vm))
 
 
 def _parts(call: Call, vm: Vm) -> Parts:
+    """Yield "" while the hosts are examined, and then the result's XML, or a NOTE with an error."""
     survey = _Survey(call.again(), vm)
     try:
         for _ in survey.run():
@@ -61,6 +67,7 @@ def _parts(call: Call, vm: Vm) -> Parts:
 
 
 def _note(text: str) -> str:
+    """Return ``text`` as an escaped NOTE element."""
     return f"<NOTE>{xml.escape(xml.printable(text))}</NOTE>"
 
 
@@ -76,6 +83,7 @@ class _Survey:
         self._best: Placement | None = None
 
     def run(self) -> Sliced[None]:
+        """Examine all hosts, and record the best placement and each unsuitable host's reason."""
         call = self._call
         vm = self._vm
         offers = self._offers
@@ -99,6 +107,12 @@ class _Survey:
                 yield
 
     def _load(self) -> Sliced[None]:
+        """Load the candidate hosts and datastores, and the names of the hosts visible to the
+        caller.
+
+        The VM's own host and those that are not monitored get their reason instead of being
+        candidates.
+        """
         call = self._call
         vm = self._vm
         may = owners.rights(self._call, self._call.caller)
@@ -119,6 +133,7 @@ class _Survey:
             yield
 
     def render(self) -> Parts:
+        """Yield XML for any notes, the chosen placement, and each visible host with its reason."""
         state = self._vm.lifecycle_state
         if self._vm.lock:
             yield _note("The scheduler skips this VM while it is locked")

@@ -1,4 +1,7 @@
-"""Chooses networks for the NICs with NETWORK_MODE = auto, at deployment and hotplug."""
+"""Chooses networks for the NICs with NETWORK_MODE = auto, at deployment and hotplug.
+
+``Connections`` are pairs of a NIC ID and a network ID.
+"""
 
 from __future__ import annotations
 
@@ -46,10 +49,17 @@ class Candidates:
         self._clusters: dict[int, frozenset[int]] = {}
 
     def search(self) -> Iterator[None]:
-        """Find them, in slices."""
+        """Return an iterator that finds the candidates in short steps.
+
+        Exhaust it before ``choose``.
+        """
         return iter(Paced(self._search()))
 
     def _search(self) -> Steps[None]:
+        """Rank the networks that the VM's owner may use, and record the best by NIC and cluster.
+
+        Yield the cost of each step, so that the caller can pause.
+        """
         call = self._call
         usable = dict[int, Attributes]()
         may = owners.rights(call, owners.of(call, self._vm))
@@ -58,7 +68,8 @@ class Candidates:
             yield (2 + len(network.ranges) if network else 1) * QUERY
             if network and may(Right.USE, network):
                 shown = yield from views.summary(call, network)
-                usable[oid], self._clusters[oid] = xml.leaves(shown), network.cluster_ids
+                usable[oid] = xml.leaves(shown)
+                self._clusters[oid] = network.cluster_ids
                 yield len(shown) // UNPARSED + markup.count_elements(shown) * 16
         settings = call.config.network_policy
         default = ("USED_LEASES", "-USED_LEASES", settings.rank, "PRIORITY")[settings.policy]
@@ -75,12 +86,18 @@ class Candidates:
             )
             for oid in sorted(scores, key=scores.__getitem__, reverse=True):
                 # With as many networks as there are NICs, the others cannot take them all.
-                if any(len(self._best[number, it]) < len(self._nics) for it in self._clusters[oid]):
+                if any(
+                    len(self._best[number, cluster]) < len(self._nics)
+                    for cluster in self._clusters[oid]
+                ):
                     self._try(number, oid)
                     yield None
 
     def _try(self, number: int, oid: int) -> None:
-        """Keep a network if a lease and the quota for it are available."""
+        """Record network ``oid`` as a candidate for NIC ``number``, if a trial lease succeeds.
+
+        Otherwise record the reason, such as a full network or quota. No lease is kept.
+        """
         copy = replace(self._vm, spec=self._vm.spec.copy())
         try:
             connect(Draft(self._call.again()), copy, ((number, oid),))
@@ -91,13 +108,13 @@ class Candidates:
                 self._best[number, cluster].append(oid)
 
     def choose(self, cluster: int) -> Connections:
-        """Give each NIC a network of a cluster, or raise ``NoPlacement``."""
+        """Return a network of this cluster for each automatic NIC, or raise ``NoPlacement``."""
         options = {number: self._best[number, cluster] for number in self._nics}
-        for number, found in options.items():
-            if not found:
+        for number, networks in options.items():
+            if not networks:
                 raise NoPlacement(self._reasons[number])
         if not self._call.config.scheduler.different_networks:
-            return tuple((number, found[0]) for number, found in options.items())
+            return tuple((number, ranked[0]) for number, ranked in options.items())
         holders: dict[int, int] = {}
         if not all(_match(number, options, holders, set()) for number in options):
             raise NoPlacement("Too few virtual networks to give each NIC a different one")
@@ -107,7 +124,11 @@ class Candidates:
 def _match(
     nic: int, options: Mapping[int, list[int]], holders: dict[int, int], seen: set[int]
 ) -> bool:
-    """Give a NIC its best free network, or one whose holder can take another."""
+    """Assign a network to ``nic`` in ``holders`` (NIC by network), and return True on success.
+
+    It gets its best free network, or one whose NIC can move to another (bipartite matching).
+    ``seen`` collects the networks that were tried.
+    """
     for oid in sorted(options[nic], key=holders.__contains__):
         if oid not in seen:
             seen.add(oid)
@@ -118,14 +139,21 @@ def _match(
 
 
 def connect(draft: Draft, vm: Vm, connections: Connections) -> None:
-    """Take the leases with the rights and quotas of the VM's owner, and complete its context."""
+    """Lease an address for each connection, and add the NICs to the VM's context.
+
+    The rights and quotas of the VM's owner apply.
+    """
     with owners.acting_for(draft.call, vm), demand.recounted(draft, vm, check=True):
         for number, network_id in connections:
             context.add_nic(draft, vm, nics.connect(draft, vm, number, network_id))
 
 
 def complete(draft: Draft, vm: Vm, cluster: int, connections: Connections) -> None:
-    """Connect NICs for a deployment, and choose networks for those that are not named."""
+    """Connect a VM's automatic NICs for a deployment in ``cluster``, or raise ``Failure``.
+
+    Networks are chosen for those that ``connections`` does not name. The VM's automatic
+    requirements are updated.
+    """
     if not connections and not nics.unconnected(vm):
         return
     for _, oid in connections:
@@ -147,9 +175,14 @@ def choose_for_hotplug(call: Call, vm: Vm, nic: dict[str, str]) -> int:
 
 
 def _choose(call: Call, vm: Vm, cluster: int) -> Connections:
-    """Search with pauses, and again if another call has taken the last address meanwhile."""
+    """Return a network in ``cluster`` for each automatic NIC, or raise ``Failure``.
+
+    No lease is taken. The search pauses for other calls, so it is repeated, a few times at most, if
+    one of them has taken the last address.
+    """
 
     def search(own: Call) -> Steps[Connections]:
+        """Run one search in steps, and return the chosen networks, or raise ``Failure``."""
         candidates = Candidates(own, vm)
         yield from candidates.search()
         try:
@@ -158,22 +191,22 @@ def _choose(call: Call, vm: Vm, cluster: int) -> Connections:
             raise action_error(str(reason)) from None
 
     for attempt in range(SEARCHES_MAX):
-        found = call.sliced((vm.oid, cluster, attempt, *nics.unconnected(vm)), search)
+        connections = call.sliced((vm.oid, cluster, attempt, *nics.unconnected(vm)), search)
         with suppress(Failure):
-            connect(Draft(call.again()), replace(vm, spec=vm.spec.copy()), found)
+            connect(Draft(call.again()), replace(vm, spec=vm.spec.copy()), connections)
             break
-    return found
+    return connections
 
 
 def read_connections(extra: str) -> Connections:
-    """Read the template that ``one.vm.deploy`` takes."""
+    """Parse the NICs in the template argument of ``one.vm.deploy``. Refuse any other content."""
     if len(extra) > EXTRA_MAX:
         raise action_error(f"The template has {EXTRA_MAX >> 10} KiB at most")
-    given = TemplateArgument.parse(extra).accept()
+    template = TemplateArgument.parse(extra).accept()
     kind = types.Integer(0)
-    if len(given) != len(given.vectors("NIC")):
+    if len(template) != len(template.vectors("NIC")):
         raise action_error("The template may only have NIC = [ NIC_ID = ..., NETWORK_ID = ... ]")
     return tuple(
         (checks.required(nic, "NIC_ID", kind), checks.required(nic, "NETWORK_ID", kind))
-        for nic in given.vectors("NIC")
+        for nic in template.vectors("NIC")
     )

@@ -31,6 +31,7 @@ class Ranking:
         return other
 
     def put(self, oid: int, offer: HostOffer | None) -> None:
+        """Add or replace host ``oid`` at its sorted position, or remove it if ``offer`` is None."""
         if former := self._by_id.pop(oid, None):
             del self._sorted[bisect_left(self._sorted, former.rank(), key=HostOffer.rank)]
         if offer:
@@ -38,7 +39,10 @@ class Ranking:
             insort(self._sorted, offer, key=HostOffer.rank)
 
     def book(self, oid: int, needs: Capacity) -> None:
-        """Count one more VM on a host. Its disk space is measured, not booked."""
+        """Count one more VM on a host, subtract its CPU and memory, and re-sort the host.
+
+        Disk space is not subtracted, because it is measured.
+        """
         offer = self._by_id[oid]
         cpu, memory_kb, disk_mb = offer.free
         free = Capacity(cpu - needs.cpu, memory_kb - needs.memory_kb, disk_mb)
@@ -55,6 +59,7 @@ class Offers:
         self._attributes: dict[int, dict[str, list[str]]] = {}
 
     def put_host(self, oid: int, host: Host | None) -> None:
+        """Add or update a host, or remove it if it is None or not MONITORED."""
         self._attributes.pop(oid, None)
         if host and host.state == MONITORED:
             self.hosts[oid] = host
@@ -63,6 +68,7 @@ class Offers:
             self.ranking.put(oid, None)
 
     def put_datastore(self, oid: int, datastore: Datastore | None) -> None:
+        """Add or update a datastore, or remove it unless it is an enabled system datastore."""
         self.datastores.pop(oid, None)
         if datastore and datastore.is_system and datastore.is_enabled:
             self.datastores[oid] = datastore

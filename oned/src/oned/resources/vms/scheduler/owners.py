@@ -19,7 +19,11 @@ _STEERING = ("SCHED_REQUIREMENTS", "SCHED_RANK", "SCHED_DS_REQUIREMENTS", "SCHED
 
 
 def of(call: Call, vm: Vm) -> Caller:
-    """Return the owner, with only one group if the VM or this call comes from a token for it."""
+    """Return the VM's owner as a ``Caller``, for permission checks.
+
+    It has only one group if the VM or this call comes from a login token that is limited to that
+    group.
+    """
     user = call.peek(User, vm.uid)
     groups = frozenset(user.groups if user else ())
     owner = Caller(vm.uid, vm.gid, vm.uname, vm.gname, groups, umask=0)
@@ -28,7 +32,10 @@ def of(call: Call, vm: Vm) -> Caller:
 
 @UPDATED.of(Vm)
 def _keep_group(draft: Draft, vm: Vm) -> None:
-    """A token for one group cannot steer a VM to the hosts of the owner's other groups."""
+    """Store the caller's group limit on a VM when an update changes its scheduling expressions.
+
+    So a login token for one group cannot steer the VM to the hosts of its owner's other groups.
+    """
     if draft.call.caller.restricted:
         old = draft.call.view(Vm, vm.oid).template
         if any(old.get(name) != vm.template.get(name) for name in _STEERING):
@@ -36,8 +43,11 @@ def _keep_group(draft: Draft, vm: Vm) -> None:
 
 
 def rights(call: Call, user: Caller) -> Callable[[Right, PoolObject], bool]:
+    """Return a function that tests whether ``user`` has a given right on an object."""
     rules = call.rules
-    return lambda right, it: not access.refusal(user, access.needs(right, it, it.KIND), rules)
+    return lambda right, target: (
+        not access.refusal(user, access.needs(right, target, target.KIND), rules)
+    )
 
 
 @contextmanager

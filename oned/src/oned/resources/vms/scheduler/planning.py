@@ -1,4 +1,7 @@
-"""Computes the plan of a cluster, and checks each action again before it starts."""
+"""Computes a cluster's *plan*, a list of live migrations, and rechecks each before it starts.
+
+Nothing is stored here. A ``Sliced`` function is a generator that yields to let other work run.
+"""
 
 from __future__ import annotations
 
@@ -26,13 +29,19 @@ _SCREENINGS_KEPT = 64
 
 
 def compute(call: Call, cluster_id: int, offers: Offers) -> Sliced[list[Action]]:
-    """Plan live migrations among the monitored hosts of a cluster."""
+    """Return the live migrations that would balance or pack the monitored hosts of a cluster."""
     settings = cluster_plans.settings(call.load(Cluster, cluster_id).template)
-    hosts = [it for _, it in sorted(offers.hosts.items()) if it.cluster_id == cluster_id]
+    hosts = [
+        candidate
+        for _, candidate in sorted(offers.hosts.items())
+        if candidate.cluster_id == cluster_id
+    ]
     bins = []
     for host in hosts:
         totals = (max(host.share[name], 1) for name in ("MAX_CPU", "MAX_MEM", "TOTAL_CPU"))
-        scales = tuple(it / total for it, total in zip(settings.weights, totals, strict=True))
+        scales = tuple(
+            weight / total for weight, total in zip(settings.weights, totals, strict=True)
+        )
         bins.append(Bin(host.oid, host.free, scales, list(_guests(call, host))))
         yield
     optimizer = Optimizer(bins, _Targets(call, hosts).search, settings.most_moves)
@@ -76,6 +85,11 @@ class _Targets:
     def search(
         self, guest: Guest, hosts: Sequence[Bin], planned: Mapping[int, int]
     ) -> Sliced[Bin | None]:
+        """Return the first of ``hosts`` that suits the guest; None if none does, or it cannot
+        migrate.
+
+        ``planned`` has the target hosts of the plan's other migrations, by VM ID.
+        """
         with suppress(Failure):
             vm = plans.load_movable(self._call, guest.oid, guest.host_id)
             refusal = yield from self.refusals(vm, planned)
@@ -91,7 +105,10 @@ class _Targets:
     def refusals(
         self, vm: Vm, planned: Mapping[int, int]
     ) -> Sliced[Callable[[int, Capacity], str]]:
-        """Build a test that says why a host with some free capacity does not suit a VM."""
+        """Return a function of a host's ID and free capacity: why it does not suit the VM, or "".
+
+        ``planned`` has the target hosts of the plan's other migrations, by VM ID.
+        """
         call = self._call
         offers = self._offers
         key = repr(requirements(vm))
@@ -105,6 +122,9 @@ class _Targets:
         stores = [demands.own_datastore(call, vm)]
 
         def refusal(oid: int, free: Capacity) -> str:
+            """Return why host ``oid``, with this free capacity, cannot take the VM, or "" if it
+            can.
+            """
             try:
                 choice.examine(
                     request, HostOffer(oid, offers.hosts[oid].cluster_id, free, 0), stores

@@ -1,7 +1,8 @@
-"""Requests, stores and applies cluster plans.
+"""Requests, stores and applies *plans*, which balance or pack the hosts of a cluster.
 
-An action changes its state in the log entry that begins its migration, so a new leader neither
-skips nor repeats it.
+A cluster has at most one plan, whose *actions* are live migrations. A plan goes from REQUESTED
+through READY and APPLYING to DONE or ERROR. An action changes its state in the log entry that
+begins its migration, so a new leader neither skips nor repeats it.
 """
 
 from __future__ import annotations
@@ -48,6 +49,7 @@ _NOT_READY = {
 
 
 def register(registry: Registry) -> None:
+    """Register ``one.cluster.optimize``, ``planexecute`` and ``plandelete``."""
     with registry.since(PLANS.level):
         for verb, handler, summary in (
             ("optimize", _optimize, "Request a plan that balances or packs a cluster's VMs"),
@@ -59,11 +61,16 @@ def register(registry: Registry) -> None:
 
 
 def _state(call: Call, oid: int) -> int | None:
+    """Return the state of the plan of cluster ``oid``, or None if it has no plan."""
     plan = PLANS.get(call.reader, oid)
     return plan.state if plan else None
 
 
 def _optimize(call: Call, oid: int) -> int:
+    """Request a new plan for a cluster, and return the cluster's ID.
+
+    Refuse while one is applied.
+    """
     call.load_authorized(Cluster, oid, Right.ADMIN)
     if _state(call, oid) == APPLYING:
         raise action_error("Can't optimize cluster. A previous plan is currently being applied.")
@@ -72,6 +79,7 @@ def _optimize(call: Call, oid: int) -> int:
 
 
 def _execute(call: Call, oid: int) -> int:
+    """Set a cluster's plan to APPLYING, and return the cluster's ID. Refuse unless it is READY."""
     call.load_authorized(Cluster, oid, Right.ADMIN)
     if (state := _state(call, oid)) != READY:
         raise action_error(_NOT_READY[state])
@@ -81,6 +89,7 @@ def _execute(call: Call, oid: int) -> int:
 
 
 def _delete(call: Call, oid: int) -> int:
+    """Delete a cluster's plan, and return the cluster's ID. Refuse if there is none."""
     call.load_authorized(Cluster, oid, Right.ADMIN)
     if _state(call, oid) is None:
         raise action_error(f"Plan for cluster {oid} does not exist")
@@ -92,12 +101,15 @@ def _delete(call: Call, oid: int) -> int:
 def automated(call: Call) -> list[int]:
     """List the clusters that are optimized periodically."""
     ids = stored_ids(call, Cluster.KIND) if call.has(PLANS.level) else []
-    found = Cluster.load_all(call.reader, ids)
-    return [it.oid for it in found if cluster_plans.settings(it.template).automation != "manual"]
+    clusters = Cluster.load_all(call.reader, ids)
+    return [it.oid for it in clusters if cluster_plans.settings(it.template).automation != "manual"]
 
 
 def request(call: Call, oid: int) -> None:
-    """Ask for a new plan, unless one is being applied."""
+    """Replace a cluster's plan with a request for a new one, unless it is being applied.
+
+    With fewer than two hosts, the old plan is only deleted.
+    """
     if _state(call, oid) != APPLYING:
         with Draft(call) as draft:
             cluster_plans.delete(draft, oid)
@@ -106,7 +118,10 @@ def request(call: Call, oid: int) -> None:
 
 
 def store(call: Call, oid: int, actions: Sequence[Action]) -> None:
-    """Store a computed plan if it is still wanted. Without actions there is no plan."""
+    """Store the computed actions of a cluster's plan, if it is still REQUESTED.
+
+    The plan becomes READY, or APPLYING with full automation. Without actions, it is deleted.
+    """
     if _state(call, oid) == REQUESTED:
         automation = cluster_plans.settings(call.load(Cluster, oid).template).automation
         with Draft(call) as draft:
@@ -119,7 +134,7 @@ def store(call: Call, oid: int, actions: Sequence[Action]) -> None:
 
 
 def next_action(call: Call, oid: int) -> Action | None:
-    """Return an action that may start now, within the limits for its hosts and its cluster."""
+    """Return an action of a cluster's plan that may start within the migration limits, or None."""
     actions = ACTIONS.find(call.reader, cluster_id=oid)
     busy = rescheduling.busy_hosts(call)
     running = sum(it.state == APPLYING for it in actions)
@@ -140,6 +155,7 @@ def load_movable(call: Call, oid: int, host_id: int) -> Vm:
 
 
 def target(call: Call, action: Action) -> Host:
+    """Load an action's target host. Raise ``Failure`` unless it is monitored and in the cluster."""
     host = call.load(Host, action.host_id)
     if (host.state, host.cluster_id) != (MONITORED, action.cluster_id):
         raise action_error("The host is no longer monitored, or has left the cluster")
@@ -147,17 +163,22 @@ def target(call: Call, action: Action) -> Host:
 
 
 def migrate(draft: Draft, oid: int, host_id: int) -> None:
+    """Start a live migration of VM ``oid`` to a host in ``draft``, with a capacity check."""
     move = LiveMigrate(host_id=host_id, enforce=True)
     lifecycle.start(draft, draft.edit(Vm, oid), move, cause="migrate by the cluster's plan")
 
 
 def _is_due(call: Call, action: Action) -> bool:
+    """Return True if the stored action is unchanged, and its plan is being applied."""
     stored = ACTIONS.get(call.reader, action.cluster_id, action.id)
     return stored == action and _state(call, action.cluster_id) == APPLYING
 
 
 def start(call: Call, action: Action) -> None:
-    """Begin an action's migration, or raise a ``Failure``."""
+    """Begin an action's migration and mark it APPLYING, or raise a ``Failure``.
+
+    Does nothing if the action has changed, or its plan is no longer being applied.
+    """
     if _is_due(call, action):
         vm = load_movable(call, action.vm, action.source_id)
         affinity.check(call, vm, target(call, action).oid, moves=True)
@@ -177,7 +198,7 @@ def skip(call: Call, action: Action, reason: str) -> None:
 
 
 def settle(call: Call, oid: int) -> None:
-    """Record the migrations that have ended, and end the plan after the last one."""
+    """Mark a cluster's finished migrations DONE or ERROR, and its plan too after the last one."""
     if _state(call, oid) != APPLYING:
         return
     with Draft(call) as draft:

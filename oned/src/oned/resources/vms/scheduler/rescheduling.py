@@ -25,12 +25,13 @@ from oned.resources.vms.steps.migration.tables import MARKS, ROUTES
 
 
 def busy_hosts(call: Call) -> set[int]:
-    """The hosts that have as many migrations as the scheduler allows."""
+    """Return the IDs of the hosts that have reached their limit of concurrent migrations."""
     load = Counter(oid for it in ROUTES.find(call.reader) for oid in {it.source_id, it.target_id})
     return {oid for oid, count in load.items() if count >= call.config.migration.max_per_host}
 
 
 def screen(call: Call, oid: int, offers: Offers) -> Screening:
+    """Return a ``Screening``, not yet run, that evaluates the requirements and ranks of a VM."""
     return Screening(call, call.load(Vm, oid), offers)
 
 
@@ -45,10 +46,12 @@ def keeps_memory(call: Call, vm: Vm) -> bool:
 
 
 def plan(call: Call, oid: int, offers: Offers, screening: Screening) -> int | None:
-    """Choose a VM's next host; None if it is not marked, or all that fit are busy.
+    """Return the ID of a VM's next host.
+
+    Return None if RESCHED is not set, or all hosts that fit are at their limit of migrations.
 
     Raises:
-        Failure: it cannot move.
+        Failure: the VM is locked, or no other host fits.
     """
     vm = call.load(Vm, oid)
     if not vm.resched:
@@ -71,20 +74,24 @@ def choose_host(
         call, vm, offers, screening, keeps_memory=keeps_memory(call, vm)
     )
     others = [
-        it
-        for it in screening.ordered(offers.ranking)
-        if oid not in (host := offers.hosts[it.oid]).vms and host.vm_mad == home.vm_mad
+        offer
+        for offer in screening.ordered(offers.ranking)
+        if oid not in (host := offers.hosts[offer.oid]).vms and host.vm_mad == home.vm_mad
     ]
     if not others:
         raise action_error(f"No other host with VM_MAD {home.vm_mad} is enabled")
     try:
-        return choose(request, sorted(others, key=lambda it: it.oid in busy), stores).host
+        return choose(request, sorted(others, key=lambda offer: offer.oid in busy), stores).host
     except NoPlacement as reason:
         raise action_error(str(reason)) from None
 
 
 def carry_out(call: Call, oid: int, host_id: int | None) -> None:
-    """Begin a planned migration, or forget a VM that is no longer marked."""
+    """Start moving a VM to ``host_id``, or remove it from the queue if RESCHED is no longer set.
+
+    A VM on a fenced host is evacuated instead of migrated. Nothing starts if there is no monitored
+    target, or the VM is locked or in the wrong state. Raise ``Failure`` if the move is refused.
+    """
     vm = call.load(Vm, oid)
     settings = call.config.migration
     with Draft(call) as draft:
@@ -105,7 +112,7 @@ def carry_out(call: Call, oid: int, host_id: int | None) -> None:
 
 
 def explain(call: Call, oid: int, reason: str) -> None:
-    """Show on a VM why it stays where it is, unless it says so already."""
+    """Write ``reason`` into the SCHED_MESSAGE of a VM with RESCHED, unless it is already there."""
     vm = call.load(Vm, oid)
     message = xml.printable(f"Cannot reschedule VM: {reason}")
     if vm.resched and not vm.template.get("SCHED_MESSAGE").endswith(message):

@@ -1,7 +1,8 @@
-"""The scheduler's decisions.
+"""Chooses hosts for pending VMs, and deploys them.
 
 A ``Batch`` plans with the hosts as the leader has them in memory. ``carry_out`` reads only the
 chosen hosts and checks them again, so it does not wait for changes to the others.
+A ``Screening`` has the result of evaluating a VM's requirement and rank expressions.
 """
 
 from __future__ import annotations
@@ -40,10 +41,10 @@ BATCH_CHARACTERS = 256 * 1024
 
 
 def waiting(reader: Reader) -> list[tuple[int, int, int]]:
-    """Id, STATE and owner of the VMs that wait."""
+    """Return the ID, STATE and owner's ID of each PENDING or CLONING VM, sorted by ID."""
     sql = f"SELECT oid, state, uid FROM {Vm.KIND.live_rows} AND state IN (?, ?)"  # noqa: S608
-    found = reader.rows(sql, WAITING)
-    return sorted((int(oid or 0), int(state or 0), int(uid or 0)) for oid, state, uid in found)
+    rows = reader.rows(sql, WAITING)
+    return sorted((int(oid or 0), int(state or 0), int(uid or 0)) for oid, state, uid in rows)
 
 
 class Batch:
@@ -56,6 +57,7 @@ class Batch:
     """
 
     def __init__(self, offers: Offers, screening: Screening) -> None:
+        """Run the rest of ``screening``, and copy the free capacity of the hosts and datastores."""
         for _ in screening.slices:  # finish what the caller has left
             pass
         self.placements: dict[int, Placement | None] = {}
@@ -72,10 +74,13 @@ class Batch:
         return len(self.placements) >= BATCH_VMS or self._characters >= BATCH_CHARACTERS
 
     def add(self, call: Call, oid: int) -> bool:
-        """Plan a VM. Return False if it has to wait until this batch is deployed.
+        """Choose a VM's placement, reserve it within this batch, and return True.
+
+        Return False if the VM has to wait until this batch is deployed. A VM that is locked or not
+        PENDING is added with None as its placement.
 
         Raises:
-            Failure: it is the first, and fits nowhere.
+            Failure: it is the batch's first VM, and fits nowhere.
         """
         vm = call.load(Vm, oid)
         placement = None
@@ -110,7 +115,9 @@ class Batch:
         return True
 
     def _admits(self, vm: Vm) -> bool:
-        """Whether the screening and the stored groups still hold for a VM."""
+        """Return True if a VM can reuse this batch's screening, and its VM group is not in the
+        batch.
+        """
         if requirements(vm) != self._screening.wanted:
             return False
         if self.placements and (self._screening.is_single_use or nics.unconnected(vm)):
@@ -120,31 +127,39 @@ class Batch:
 
 
 def screen(call: Call, oid: int, offers: Offers) -> Screening:
-    """Begin to evaluate the requirements of a VM."""
+    """Return a screening for a VM, not yet run. It is empty if the VM is locked or not PENDING."""
     vm = call.load(Vm, oid)
     return Screening(call, vm if _is_placeable(vm) else None, offers)
 
 
 def plan(call: Call, oid: int, offers: Offers) -> Placement | None:
-    """Plan a single VM without pauses: see ``Batch.add``."""
+    """Return the placement for one VM without deploying it; None if it is locked or not PENDING.
+
+    Raise ``Failure`` if it fits nowhere. The screening runs without pauses.
+    """
     batch = Batch(offers, screen(call, oid, offers))
     batch.add(call, oid)
     return batch.placements[oid]
 
 
 def carry_out(call: Call, oid: int, placement: Placement | None) -> None:
-    """Deploy a VM as planned, or submit one whose images have become ready."""
+    """Deploy a PENDING VM as planned, or advance a CLONING one whose images are ready or failed."""
     carry_out_all(call, {oid: placement})
 
 
 def carry_out_all(call: Call, placements: Mapping[int, Placement | None]) -> None:
-    """Carry out a batch in one change."""
+    """Deploy a batch's PENDING VMs as planned, and advance its CLONING ones, in one transaction."""
     with Draft(call) as draft:
         for oid, placement in placements.items():
             _carry_out(draft, oid, placement)
 
 
 def _carry_out(draft: Draft, oid: int, placement: Placement | None) -> None:
+    """Deploy a PENDING VM as planned, or advance a CLONING one whose images are ready or failed.
+
+    The VM is skipped if it is locked, or its host or datastore is no longer available. Raise
+    ``Failure`` if capacity, affinity rules or the deployment's own checks refuse it.
+    """
     call = draft.call
     vm = call.load(Vm, oid)
     if vm.lifecycle_state is State.CLONING:
@@ -162,7 +177,7 @@ def _carry_out(draft: Draft, oid: int, placement: Placement | None) -> None:
 
 
 def explain(call: Call, oid: int, reason: str) -> None:
-    """Show on a VM why it stays pending, unless it says so already."""
+    """Write ``reason`` into the SCHED_MESSAGE of a PENDING VM, unless it is already there."""
     vm = call.load(Vm, oid)
     message = xml.printable(f"Cannot dispatch VM: {reason}")
     if vm.lifecycle_state is State.PENDING and not vm.template.get("SCHED_MESSAGE").endswith(
@@ -173,4 +188,5 @@ def explain(call: Call, oid: int, reason: str) -> None:
 
 
 def _is_placeable(vm: Vm) -> bool:
+    """Return True if the VM is PENDING and not locked."""
     return vm.lifecycle_state is State.PENDING and vm.lock is None

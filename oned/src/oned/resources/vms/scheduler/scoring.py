@@ -1,4 +1,7 @@
-"""Filters and ranks candidates in slices, since a VM's owner decides how much that costs."""
+"""Filters and ranks hosts, datastores or networks by a VM's expressions.
+
+The VM's owner decides how costly these are, so the work is limited, and yields regularly.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +34,9 @@ _LOOKUP_STEPS = 100
 def score(
     name: str, requirement: str, rank: str, candidates: Iterable[tuple[int, Attributes]]
 ) -> Sliced[dict[int, float]]:
-    """Return the ranks of the candidates that meet the requirement called ``name``, by id.
+    """Return the value of ``rank`` for each candidate that meets ``requirement``, by ID.
+
+    ``name`` is the requirement's attribute, for error messages.
 
     Raises:
         Failure: an expression is malformed or too expensive.
@@ -40,7 +45,8 @@ def score(
     total = Budget(STEPS_MAX)
     unpaused = 0
     try:
-        accepts, value = expressions.parse(requirement), ranks.parse(rank)
+        accepts = expressions.parse(requirement)
+        value = ranks.parse(rank)
         for oid, attributes in candidates:
             if accepts(attributes, budget := Budget(STEPS_EACH)):
                 scores[oid] = value(attributes)

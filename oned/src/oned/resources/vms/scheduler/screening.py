@@ -1,4 +1,7 @@
-"""Evaluates a VM's requirements and ranks, or the zone's policies in place of its ranks."""
+"""Evaluates a VM's SCHED_* requirement and rank expressions against hosts and datastores.
+
+If the VM has no rank, the zone's default policy applies.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +34,7 @@ _Attributes = dict[str, list[str]]
 
 
 def requirements(vm: Vm) -> dict[str, str]:
-    """Return the VM's expressions, by attribute."""
+    """Return the VM's non-empty requirement and rank expressions, by attribute name."""
     return {name: text for name in (*RANKS, *RANKS.values()) if (text := vm.template.get(name))}
 
 
@@ -45,6 +48,7 @@ class Screening:
     """
 
     def __init__(self, call: Call, vm: Vm | None, offers: Offers) -> None:
+        """Prepare the evaluation, which runs as the caller iterates over ``slices``."""
         self.wanted = requirements(vm) if vm else {}
         self.networks = Candidates(call, vm) if vm and nics.unconnected(vm) else None
         self.slices = self._screen(call, offers) if vm else iter(())
@@ -67,10 +71,17 @@ class Screening:
         return ranks_vary or self._has_no_vm or self.networks is not None
 
     def accepts(self, requirement: str, oid: int) -> bool:
+        """Return True if a host or datastore meets the VM's requirement, or there is none.
+
+        ``requirement`` is the attribute's name: ``HOSTS`` or ``DATASTORES``.
+        """
         return requirement not in self._scores or oid in self._scores[requirement]
 
     def ordered(self, striped: Iterable[HostOffer]) -> Iterable[HostOffer]:
-        """Sort the best host first. Hosts of equal rank keep their order."""
+        """Return the hosts best first.
+
+        ``striped`` has them by fewest VMs, which also breaks ties.
+        """
         if self._ranks[HOSTS]:
             scores = self._scores.get(HOSTS, {})
             return sorted(striped, key=lambda host: -scores.get(host.oid, 0))
@@ -79,11 +90,19 @@ class Screening:
         return striped
 
     def score(self, store: Datastore) -> float:
+        """Return a datastore's rank, by an expression or else by its free space.
+
+        Higher is better.
+        """
         if self._ranks[DATASTORES]:
             return self._scores.get(DATASTORES, {}).get(store.oid, 0)
         return -store.free_mb if self._config.datastore_policy.policy == _PACKING else store.free_mb
 
     def _screen(self, call: Call, offers: Offers) -> Iterator[None]:
+        """Record the ranks of the matching hosts and datastores, and search networks.
+
+        Yield to pause.
+        """
         stores = ((it.oid, xml.leaves(it.body())) for it in list(offers.datastores.values()))
         hosts = _host_attributes(call, offers, f"{self.wanted.get(HOSTS)} {self._ranks[HOSTS]}")
         for name, candidates in ((HOSTS, hosts), (DATASTORES, stores)):
@@ -96,9 +115,10 @@ class Screening:
 
 
 def _host_attributes(call: Call, offers: Offers, named: str) -> Iterator[tuple[int, Attributes]]:
-    """Yield each host's attributes: its own, then its last report's, then its cluster's.
+    """Yield each host's ID and attributes: its own, then its last report's, then its cluster's.
 
-    Those that are costly to gather are left out unless they occur in ``named``.
+    Those that are costly to gather are left out unless they occur in ``named``, the expressions'
+    text.
     """
     inherited: dict[int, _Attributes] = {}
     with_sample = _OF_SAMPLE.search(named)

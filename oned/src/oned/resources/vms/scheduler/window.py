@@ -1,4 +1,8 @@
-"""SCHED_MAX_WND_TIME: VMs wait before the scheduler sees them, so that a script can come first."""
+"""Delays the scheduling of new VMs by SCHED_MAX_WND_TIME, so that a script can deploy them first.
+
+The *window* opens with the first VM that it holds back. It releases all of them when its time is
+over, or when it holds SCHED_MAX_WND_LENGTH VMs.
+"""
 
 from __future__ import annotations
 
@@ -16,13 +20,17 @@ class Window:
         self._closes_at = 0.0
 
     def __bool__(self) -> bool:
+        """Return True if any VM is held back."""
         return bool(self._held)
 
     def __contains__(self, oid: int) -> bool:
+        """Return True if this VM is held back."""
         return oid in self._held
 
     def holds(self, oid: int, now: float) -> bool:
-        """Take a VM that waits, unless it has passed. Return whether it must wait here."""
+        """Hold a pending VM back and return True, unless it was released or the window is
+        disabled.
+        """
         if not self._seconds or oid in self._passed:
             return False
         if not self._held:
@@ -31,12 +39,14 @@ class Window:
         return True
 
     def forget(self, oid: int) -> None:
-        """A VM no longer waits. The next time, it must pass again."""
+        """Drop a VM that is no longer pending, so that it is held back again the next time."""
         self._held.discard(oid)
         self._passed.discard(oid)
 
     def close(self, now: float) -> list[int]:
-        """Let the VMs pass if it is time, and return them."""
+        """Release the held VMs and return their IDs if the window has expired or is full; else
+        [].
+        """
         if now < self._closes_at and len(self._held) < self._most:
             return []
         passing = self._held
@@ -45,7 +55,9 @@ class Window:
         return sorted(passing)
 
     def admit(self, waiting: set[int], now: float) -> set[int]:
-        """Follow all VMs that wait at once, and return those that have passed."""
+        """Update the window from the IDs of all pending VMs, and return those that may be
+        scheduled.
+        """
         for oid in (self._held | self._passed) - waiting:
             self.forget(oid)
         held = {oid for oid in waiting if self.holds(oid, now)}
