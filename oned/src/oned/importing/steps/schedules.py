@@ -49,9 +49,9 @@ def store(space: Workspace, vm: Vm, actions: list[ScheduledAction]) -> None:
     If a pending one is invalid, the VM is reported as unsupported, and made read-only.
     """
     vm.sched_actions = {each.id for each in actions}
-    for each in (it for it in actions if it.is_pending):
-        remedy = f"Run 'onevm sched-delete {vm.oid} {each.id}' in OpenNebula."
-        with space.checking(vm, remedy), checks.within(f"Scheduled action {each.id}"):
-            checks.validate(SCHEMA, {"ACTION": each.action})
-            reading.api_call(each)
+    for action in (it for it in actions if it.is_pending):
+        remedy = f"Run 'onevm sched-delete {vm.oid} {action.id}' in OpenNebula."
+        with space.checking(vm, remedy), checks.within(f"Scheduled action {action.id}"):
+            checks.validate(SCHEMA, {"ACTION": action.action})
+            reading.api_call(action)
     space.insert(SCHEDULES, actions)

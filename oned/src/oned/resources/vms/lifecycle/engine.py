@@ -265,9 +265,10 @@ def _new_row(run: Run, operation: Operation) -> OpenOperation:
 
 
 def _repeat_step(run: Run) -> None:
-    """Order the current step, or a pending inspection, again after a takeover by another host.
+    """Order the current step, or a pending inspection, again after an interposed order.
 
-    An error of the takeover is only logged.
+    Such an order, like the takeover from a fenced host, interrupts the step. Its error is only
+    logged.
     """
     # A takeover fails if the step has yet to create the volumes, or has deleted them. The step
     # itself reports any other cause.
@@ -329,9 +330,9 @@ def _continue_retirement(run: Run, host_id: int) -> None:
 def _continue(run: Run, operation: Operation, following: Next, *, must_wait: bool = False) -> None:
     """Advance the operation to ``following``, and update its row, its order and the VM's state.
 
-    A step or ``INSPECT`` replaces the pending order, unless ``must_wait`` is set or that order is a
-    takeover. ``FAIL`` leaves the VM in the step's failure state. ``COMMIT`` and ``ABORT`` end the
-    operation, and may start a restart or a clean-up.
+    A step or ``INSPECT`` replaces the pending order, unless ``must_wait`` is set or that order is
+    ``INTERPOSED``. ``FAIL`` leaves the VM in the step's failure state. ``COMMIT`` and ``ABORT`` end
+    the operation, and may start a restart or a clean-up.
     """
     if isinstance(following, Step) or following is Outcome.INSPECT:
         must_wait |= run.awaited is not None and run.awaited.purpose == INTERPOSED

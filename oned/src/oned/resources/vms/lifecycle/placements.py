@@ -104,7 +104,7 @@ def rebook(draft: Draft, vm: int, before: Sequence[Placement], after: Sequence[P
     A VM counts once on each host.
     """
     old, new = (
-        {each.host_id: each.booked for each in side if not each.is_stored}
+        {placement.host_id: placement.booked for placement in side if not placement.is_stored}
         for side in (before, after)
     )
     for host_id in sorted(old | new):
@@ -115,10 +115,10 @@ def rebook(draft: Draft, vm: int, before: Sequence[Placement], after: Sequence[P
             if host_id in new:
                 host.book(vm, new[host_id], arrives=True)
     _rebook_dedicated(draft, vm, before, after)
-    kept = {(each.host_id, each.port) for each in after}
-    for each in before:
-        if each.port and (each.host_id, each.port) not in kept:
-            vnc_ports.release(draft, each.host_id, each.port)
+    kept = {(placement.host_id, placement.port) for placement in after}
+    for former in before:
+        if former.port and (former.host_id, former.port) not in kept:
+            vnc_ports.release(draft, former.host_id, former.port)
 
 
 def _rebook_dedicated(
