@@ -20,7 +20,7 @@ MUTANTS = (
     Mutant(
         "recent-row-outlives-its-change",
         "A row that is kept in memory follows every applied entry.",
-        (Edit("oned.storage.writing", "self._recent.follow(executed)", "pass"),),
+        (Edit("oned.storage.recent_rows", "for statement in statements:", "for statement in ():"),),
     ),
     Mutant(
         "unchanged-row-needs-no-commit",

@@ -3,16 +3,21 @@
 from __future__ import annotations
 
 import random
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 
 import pytest
 
 from oned.errors import StorageError
+from oned.model.tables import attributes
 from oned.model.tables.entry import Change, Statement, encode
+from oned.model.tables.table import BY_KEY
 from oned.raft.types import Configuration, Entry, Index, Member, ServerId, Term
 from oned.raft.writes import Write
+from oned.resources import catalogue  # noqa: F401  # declares all tables
 from oned.resources.documents import KIND, Document
-from oned.storage import recent_rows
+from oned.resources.vms.lifecycle.placements import PLACEMENTS, Placement
+from oned.storage import recent_rows, tables
 from oned.storage.store import Store
 from oned.template import Template
 
@@ -54,7 +59,8 @@ def store(tmp_path):
 @pytest.fixture
 def selects(store):
     seen = []
-    store._reader.set_trace_callback(seen.append)
+    for connection in (store._reader, store._writer):
+        connection.set_trace_callback(lambda sql: sql.startswith("SELECT") and seen.append(sql))
     return seen
 
 
@@ -118,3 +124,53 @@ def test_random_entries_leave_no_stale_row(store):
         for oid in rng.sample(range(4), 3):
             assert ROWS.read(store, (oid,)) == in_file(store, oid)
     assert rejected
+
+
+def test_a_followed_row_is_read_once_from_its_insertion_to_its_deletion(store, selects):
+    store.followed = frozenset({KIND.table})
+    first, renamed = document(1), document(1, name="renamed")
+    names = []
+    for statement in (first.insert(), renamed.update(), renamed.delete()):
+        (change,) = apply(store, [statement]).rows
+        names.append([row and row["name"] for row in (change.before, change.after)])
+        assert ROWS.read(store, (1,)) == in_file(store, 1)
+    assert names == [[None, "d"], ["d", "renamed"], ["renamed", None]]
+    assert len(selects) == 1
+
+
+@pytest.mark.parametrize("followed", [(), (PLACEMENTS.name, attributes.TABLE)])
+def test_text_keys_wide_keys_and_converted_values_are_read_as_stored(store, followed):
+    store.followed = frozenset(followed)
+    rng = random.Random(2)
+
+    def statement():
+        vm, epoch, value = rng.randrange(2), rng.randrange(6), rng.choice(["a", "b", "7", 7])
+        placement = Placement(vm, epoch, value, value, "", 0, "", 0, "", 0, 0, 0, 0)
+        table, row = rng.choice([(PLACEMENTS, placement), (attributes.ROWS, (value, epoch or "x"))])
+        key = row[: rng.randint(1, len(table.key))]
+        return rng.choice(
+            [table.insert(row), table.insert(row), table.update(row), table.delete(key)]
+        )
+
+    for _ in range(400):
+        apply(store, [statement(), statement()], [statement()])
+        for vm in range(2):
+            stored = list(store.scan("SELECT * FROM placements WHERE vm = ? ORDER BY 2", (vm,)))
+            assert PLACEMENTS.find(store, vm=vm, limit=1) == stored[:1]
+            assert PLACEMENTS.find(store, vm=vm) == stored
+        for name in ("a", "7", 7):
+            select = attributes.ROWS.select_one, (name,)
+            assert store.rows(*select) == list(store.scan(*select))
+
+
+def test_another_thread_sees_no_uncommitted_row(store):
+    before = ROWS.read(store, (0,))
+    with ThreadPoolExecutor(1) as other, store._transaction():
+        store._writer.execute(*new_body(0, "uncommitted"))
+        store._recent.follow([new_body(0, "uncommitted")])
+        assert other.submit(ROWS.read, store, (0,)).result() == before
+
+
+def test_all_cached_statements_of_a_table_have_the_same_columns():
+    for layout in set(BY_KEY.values()):
+        assert layout.columns == tables.REPLICATED.get(layout.name, layout.columns)

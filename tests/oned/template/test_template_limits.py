@@ -109,3 +109,31 @@ STORED = [
 def test_stored_attributes_are_read_as_an_xml_parser_reads_them(first):
     for text in (first + second for second in ("", *STORED)):
         assert parse_stored(text) == _read_any(text)
+
+
+@pytest.mark.parametrize(
+    "change", [lambda t: t.set("A", "2"), lambda t: t.add("B", "2"), lambda t: t.remove("A")]
+)
+def test_derived_values_are_shared_only_until_a_change(change):
+    stored = "<A><![CDATA[shared]]></A>"
+    first, second = Template.from_stored_xml(stored), Template.from_stored_xml(stored)
+    assert first == second
+    first.derived["key"] = "value"
+    for other in (second, first.copy()):
+        assert other.derived == {"key": "value"}
+        change(other)
+        assert other.derived == {}
+    assert Template.from_stored_xml(stored).values("A") == first.values("A") == ["shared"]
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "<A><![CDATA[</A><B><![CDATA[x]]></A><B><![CDATA[y]]></B>",
+        "<A><A><![CDATA[x]]></A><B><![CDATA[y]]></B></A>",
+        "<A/><B><![CDATA[</A/>]]></B>",
+        "<A><![CDATA[x]]></A> ",
+    ],
+)
+def test_an_end_tag_inside_an_attribute_does_not_end_it(text):
+    assert parse_stored(text) == _read_any(text)

@@ -153,6 +153,7 @@ NAMES = {
     "oned.model.common.verbs:removal": "oned.model.common.verbs:remove",
     "oned.model.pools.elements:Element.plain": "usual",
     "oned.model.pools.elements:Plain": "oned.model.pools.elements:Usual",
+    "oned.model.tables.table:OF_OBJECTS": "oned.model.tables.table:BY_KEY",
     "oned.model.pools.objects:Kind.plain_bodies": "usual_bodies",
     "oned.model.pools.paths:PlainBodies": "oned.model.pools.paths:UsualBodies",
     "oned.model.pools.xml:find": "oned.model.pools.markup:find",

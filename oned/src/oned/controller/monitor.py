@@ -37,6 +37,8 @@ SECOND_CHANCE_SECONDS = 4.0
 SETTLE_SECONDS = 3.0
 """This long after an order, the host's report shows its effect."""
 
+_GATHER_SECONDS = 0.5
+
 UNMEASURED_SECONDS = 10.0
 """Between attempts to measure a datastore that could not be measured."""
 
@@ -72,7 +74,10 @@ class Monitor:
         """Failed measurements by datastore. After each, another host is asked."""
         self._without_halts: set[int] = set()
         """Hosts none of whose VMs is shown as halted, so that their bodies need no search."""
-        self._settling: set[int] = set()
+        self._closed: list[tuple[int, int | None]] = []
+        """The host and VM of each closed order that the next ``_settle`` takes."""
+        self._settling: dict[int | None, object] = {}
+        """The VMs whose orders have just closed, each with the list that has its latest one."""
         """VMs whose last order may be newer than their host's report."""
         self._refreshing: dict[int, asyncio.Event] = {}
         self._losing = asyncio.Lock()
@@ -131,12 +136,11 @@ class Monitor:
     def order_closed(self, row: OpenOrder) -> None:
         """Check the host's last report again, since it was ignored for a VM with an open order."""
         if (oid := self._ids.get(row.target.host)) is not None:
-            if row.kind == Vm.KIND.root:
-                self._settling.add(row.oid)
-                self._tasks.start(("settle", row.oid), partial(self._settle, row.oid, oid))
-            # One task per second. With a single key, later orders would keep postponing it.
-            key = "compare", oid, self._changes.services.now()
-            self._tasks.start(key, partial(self._compare_later, oid))
+            vm_id = row.oid if row.kind == Vm.KIND.root else None
+            self._settling[vm_id] = self._closed
+            if not self._closed:
+                self._tasks.start(("settle", object()), self._settle)
+            self._closed.append((oid, vm_id))
 
     async def _watch(self, host: Host) -> None:
         oid = host.oid
@@ -225,10 +229,6 @@ class Monitor:
             for vm_id in self._changes.read(monitoring.suspects, oid, None):
                 await self._changes.decide(monitoring.compare, vm_id, oid, None)
 
-    async def _compare_later(self, oid: int) -> None:
-        await asyncio.sleep(SETTLE_SECONDS)
-        await self._compare(oid)
-
     async def _compare(self, oid: int) -> None:
         if oid in self._reports:
             (_, report), vms = self._reports[oid], self._watched[oid].host.vms
@@ -253,11 +253,19 @@ class Monitor:
         if vm_id not in self._settling:
             halts.compare(call, vm_id, oid, report)
 
-    async def _settle(self, vm_id: int, oid: int) -> None:
+    async def _settle(self) -> None:
+        """Wait until reports can show the orders that have just closed, and compare their hosts.
+
+        Orders that close within ``_GATHER_SECONDS`` share this task, and one comparison per host.
+        """
+        await asyncio.sleep(_GATHER_SECONDS)
+        closed, self._closed = self._closed, []
         await asyncio.sleep(SETTLE_SECONDS)
-        self._settling.discard(vm_id)
-        if oid in self._reports:
-            await self._compare_halts(oid, self._reports[oid][1])
+        for _, vm_id in closed:
+            if self._settling.get(vm_id) is closed:
+                del self._settling[vm_id]
+        for oid in dict.fromkeys(oid for oid, _ in closed):
+            self._tasks.start(("compare", oid, object()), partial(self._compare, oid))
 
     async def _measure(self, oid: int) -> None:
         while datastore := self._changes.read(lambda call: Datastore.load(call.reader, oid)):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from dataclasses import dataclass, field
+from functools import lru_cache
 
 from oned.errors import (
     NewerRelease,
@@ -21,10 +22,11 @@ from oned.storage.engine import (
     is_by_schema,
     is_by_statement,
 )
+from oned.storage.recent_rows import RecentRows
 from oned.storage.tables import KEY_WIDTHS, REPLICATED
 
 _AUDIT_OR_IGNORE = AUDIT.sql.replace("INSERT", "INSERT OR IGNORE")
-"""An entry's audit record cannot be rejected, so it needs no costly savepoint."""
+"""An entry's audit record cannot be rejected, so it can be inserted later, with others."""
 
 _NEXT_RECORD = "," + AUDIT.sql.rpartition(" ")[2]
 _RECORDS_AT_ONCE = 32
@@ -47,20 +49,32 @@ class Applied:
         self.rows += later.rows
 
 
+class PartlyApplied(Exception):
+    """A constraint rejected an entry that had no savepoint. Roll the transaction back."""
+
+
 def apply_entry(
-    writer: Connection, entry: Entry, followed: frozenset[str], applied: Applied
+    writer: Connection,
+    entry: Entry,
+    followed: frozenset[str],
+    applied: Applied,
+    recent: RecentRows | None = None,
+    *,
+    uses_savepoint: bool = True,
 ) -> tuple[Statement, ...]:
     """Run an entry's statements atomically, and return them; none if a constraint rejects one.
 
     The outcome is added to ``applied``, with each changed row of the ``followed`` tables.
-    Call ``insert_records`` after the last entry.
+    The cache ``recent`` is kept up to date. Call ``insert_records`` after the last entry.
 
     Raises:
+        PartlyApplied: a constraint rejects the entry, and ``uses_savepoint`` is False.
         NewerRelease: a statement needs a table or column that this server does not have.
         Nondeterminism: a statement fails for another reason than a constraint.
     """
     if not entry.data:
         return ()
+    recent = RecentRows() if recent is None else recent
     execute = writer.execute
     tables = set()
     rows = []
@@ -68,23 +82,28 @@ def apply_entry(
         statements = decode(entry.data).statements
         record = statements[-1] if statements and statements[-1].sql == AUDIT.sql else None
         others = statements[:-1] if record else statements
-        if any(AUDIT.table in each.sql for each in others):  # it may delete those that wait
-            insert_records(writer, applied)
-        if has_savepoint := len(others) > 1:  # one statement is atomic by itself
+        if uses_savepoint:
+            insert_records(writer, applied)  # A rollback must not lose those of earlier entries.
             execute("SAVEPOINT entry")
         for statement in others:
             row = _known_subject(entry, statement)
+            if row.table == AUDIT.table:  # It may delete the records that wait.
+                insert_records(writer, applied)
             if row.table in followed:
-                rows += _execute_followed(writer, row, statement)
+                rows += _execute_followed(writer, row, statement, recent)
             else:
-                execute(statement.sql, statement.parameters)
+                execute(*statement)
+                recent.follow((statement,))
             tables.add(row.table)
         if record:
             applied.records.append(record.parameters)
+            recent.pop(AUDIT.table, None)
             tables.add(AUDIT.table)
     except RejectedByTables as error:
-        if has_savepoint:
-            execute("ROLLBACK TO entry")
+        if not uses_savepoint:
+            raise PartlyApplied from error
+        execute("ROLLBACK TO entry")
+        recent.clear()
         applied.rejected[entry.index] = Rejected(str(error))
         statements = ()
         tables = set()
@@ -95,7 +114,7 @@ def apply_entry(
         raise _unfit(entry, error) from error
     applied.tables |= tables
     applied.rows += rows
-    if has_savepoint:
+    if uses_savepoint:
         execute("RELEASE entry")
     return statements
 
@@ -129,7 +148,9 @@ def _unfit(entry: Entry, error: Exception) -> NewerRelease | Nondeterminism:
     return Nondeterminism(f"log entry {entry.index} cannot be applied here: {error}")
 
 
-def _execute_followed(writer: Connection, row: Subject, statement: Statement) -> list[RowChange]:
+def _execute_followed(
+    writer: Connection, row: Subject, statement: Statement, recent: RecentRows
+) -> list[RowChange]:
     """Run a statement, and return its rows before and after. Only a DELETE may have several."""
     names = REPLICATED[row.table]
     width = KEY_WIDTHS.get(row.table, 1)
@@ -137,21 +158,31 @@ def _execute_followed(writer: Connection, row: Subject, statement: Statement) ->
         select = f"SELECT {', '.join(names)}{statement.sql.removeprefix('DELETE')}"
         deleted = writer.execute(select, statement.parameters).fetchall()
         writer.execute(statement.sql, statement.parameters)
+        recent.follow((statement,))
         return [
             RowChange(row.table, _key(values[:width]), dict(zip(names, values, strict=True)), None)
             for values in deleted
         ]
     key = statement.parameters[row.parameter : row.parameter + width]
-    where = " = ? AND ".join((row.column, *names[1:width]))
-    sql = f"SELECT {', '.join(names)} FROM {row.table} WHERE {where} = ?"  # noqa: S608  # checked
+    select = _select_by_key(row)
+    before = recent.select(writer, select, key)
+    writer.execute(*statement)
+    recent.follow((statement,))
+    after = recent.select(writer, select, key)
+    return [RowChange(row.table, _key(key), _named(names, before), _named(names, after))]
 
-    def columns() -> dict[str, Value] | None:
-        values = writer.execute(sql, key).fetchone()
-        return None if values is None else dict(zip(names, values, strict=True))
 
-    before = columns()
-    writer.execute(statement.sql, statement.parameters)
-    return [RowChange(row.table, _key(key), before, columns())]
+@lru_cache(1024)
+def _select_by_key(row: Subject) -> str:
+    """Return the SELECT of all columns of the row that a statement writes."""
+    names = REPLICATED[row.table]
+    where = " = ? AND ".join((row.column, *names[1 : KEY_WIDTHS.get(row.table, 1)]))
+    return f"SELECT {', '.join(names)} FROM {row.table} WHERE {where} = ?"  # noqa: S608  # checked
+
+
+def _named(names: tuple[str, ...], rows: list[Row]) -> dict[str, Value] | None:
+    """Return the first row's values by column name, or None if there is no row."""
+    return dict(zip(names, rows[0], strict=True)) if rows else None
 
 
 def _key(values: Row) -> Value:

@@ -1,7 +1,8 @@
-"""Reads a store's tables and log entries, on a separate connection."""
+"""Reads a store's tables and log entries. No read waits for a write."""
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Callable, Generator, Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -9,7 +10,7 @@ from typing import Any
 
 from oned.errors import DatabaseDamaged, DatabaseFailed, StorageError
 from oned.model.tables.entry import STAMP_BYTES, Row, Stamp, Value, stamp_of
-from oned.model.tables.table import OF_OBJECTS
+from oned.model.tables.table import BY_KEY
 from oned.raft.types import Configuration, Entry, Index, Term
 from oned.storage import records
 from oned.storage.engine import Connection, DriverError, Engine, translated
@@ -30,6 +31,9 @@ class Reading:
     state: ServerState
     trouble: Callable[[StorageError], object]
     _reader: Connection
+    _writer: Connection
+    _writer_lock: threading.Lock
+    """Held during a transaction, which may run in another thread, and during a read there."""
     _engine: Engine
     _outline: LogOutline
     _recent: RecentRows
@@ -38,14 +42,16 @@ class Reading:
 
     def rows(self, sql: str, parameters: tuple[Value, ...] = ()) -> list[Row]:
         """All rows of a SELECT on this server's tables, at its applied index."""
-        if (layout := OF_OBJECTS.get(sql)) is None:
-            return self._read(sql, parameters)
-        recent = self._recent  # before the read: another thread may replace the content
-        if (row := recent[layout.name].get(parameters[0])) is not None:
-            return [row]
-        if found := self._read(sql, parameters):
-            recent.keep(layout, found[0])
-        return found
+        # Only the writer keeps its page cache after a commit. Long reads would evict that cache.
+        uses_writer = sql in BY_KEY and self._writer_lock.acquire(blocking=False)
+        try:
+            connection = self._writer if uses_writer else self._reader
+            return self._recent.select(connection, sql, parameters)
+        except DriverError as error:
+            raise self._trouble(error) from error
+        finally:
+            if uses_writer:
+                self._writer_lock.release()
 
     def _read(self, sql: str, parameters: tuple[Value, ...] = ()) -> list[Any]:
         try:

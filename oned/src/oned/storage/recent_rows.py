@@ -1,48 +1,98 @@
-"""Keeps the rows of recently used objects in memory, in step with the applied entries.
+"""A write-through cache of the rows that were recently read by their primary key.
 
 Each SELECT is a transaction of its own, with system calls for its lock, and after each write SQLite
-reads its pages again. Most calls load objects that the calls before them have used.
+reads its pages again. Most decisions read the rows that the entries just before them have written.
 """
 
 from __future__ import annotations
 
-from collections import defaultdict
+import threading
 from collections.abc import Iterable
 
 from oned.model.tables.entry import Row, Statement, Value
 from oned.model.tables.row_changes import subject
-from oned.model.tables.table import OF_OBJECTS, Layout
+from oned.model.tables.table import BY_KEY, Layout
+from oned.storage.engine import Connection
 
 BODY_MAX = 16 * 1024
-"""Characters of the largest body that is kept."""
+"""The most characters that are cached for one key."""
 
 ROWS_MAX = 256
-"""Rows that are kept of each table. A new one replaces the one that was stored first."""
+"""The most keys that are cached for one table. A new one evicts the least recently stored."""
+
+_ROWS_PER_KEY_MAX = 4
+_UNLIMITED = ((), (-1,))
+"""The parameters after the key in a SELECT that returns all rows with that key."""
 
 
-class RecentRows(defaultdict[str, dict[Value, Row]]):
-    """Rows by table and ID. Start a new one when the tables change other than by an entry."""
+class _CachedTable:
+    """The cached rows of one table.
+
+    Attributes:
+        rows: by the value of the first key column. An empty tuple means that there is no such row.
+        types: the Python type of each column. SQLite may convert a value of another type, so the
+            cache cannot predict how such a value is stored or compared.
+    """
+
+    def __init__(self, connection: Connection, layout: Layout) -> None:
+        columns = connection.execute(f"PRAGMA table_info({layout.name})")
+        types = {name: int if "INT" in declared else str for _, name, declared, *_ in columns}
+        self.types = [types.get(name) for name in layout.columns]
+        self.rows: dict[Value, tuple[Row, ...]] = {}
+
+    def keep(self, key: Value, rows: tuple[Row, ...]) -> None:
+        """Cache the rows with a key, unless they are many or large. A full cache evicts one key."""
+        if len(rows) > _ROWS_PER_KEY_MAX:
+            return
+        texts = [value for row in rows or [(key,)] for value in row if type(value) is str]
+        if sum(map(len, texts)) <= BODY_MAX:
+            if len(self.rows) >= ROWS_MAX:
+                del self.rows[next(iter(self.rows))]
+            self.rows[key] = rows
+
+
+class RecentRows(dict[str, _CachedTable]):
+    """The cache of each table, by name. Clear or replace it when a transaction is rolled back, and
+    when the tables change other than by a log entry.
+
+    Attributes:
+        thread: the ID of the thread that applies entries. Other threads bypass the cache, because
+            it is ahead of the file during a transaction.
+    """
 
     def __init__(self) -> None:
-        super().__init__(dict)
+        super().__init__()
+        self.thread = threading.main_thread().ident
 
-    def keep(self, layout: Layout, row: Row) -> None:
-        """Keep a row as it is stored now, unless it is large."""
-        if isinstance(body := row[layout.body_at], str) and len(body) <= BODY_MAX:
-            kept = self[layout.name]
-            if len(kept) >= ROWS_MAX:
-                del kept[next(iter(kept))]
-            kept[row[0]] = row
+    def select(self, connection: Connection, sql: str, parameters: Row) -> list[Row]:
+        """Return the rows of any SELECT. One by primary key uses and fills the cache."""
+        layout = BY_KEY.get(sql)
+        if layout is None or threading.get_ident() != self.thread:
+            return connection.execute(sql, parameters).fetchall()
+        if (table := self.get(layout.name)) is None:
+            table = self[layout.name] = _CachedTable(connection, layout)
+        key = parameters[0]
+        is_cacheable = type(key) is table.types[0] and parameters[1:] in _UNLIMITED
+        if is_cacheable and (cached := table.rows.get(key)) is not None:
+            return list(cached)
+        rows = connection.execute(sql, parameters).fetchall()
+        if is_cacheable:
+            table.keep(key, tuple(rows))
+        return rows
 
     def follow(self, statements: Iterable[Statement]) -> None:
-        """Update or drop the rows that these committed statements have written."""
-        for sql, values in statements:
-            written = subject(sql)
-            if written is None or not (kept := self.get(written.table)):
+        """Update or drop the cached rows that these executed statements have written."""
+        for statement in statements:
+            written = subject(statement.sql)
+            if written is None or (table := self.get(written.table)) is None:
                 continue
-            layout = OF_OBJECTS.get(sql)
-            if layout is None or type(oid := values[written.parameter]) is not int:
-                kept.clear()  # It may have written any row.
-            elif (row := kept.pop(oid, None)) and sql == layout.update_body:
-                at = layout.body_at
-                self.keep(layout, (*row[:at], values[0], *row[at + 1 :]))
+            layout = BY_KEY.get(statement.sql)
+            key = statement.parameters[written.parameter] if layout else None
+            if layout is None or type(key) is not table.types[0]:
+                table.rows.clear()  # It may have written any row.
+            elif (before := table.rows.pop(key, None)) is not None and len(layout.key) == 1:
+                after = layout.row_after(statement, before[0] if before else None)
+                if after is None:
+                    table.keep(key, ())
+                elif list(map(type, after)) == table.types:
+                    table.keep(key, (after,))

@@ -9,6 +9,7 @@ This module opens and closes it. The rest is in ``reading``, ``writing``, ``purg
 
 from __future__ import annotations
 
+import threading
 from collections import Counter, deque
 from collections.abc import Callable
 from pathlib import Path
@@ -65,6 +66,7 @@ class Store(Purging, Replacing):
     ) -> None:
         self._sources = sources
         self._new_engine = engine
+        self._writer_lock = threading.Lock()
         self.path = path
         self._mirror = mirror
         self.table_versions = Counter(dict.fromkeys(tables.REPLICATED, 0))

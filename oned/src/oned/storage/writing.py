@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 from collections import Counter, deque
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -11,16 +12,14 @@ from oned.errors import (
     DatabaseFailed,
     StorageError,
 )
-from oned.model.tables.entry import Statement
 from oned.raft.types import Entry
 from oned.raft.writes import Write
 from oned.storage import levels, records, server_state
-from oned.storage.applying import Applied, apply_entry, insert_records
+from oned.storage.applying import Applied, PartlyApplied, apply_entry, insert_records
 from oned.storage.digests import ReadBack
 from oned.storage.durability_note import Note, NoteFile
 from oned.storage.engine import (
     CHECKPOINT_BYTES,
-    Connection,
     DriverError,
     translated,
 )
@@ -51,7 +50,6 @@ class Writing(Reading):
     table_versions: Counter[str]
     _sources: Sources
     _mirror: Mirror | None
-    _writer: Connection
     _note_file: NoteFile
     _unapplied: deque[Entry]
     _wal_bytes: int
@@ -61,6 +59,7 @@ class Writing(Reading):
 
     @contextmanager
     def _transaction(self, *, sync: bool = True) -> Iterator[None]:
+        self._writer_lock.acquire()
         try:
             self._writer.execute("BEGIN IMMEDIATE")
             yield
@@ -68,12 +67,15 @@ class Writing(Reading):
             if sync:
                 self._engine.sync()
         except BaseException as error:
+            self._recent.clear()
             with suppress(DriverError):
                 if self._writer.in_transaction:
                     self._writer.execute("ROLLBACK")
             if isinstance(error, DriverError | OSError):
                 raise _failure(error) from error
             raise
+        finally:
+            self._writer_lock.release()
 
     def write(self, write: Write) -> Applied:
         """Carry out one write of the Raft core, atomically.
@@ -86,9 +88,20 @@ class Writing(Reading):
             NewerRelease: a committed statement needs a table or column that this server lacks.
             Nondeterminism: a committed statement fails for another reason than a constraint.
         """
+        self._recent.thread = threading.get_ident()
+        try:
+            return self._write(write, uses_savepoints=False)
+        except PartlyApplied:
+            return self._write(write, uses_savepoints=True)
+
+    def _write(self, write: Write, *, uses_savepoints: bool) -> Applied:
+        """Store and apply the entries of a write in one transaction, and return what changed.
+
+        A savepoint copies every page that its entry changes, and entries are hardly ever rejected.
+        Without savepoints, a rejection rolls everything back and raises ``PartlyApplied``.
+        """
         applied = Applied()
         steps: list[Step] = []
-        executed: list[Statement] = []
         before = self.state
         after = before if write.hard_state is None else before.with_hard_state(write.hard_state)
         pending = deque(self._unapplied)
@@ -106,8 +119,14 @@ class Writing(Reading):
             if write.apply_to > before.applied:
                 while pending and pending[0].index <= write.apply_to:
                     entry = pending.popleft()
-                    statements = apply_entry(self._writer, entry, self.followed, applied)
-                    executed += statements
+                    statements = apply_entry(
+                        self._writer,
+                        entry,
+                        self.followed,
+                        applied,
+                        self._recent,
+                        uses_savepoint=uses_savepoints,
+                    )
                     size += len(entry.data) + PAGE
                     if self._mirror is not None:
                         steps.append(Step.of(entry, statements))
@@ -119,7 +138,6 @@ class Writing(Reading):
             after = self._save(after)
         self.state = after
         self._unapplied = pending
-        self._recent.follow(executed)
         if self._mirror is not None and steps:
             self._mirror.add(steps)
         self._wal_bytes += size

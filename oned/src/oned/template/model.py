@@ -6,9 +6,10 @@ A name is case-insensitive, and may occur several times. A value is either *plai
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, MutableSet, Sequence
-from functools import cached_property
+from collections.abc import Hashable, Iterable, Iterator, MutableSet, Sequence
+from functools import cached_property, lru_cache
 from itertools import chain
+from typing import Any
 
 from oned.template.attributes import (
     NAMES_MAX,
@@ -26,6 +27,9 @@ from oned.template.xml import element, parse_stored, parse_xml
 _SEARCHES_MAX = 16
 """Lookups that search a template's unparsed XML for a name. For more, parsing is cheaper."""
 
+_SHARED_LENGTH_MAX = 16 * 1024
+"""The longest stored template whose parsed form is cached."""
+
 
 class Template:
     """An ordered multi-map of attributes. Two templates are equal when their contents are.
@@ -34,14 +38,17 @@ class Template:
 
     Attributes:
         notes: warnings about the text that it was parsed from. A copy has none.
+        derived: a cache for values that are computed from the attributes alone. Every change
+            empties it, and templates with the same content may share it.
     """
 
     notes: Sequence[str] = ()
-    _xml: str | None = None
-    _searches_left = 0
 
     def __init__(self, attributes: Iterable[Attribute] = ()) -> None:
-        self._attributes = {}
+        self._parsed: dict[str, list[Attribute]] | None = {}
+        self._xml: str | None = None
+        self._searches_left = 0
+        self.derived: dict[Hashable, Any] = {}
         for attribute in attributes:
             self.add(attribute.name, attribute.value, line=attribute.line)
 
@@ -82,25 +89,28 @@ class Template:
         """Build a template from stored attributes, without validating them again."""
         if isinstance(attributes, Template):
             return attributes.copy()
-        by_name: dict[str, list[Attribute]] = {}
-        for attribute in attributes:
-            by_name.setdefault(attribute.name, []).append(attribute)
         template = cls()
-        template._attributes = by_name
+        template._parsed = _by_name(attributes)
         return template
 
     @classmethod
     def from_stored_xml(cls, content: str) -> Template:
         """Wrap the well-formed content of a stored template's root element, without parsing it."""
-        template = cls.__new__(cls)
-        template._xml, template._searches_left = content, _SEARCHES_MAX  # noqa: SLF001
+        template = cls()
+        template._parsed = None
+        template._xml = content
+        template._searches_left = _SEARCHES_MAX
         return template
 
-    @cached_property
+    @property
     def _attributes(self) -> dict[str, list[Attribute]]:
         """The attributes by name. A stored template's XML is parsed at the first access."""
-        self._searches_left = 0
-        return Template.stored(parse_stored(self._xml or ""))._attributes  # noqa: SLF001
+        if self._parsed is None:
+            content = self._xml or ""
+            parse = _parse_shared if len(content) <= _SHARED_LENGTH_MAX else _parse
+            by_name, self.derived = parse(content)
+            self._parsed = by_name.copy()
+        return self._parsed
 
     @cached_property
     def _unshared(self) -> MutableSet[str]:
@@ -113,6 +123,8 @@ class Template:
         The first few lookups search the unparsed XML, and avoid parsing it if the name is absent.
         """
         name = name.upper()
+        if self._parsed is not None:
+            return self._parsed.get(name, ())
         if self._searches_left:
             self._searches_left -= 1
             if f"<{name}" not in (self._xml or ""):
@@ -211,6 +223,7 @@ class Template:
             self._attributes[name] = [*existing, attribute]
             self._unshared.add(name)
         self._xml = None
+        self.derived = {}
 
     def set(self, name: str, value: Value) -> None:
         """Replace all values of ``name`` with ``value``."""
@@ -219,19 +232,22 @@ class Template:
         name = normal_name(name)
         self._attributes[name] = [Attribute(name, value)]
         self._xml = None
+        self.derived = {}
 
     def remove(self, name: str) -> None:
         """Remove every attribute called ``name``; nothing happens when there is none."""
         if self._named(name):
             del self._attributes[name.upper()]
             self._xml = None
+            self.derived = {}
 
     def copy(self) -> Template:
         """An independent template with the same attributes."""
-        if "_attributes" not in self.__dict__:  # It is not parsed yet.
+        if self._parsed is None:
             return Template.from_stored_xml(self._xml or "")
         copy = Template()
-        copy._attributes = self._attributes.copy()
+        copy._parsed = self._parsed.copy()
+        copy.derived = self.derived
         copy._xml = self._xml
         self._unshared = set()
         return copy
@@ -290,3 +306,19 @@ class Template:
                 else:
                     lines.append(f"{name}=[ ]")
         return "\n".join(lines)
+
+
+def _by_name(attributes: Iterable[Attribute]) -> dict[str, list[Attribute]]:
+    """Group attributes by their names, and keep their order."""
+    by_name: dict[str, list[Attribute]] = {}
+    for attribute in attributes:
+        by_name.setdefault(attribute.name, []).append(attribute)
+    return by_name
+
+
+def _parse(content: str) -> tuple[dict[str, list[Attribute]], dict[Hashable, Any]]:
+    """Parse a stored template's XML. Return its attributes by name, and an empty ``derived``."""
+    return _by_name(parse_stored(content)), {}
+
+
+_parse_shared = lru_cache(maxsize=128)(_parse)

@@ -99,7 +99,7 @@ class Type(ABC, Generic[T]):
     def read(self, text: str, default: D) -> T | D:
         """Parse a stored, possibly unvalidated text. Return ``default`` if empty or invalid."""
         try:
-            return default if self.is_empty(text) else self.parse(text)
+            return default if not text or self.is_empty(text) else self.parse(text)
         except BadValue:
             return default
 

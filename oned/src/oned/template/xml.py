@@ -50,9 +50,22 @@ def element(name: str, value: Value) -> str:
 def parse_stored(content: str) -> tuple[Attribute, ...]:
     """Read attributes that ``element`` wrote, without checking them again.
 
-    Short texts are cached: many calls in a row read the same image, network or VM template.
+    Each attribute of a short text is cached, because most of them survive a change of their
+    object, and are the same in all VMs of one template.
     """
-    return (_read_cached if len(content) <= _CACHED_LENGTH_MAX else _read_stored)(content)
+    if len(content) > _CACHED_LENGTH_MAX:
+        return _read_stored(content)
+    attributes: list[Attribute] = []
+    start = 0
+    while start < len(content):
+        closing = f"</{content[start + 1 : content.find('>', start)]}>"
+        end = content.find(closing, start) + len(closing)
+        # If that end tag is missing, a user's text or an item's, the piece is not well-formed.
+        if end < len(closing) or (piece := _read_cached(content[start:end])) is None:
+            return _read_stored(content)
+        attributes += piece
+        start = end
+    return tuple(attributes)
 
 
 def _read_stored(content: str) -> tuple[Attribute, ...]:
@@ -60,8 +73,14 @@ def _read_stored(content: str) -> tuple[Attribute, ...]:
 
     An XML parser takes several times as long.
     """
+    attributes = _read_written(content)
+    return _read_any(content) if attributes is None else attributes
+
+
+def _read_written(content: str) -> tuple[Attribute, ...] | None:
+    """Parse attributes in exactly the form that ``element`` writes. Return None for other text."""
     if "\r" in content:  # which XML reads as a line feed
-        return _read_any(content)
+        return None
     attributes = []
     vector = ""
     items = dict[str, str]()
@@ -77,8 +96,8 @@ def _read_stored(content: str) -> tuple[Attribute, ...]:
             attributes.append(Attribute(vector, Vector.stored(items)))
             vector = ""
         else:
-            return _read_any(content)
-    return _read_any(content) if vector else tuple(attributes)
+            return None
+    return None if vector else tuple(attributes)
 
 
 def _read_any(content: str) -> tuple[Attribute, ...]:
@@ -94,7 +113,7 @@ def _read_any(content: str) -> tuple[Attribute, ...]:
     return tuple(attributes)
 
 
-_read_cached = lru_cache(maxsize=64)(_read_stored)
+_read_cached = lru_cache(maxsize=512)(_read_written)
 
 
 def parse_xml(text: str, notes: list[str] | None = None) -> Iterator[Attribute]:

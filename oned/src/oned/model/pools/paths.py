@@ -438,11 +438,13 @@ class UsualBodies:
 
 def _form(element: Element) -> Usual:
     """Build a usual form that captures an element's entire XML, and parses it with a cache."""
+    parse_shared = lru_cache(maxsize=64)(element.parse)
 
     def read(stored: str) -> Any:
         """Parse the element's XML and return its value. Short XML is parsed through a cache."""
-        is_short = len(stored) <= _SHARED_MAX
-        return element.read(_parsed(stored)) if is_short else element.parse(stored)
+        if len(stored) > _SHARED_MAX:
+            return element.parse(stored)
+        return parse_shared(stored) if element.is_immutable else element.read(_parsed(stored))
 
     return Usual(f"({_skipping([element])})", read)
 

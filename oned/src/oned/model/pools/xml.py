@@ -29,6 +29,8 @@ _PARSER = etree.XMLParser(
 CUT = '<{} cut=""/>'
 """The placeholder that ``split_templates`` leaves for a template."""
 
+_BOTH_CUT = CUT.format("TEMPLATE") + CUT.format("USER_TEMPLATE")
+
 
 def escape(text: str) -> str:
     """Escape ``&``, ``<`` and ``>``, for the content of an element."""
@@ -95,7 +97,19 @@ def split_templates(text: str) -> tuple[str, dict[str, str]]:
 
     Return the body with ``CUT`` placeholders, and the removed contents by tag.
     """
-    contents = {}
+    # The usual order in a VM takes one pass over the text instead of four.
+    match text.split("TEMPLATE>", 5):
+        case head, spec, "<USER_", user, tail if (head[-1:], spec[-2:], user[-7:]) == (
+            "<",
+            "</",
+            "</USER_",
+        ):
+            return f"{head[:-1]}{_BOTH_CUT}{tail}", {
+                "USER_TEMPLATE": user[:-7],
+                "TEMPLATE": spec[:-2],
+            }
+        case _:
+            contents = {}
     for name in ("USER_TEMPLATE", "TEMPLATE"):
         head, *others = text.split(f"<{name}>", 2)
         if len(others) == 1 and len(parts := others[0].split(f"</{name}>", 2)) == 2:  # noqa: PLR2004

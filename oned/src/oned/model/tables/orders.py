@@ -8,6 +8,8 @@ from __future__ import annotations
 import json
 from typing import NamedTuple, Self
 
+import msgspec
+
 from oned.agent.protocol import Order
 from oned.model.tables.attributes import Attribute
 from oned.model.tables.entry import Reader
@@ -51,7 +53,10 @@ class OpenOrder(NamedTuple):
 
     @classmethod
     def parse(cls, body: str) -> Self:
-        fields = json.loads(body)
+        try:
+            fields = msgspec.json.decode(body)
+        except msgspec.DecodeError:  # The slower library also reads lone surrogates.
+            fields = json.loads(body)
         return cls(**fields | {"target": Target(*fields["target"])})
 
     def row(self, key: str) -> Attribute:
@@ -62,7 +67,10 @@ class OpenOrder(NamedTuple):
         fields = self._asdict()
         if self.host_id == -1:
             del fields["operation"], fields["step"], fields["host_id"]
-        return Attribute(key, json.dumps(fields, separators=(",", ":")))
+        try:
+            return Attribute(key, msgspec.json.encode(fields).decode())
+        except (UnicodeEncodeError, TypeError):  # a lone surrogate, or a subclass of ``str``
+            return Attribute(key, json.dumps(fields, separators=(",", ":")))
 
 
 def name(kind: str, oid: int) -> str:

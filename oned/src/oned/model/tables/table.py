@@ -22,8 +22,8 @@ Names = tuple[str, ...]
 DECLARED: dict[str, Table[Any]] = {}
 """Every ``Table`` that was imported; ``oned.resources.catalogue`` imports all."""
 
-OF_OBJECTS: dict[str, Layout] = {}
-"""The statements that read or write exactly one object's row, each with its table."""
+BY_KEY: dict[str, Layout] = {}
+"""The statements that are limited to one value of the first key column, each with its table."""
 
 
 class Layout:
@@ -73,9 +73,11 @@ class Layout:
         if self.body_at:
             self.update_body = f"UPDATE {name} SET body = ?{where}"
             self._form(self.update_body, ("body", *self.key))
-        if self.body_at and self.key == ("oid",):
-            others = (self._insert.sql, self._update.sql, self._deletes[1].sql)
-            OF_OBJECTS.update(dict.fromkeys((self.select_one, self.update_body, *others), self))
+            BY_KEY[self.update_body] = self
+        for form in (self._insert, self._update, *self._deletes.values()):
+            BY_KEY[form.sql] = self
+        if key == 1:
+            BY_KEY[self.select_one] = self
 
     def _form(self, sql: str, parameters: Names, lookups: Sequence[Names] = ()) -> Form:
         """Register and return the form of ``sql``, whose parameters are the given columns.
@@ -122,6 +124,20 @@ class Layout:
             return values[1:], before and (*before[:at], values[0], *before[at + 1 :])
         assert sql == self._deletes[len(values)].sql, sql
         return values, None
+
+    def row_after(self, statement: Statement, before: Row | None) -> Row | None:
+        """Return the row that one of this table's statements leaves in place of ``before``.
+
+        None means that there is no such row.
+        """
+        sql, values = statement
+        if sql == self._insert.sql:
+            return values
+        if before is None or sql.startswith("DELETE"):
+            return None
+        if sql == self._update.sql:
+            return before[: len(self.key)] + values[: -len(self.key)]
+        return (*before[: self.body_at], values[0], *before[self.body_at + 1 :])
 
     def body_in(self, statement: Statement) -> str:
         """Return the body that one of this table's statements writes; empty for a DELETE."""
@@ -196,6 +212,7 @@ class Table(Layout, Generic[R]):
             self._lookup(f"SELECT COUNT(*) FROM {name}{_where(columns[:end])}", columns[:end])
             for end in range(key + 1)
         ]
+        BY_KEY[self._finder(columns[:1]).sql] = self
         DECLARED[name] = self
 
     def _finder(self, by: Names) -> Form:

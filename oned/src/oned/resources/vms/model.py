@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field, fields
-from functools import cache
-from typing import Any, ClassVar, Self
+from functools import cache, wraps
+from operator import call
+from typing import Any, ClassVar, Self, TypeVar, cast
 
 from oned.model.access.acl import ObjectType
 from oned.model.pools import xml
@@ -32,6 +33,8 @@ from oned.model.vm_states import State
 from oned.resources.images import snapshot_tree
 from oned.resources.settings import backup_settings
 from oned.template import Template
+
+_F = TypeVar("_F", bound=Callable[..., Any])
 
 
 @dataclass(slots=True, kw_only=True)
@@ -112,9 +115,8 @@ def _read_record(body: Body) -> HistoryRecord | None:
 
 def _record(texts: Iterable[str]) -> HistoryRecord:
     """Build a history record from the text of each of its fields, in declaration order."""
-    pairs = zip(_RECORD_TYPES.items(), texts, strict=True)
-    values: dict[str, Any] = {name: convert(text) for (name, convert), text in pairs}
-    return HistoryRecord(**values)
+    values: Iterable[Any] = map(call, _RECORD_TYPES.values(), texts)
+    return HistoryRecord(**dict(zip(_RECORD_TYPES, values, strict=True)))
 
 
 _RECORDS = Element(
@@ -219,3 +221,19 @@ class Vm(PoolObject):
         """The VM's last history record. The VM must have been deployed at least once."""
         assert self.record is not None, f"VM {self.oid} was never deployed"
         return self.record
+
+
+def cached_by_spec(function: _F) -> _F:
+    """Decorate a function of a VM so that its result is cached until ``vm.spec`` changes.
+
+    The function must read nothing else of the VM, and its callers must not modify the result.
+    """
+
+    @wraps(function)
+    def cached(vm: Vm, *arguments: str) -> object:
+        key = (function, arguments)
+        if (result := vm.spec.derived.get(key)) is None:
+            result = vm.spec.derived[key] = function(vm, *arguments)
+        return result
+
+    return cast("_F", cached)

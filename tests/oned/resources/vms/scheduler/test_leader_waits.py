@@ -131,6 +131,7 @@ async def test_a_halt_is_not_believed_right_after_an_order(known, tasks, monkeyp
     paused = REPORT | {"domains": {"one-0": cloud.vm().deploy_id}, "halted": {"one-0": "paused"}}
     known.observed.hosts[0] = known.now, paused
     errors = []
+    monkeypatch.setattr(monitor, "_GATHER_SECONDS", 0)
     for seconds in (3600, 0):
         monkeypatch.setattr(monitor, "SETTLE_SECONDS", seconds)
         watcher.order_closed(order)

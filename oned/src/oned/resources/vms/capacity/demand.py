@@ -14,7 +14,7 @@ from oned.model.common.usage import Usage, charge, refund
 from oned.resources.hosts.model import Capacity
 from oned.resources.vm_sets.vrouters import interfaces
 from oned.resources.vms.capacity.dedicated import pci
-from oned.resources.vms.model import Vm
+from oned.resources.vms.model import Vm, cached_by_spec
 from oned.resources.vms.storage import volumes
 from oned.resources.vms.storage.disks import total_mb
 from oned.template import Template
@@ -35,6 +35,7 @@ class _Standing(NamedTuple):
     clusters: tuple[str, ...]
 
 
+@cached_by_spec
 def capacity(vm: Vm) -> Capacity:
     """Return the CPU, memory and disk space that a VM needs on a host that stores all its files."""
     disk_mb = sum(map(total_mb, volumes.files(vm.spec.vectors("DISK"))))

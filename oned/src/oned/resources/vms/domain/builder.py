@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from functools import cached_property
 
 from lxml.etree import _Element as Node
 
@@ -34,7 +35,7 @@ class Domain:
         """Find or create the element at a path such as ``os/type``, which topics may share."""
         parent = self.root
         for tag in path.split("/"):
-            child = parent.find(tag)
+            child = next(parent.iterchildren(tag), None)
             parent = add(parent, tag) if child is None else child
         return parent
 
@@ -47,7 +48,7 @@ class Domain:
         if slot := next((number for number in _SPARE_SLOTS if str(number) not in used), None):
             add(device, "address", type="pci", bus=0, slot=slot)
 
-    @property
+    @cached_property
     def devices(self) -> Node:
         """The ``<devices>`` element, which is created on first use."""
         return self.node("devices")

@@ -34,9 +34,12 @@ class Drive(NamedTuple):
 
 def add(parent: Node, tag: str, text: str | None = None, **attributes: str | int | None) -> Node:
     """Append and return a child element, without the attributes that are None."""
-    texts = {key: str(value) for key, value in attributes.items() if value is not None}
-    child = etree.SubElement(parent, tag, texts)
-    child.text = text
+    child = etree.SubElement(parent, tag)
+    for key, value in attributes.items():
+        if value is not None:
+            child.set(key, str(value))
+    if text is not None:
+        child.text = text
     return child
 
 

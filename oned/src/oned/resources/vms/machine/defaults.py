@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from itertools import chain
 
 from oned.model.calls.call import Call
 from oned.model.tables.levels import Level
@@ -24,6 +25,10 @@ class Defaults:
         holders = (host, call.view(Cluster, host.cluster_id), call.view(Zone, call.zone_id))
         self._templates = [holder.template for holder in holders]
         self._is_active = call.has(Level.OPERATIONS)
+
+    def has_any(self, names: Iterable[str]) -> bool:
+        """Return True if the host, its cluster or the zone has an attribute of these names."""
+        return not set(names).isdisjoint(chain(*(holder.names() for holder in self._templates)))
 
     def single(self, name: str) -> str:
         """Return the first valid default for a plain attribute, or "" if there is none."""
@@ -81,6 +86,8 @@ def to_pin(call: Call, vm: Vm, host: Host) -> dict[str, dict[str, str]]:
     if vm.record or hardware.is_legacy(vm) or not call.has(Level.OPERATIONS):
         return {}
     defaults = Defaults(call, vm, host)
+    if host.template.get("ARCH") != fields.ARM and not defaults.has_any(PINNED):
+        return {}
     own = hardware.section(vm, "OS")
     vectors = {name: defaults.vector(name) for name in PINNED}
     system = vectors["OS"]

@@ -26,7 +26,7 @@ from oned.model.tables.levels import Level
 from oned.resources.settings.vm_settings import fields
 from oned.resources.settings.vm_settings.defaults import PINNED
 from oned.resources.vms import attributes
-from oned.resources.vms.model import Vm
+from oned.resources.vms.model import Vm, cached_by_spec
 from oned.template import Template, Vector
 from oned.template.schema import near_miss
 from oned.template.types import BadValue
@@ -133,6 +133,12 @@ def section(vm: Vm, name: str) -> Vector:
 
 def effective(vm: Vm, name: str) -> dict[str, str]:
     """Return a section's items with its pinned defaults, and without those that are turned off."""
+    return _effective(vm, name).copy()
+
+
+@cached_by_spec
+def _effective(vm: Vm, name: str) -> dict[str, str]:
+    """Compute the result of ``effective``, which all its callers share."""
     items = pinned_defaults(vm, name)
     own = vm.spec.vector(name)
     if own is not None:
@@ -259,12 +265,13 @@ class _Platform(NamedTuple):
 _PLATFORM_ITEMS = (_DEFAULTS, "ARCH", "MACHINE", "FIRMWARE", "FIRMWARE_SECURE", _VERSION)
 
 
+@cached_by_spec
 def _platform(vm: Vm) -> _Platform:
     """Return the VM's effective architecture, firmware and machine type."""
     return _derive_platform(section(vm, "OS").pick(_PLATFORM_ITEMS))
 
 
-@lru_cache(maxsize=64)  # one domain asks dozens of times
+@lru_cache(maxsize=64)
 def _derive_platform(values: tuple[str | None, ...]) -> _Platform:
     """Compute architecture, firmware and machine type from the values of ``_PLATFORM_ITEMS``."""
     own = {key: value for key, value in zip(_PLATFORM_ITEMS, values, strict=True) if value}
@@ -281,6 +288,7 @@ def _derive_platform(values: tuple[str | None, ...]) -> _Platform:
     return _Platform(arm, loader, is_secure, smm, machine)
 
 
+@cached_by_spec
 def is_legacy(vm: Vm) -> bool:
     """Return True if an old server, of zone level 3, created the VM.
 

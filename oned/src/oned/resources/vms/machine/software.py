@@ -14,7 +14,7 @@ from oned.model.calls.failures import action_error
 from oned.resources.hosts.model import Host
 from oned.resources.settings.vm_settings.fields import ARM
 from oned.resources.vms.machine import defaults, firmware, hardware
-from oned.resources.vms.model import Vm
+from oned.resources.vms.model import Vm, cached_by_spec
 
 
 class _Needs(NamedTuple):
@@ -61,6 +61,7 @@ def check(call: Call, vm: Vm, host: Host) -> None:
         )
 
 
+@cached_by_spec
 def _needs(vm: Vm) -> _Needs:
     """Return the architecture, machine type, firmware and TPM that the VM needs from a host."""
     is_arm = hardware.is_arm(vm)

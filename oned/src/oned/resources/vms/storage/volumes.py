@@ -55,11 +55,12 @@ def bind(draft: Draft, vm: Vm, datastore: Datastore) -> None:
         raise action_error(reason)
     if _MODE not in vm.spec:  # OpenNebula's schema requires it
         vm.spec.set(_MODE, "local" if datastore.tm_mad == DUMMY else datastore.tm_mad)
-    disks = [dict(disk.items()) for disk in vm.spec.vectors("DISK")]
+    disks = vm.spec.vectors("DISK")
     vm.spec.remove("DISK")
     for disk in disks:
-        bind_disk(draft, vm, disk, datastore)
-        vm.spec.add("DISK", Vector(disk))
+        bound = dict(disk.items())
+        bind_disk(draft, vm, bound, datastore)
+        vm.spec.add("DISK", disk if bound.items() == disk.items() else Vector(bound))
 
 
 def bind_disk(draft: Draft, vm: Vm, disk: MutableMapping[str, str], datastore: Datastore) -> None:
