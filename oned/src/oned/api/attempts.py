@@ -1,7 +1,8 @@
-"""Ends a forwarded call's wait for a former leader that will never answer.
+"""Stops a forwarded call from waiting for a former leader that will never answer.
 
-A leader that has handed over still answers the calls that it has, so a new leader alone is no
-reason to give up. The call must also be unsent, or the old leader's machine silent.
+A leader that has transferred leadership still answers the calls that it has received, so a new
+leader alone is no reason to give up. A call is *abandoned* only if, in addition, it has not been
+sent yet, or the old leader's machine has stopped acknowledging TCP packets.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ import aiohttp
 from oned.net import tcp
 
 LOOK_SECONDS = 0.025
-"""How often a waiting call checks who leads."""
+"""How often a waiting call checks whether the leader has changed."""
 
 UNACKNOWLEDGED_SECONDS = 0.25
 """Added to the round trip, this is enough for TCP to repeat a lost packet."""
@@ -30,7 +31,10 @@ _KEEPALIVE = (
     (socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, 1),
     (socket.IPPROTO_TCP, socket.TCP_KEEPCNT, 2),
 )
-"""Has the kernel close a connection after three seconds, if the machine died with the call."""
+"""Socket options that make the kernel close a connection after three seconds of silence.
+
+They detect a machine that died after it had acknowledged the call.
+"""
 
 _RESET_ON_CLOSE = struct.pack("ii", 1, 0)
 
@@ -38,14 +42,14 @@ _current: ContextVar[Attempt | None] = ContextVar("attempt", default=None)
 
 
 class Attempt:
-    """One call on its way to a leader.
+    """Tracks one attempt to send a call to a leader, and decides when to abandon it.
 
     Args:
-        is_replaced: whether another server is known to lead now.
+        is_replaced: returns True if another server is known to lead now.
 
     Attributes:
-        is_unsent: it has not got its connection, so nothing has left this server.
-        is_abandoned: it was given up before its timeout.
+        is_unsent: the call has not got a connection yet, so nothing has left this server.
+        is_abandoned: the call was given up before its timeout.
     """
 
     def __init__(self, is_replaced: Callable[[], bool]) -> None:
@@ -57,16 +61,21 @@ class Attempt:
 
     @contextlib.asynccontextmanager
     async def watched(self) -> AsyncIterator[None]:
-        """Watch the request inside the block, which must use a ``Connector``.
+        """Cancel the HTTP request inside the block if the attempt is abandoned.
+
+        The request must use a ``Connector``.
 
         Raises:
-            TimeoutError: it was abandoned.
+            TimeoutError: the attempt was abandoned.
         """
         loop = asyncio.get_running_loop()
         started = loop.time()
         timer: asyncio.TimerHandle
 
         def look() -> None:
+            """Abandon the call if a replaced leader cannot answer it, or schedule the next
+            check.
+            """
             nonlocal timer
             if self._is_replaced() and (self.is_unsent or self._is_dead(loop.time() - started)):
                 self.is_abandoned = True
@@ -84,7 +93,11 @@ class Attempt:
                 _current.reset(token)
 
     def _is_dead(self, age: float) -> bool:
-        """Whether the machine acknowledges nothing. If it owes nothing, have the kernel ask it."""
+        """Abort the connection and return True if TCP acknowledgements are overdue.
+
+        Otherwise return False, and start keepalive probes if the connection is open and its TCP
+        state can be read. ``age`` is the time since the attempt began, in seconds.
+        """
         if self.transport is None or self.transport.is_closing():
             return False
         connection = self.transport.get_extra_info("socket")
@@ -106,9 +119,14 @@ class Attempt:
 
 
 class Connector(aiohttp.TCPConnector):
-    """Tells the current ``Attempt`` about its connection."""
+    """An aiohttp connector that records a request's connection in the current ``Attempt``."""
 
     async def connect(self, *request: Any, **options: Any) -> aiohttp.connector.Connection:
+        """Return a connection, and update the current attempt's ``is_unsent`` and ``transport``.
+
+        Raises:
+            TimeoutError: the attempt was abandoned while it waited for the connection.
+        """
         attempt = _current.get()
         if attempt is None:
             return await super().connect(*request, **options)

@@ -1,7 +1,8 @@
-"""Reads request bodies. Long ones are accepted only from authenticated callers.
+"""Reads HTTP request bodies within limits on size and time.
 
-Long ones share a budget, since each is held several times over while its call runs: as bytes, as
-text, parsed, and as an entry of the log.
+A body of more than ``SMALL`` bytes is *long*, and is accepted only from an authenticated caller.
+Long bodies share a memory budget, since each is held several times over while its call runs: as
+bytes, as text, parsed, and as an entry of the log.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ EACH = 8 * 2**20
 
 
 class Refused(Exception):
-    """A long body is rejected before it is read completely, with ``response``."""
+    """Raised to reject a long body before it is read completely. Answer with ``response``."""
 
     def __init__(self, response: web.Response) -> None:
         super().__init__()
@@ -57,11 +58,14 @@ class Bodies:
     async def long(
         self, request: web.BaseRequest, start: bytes, work: Work
     ) -> AsyncIterator[bytes]:
-        """Read the rest of a body, and reserve its memory until the block ends.
+        """Authenticate the caller from ``start``, read the rest, and yield the complete body.
+
+        The body's memory stays reserved in the budget until the block ends.
 
         Raises:
             Refused: the caller could not be authenticated.
-            TimeoutError: the body did not arrive in time.
+            TimeoutError: the budget had no room in time, or the body did not arrive in time.
+            web.HTTPRequestEntityTooLarge: the body exceeds ``most``.
         """
         refusal = await self._refusal(start[:SMALL], work)
         if refusal is not None:
@@ -98,6 +102,7 @@ class Bodies:
         return b"".join(parts), False
 
     async def _rest(self, request: web.BaseRequest, start: bytes) -> bytes:
+        """Return ``start`` plus the rest of the body. Raise HTTP 413 if it exceeds ``most``."""
         parts = [start]
         size = len(start)
         while part := await request.content.readany():

@@ -1,8 +1,9 @@
-"""The address of a request's client, also through trusted proxies and other servers of the zone.
+"""Determines a client's address, even behind trusted proxies or other servers of the zone.
 
-Anybody can send a header. So ``X-Forwarded-For`` counts only as far as trusted proxies wrote it,
-and a server signs the address that it passes on with the zone's ``one_key``. A request without a
-valid signature, such as one from a server of an earlier release, has its sender's address.
+Anybody can send a header. So only the entries of ``X-Forwarded-For`` that trusted proxies wrote are
+used, and a server that forwards a request signs the client's address with the zone's ``one_key``. A
+request without a valid signature, such as one from a server of an earlier release, is attributed to
+its sender.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from aiohttp import web
 from oned.transactions.vault import Vault
 
 CLIENT_HEADER = "X-One-Client"
-"""The client's address and its signature, from one server to another."""
+"""The header in which one server passes the client's address and its signature to another."""
 
 PROXIES_MAX = 8
 """Entries of ``X-Forwarded-For`` that are read, from the right."""
@@ -28,7 +29,7 @@ _WITH_PORT = re.compile(r"\[(.*)\](?::[0-9]+)?|([0-9.]+):[0-9]+")
 
 
 class Clients:
-    """Tells where requests come from. One for each server."""
+    """Finds and signs the addresses of clients. Each server has one instance."""
 
     def __init__(self, proxies: Sequence[IPv4Network | IPv6Network], vault: Vault) -> None:
         self._proxies = proxies
@@ -44,9 +45,10 @@ class Clients:
         return self.behind(request.remote or "", ",".join(headers.getall("X-Forwarded-For", ())))
 
     def behind(self, peer: str, forwarded_for: str) -> str:
-        """Return the last address before the trusted proxies, of which ``peer`` may be the nearest.
+        """Return the client's address, given the TCP peer and the ``X-Forwarded-For`` header.
 
-        A proxy that names no valid address counts as the client.
+        Starts at ``peer``, and follows the header from the right while the address is a trusted
+        proxy's. A proxy that names no valid address counts as the client.
         """
         if not (forwarded_for and self._proxies) or (client := _parse(peer)) is None:
             return peer
@@ -58,16 +60,20 @@ class Clients:
         return str(client)
 
     def vouch(self, address: str) -> str:
-        """Return ``CLIENT_HEADER`` for a request on behalf of this client; "" if there is none."""
+        """Return the signed ``CLIENT_HEADER`` value for a client; "" without address or key."""
         cipher = self._vault.cipher() if address else None
         return f"{address} {cipher.sign(f'client address {address}')}" if cipher else ""
 
 
 @lru_cache(maxsize=1024)
 def _parse(text: str) -> IPv4Address | IPv6Address | None:
-    """Parse an address as proxies write it. Drop its port, and its zone, which is any text."""
-    if found := _WITH_PORT.fullmatch(text):
-        text = found[1] or found[2] or ""
+    """Parse an IP address as proxies write it, or return None if it is invalid.
+
+    The port is dropped, and so is an IPv6 zone ID, which may be any text. An IPv4-mapped address is
+    returned as IPv4.
+    """
+    if match := _WITH_PORT.fullmatch(text):
+        text = match[1] or match[2] or ""
     try:
         address = ip_address(text.partition("%")[0])
     except ValueError:

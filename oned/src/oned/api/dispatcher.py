@@ -1,4 +1,4 @@
-"""The way of a call, from request bytes to response bytes. Each step is a module in ``steps``.
+"""Takes an XML-RPC call from request bytes to response bytes, through the modules in ``steps``.
 
 The order of checks and the messages are OpenNebula's, except that a change with an unknown outcome
 is never reported as failed.
@@ -30,7 +30,7 @@ _UNWATCHED = nullcontext()
 
 
 class Dispatcher:
-    """Answers calls. One for each server."""
+    """Answers XML-RPC calls. Each server has one instance."""
 
     def __init__(self, services: Services, registry: Registry, forwarder: Forwarder) -> None:
         self.changes = Changes(services)
@@ -102,5 +102,8 @@ class Dispatcher:
         self._system.is_stopping = True
 
     def answer_cancelled_calls(self) -> None:
-        """Before calls are cancelled at shutdown: have each tell its client that it was cut off."""
+        """Make calls that are cancelled from now on answer their clients with an error.
+
+        Call this at shutdown, before the calls in progress are cancelled.
+        """
         self._answering.is_stopping = True

@@ -57,24 +57,33 @@ SLOW_METHODS = frozenset(
     }
 )
 SLOW_TIMEOUT_SECONDS = 90.0
-"""These methods wait for a host: the leader's own timeout must end first, and give the reason."""
+"""The timeout for ``SLOW_METHODS``, which wait for a host.
+
+The leader's own timeout must expire first, so that the client learns the reason.
+"""
 
 CONNECTIONS_EACH = 64
-"""Limit for one user who is not an administrator, so that slow calls cannot take them all."""
+"""The most connections for one non-administrator, whose slow calls must not take them all."""
 
 CONNECT_TIMEOUT_SECONDS = 3.0
 CONNECTIONS_MAX = 256
-"""To each server, so that calls that wait for a frozen leader leave room for its successor."""
+"""The most connections to each server.
+
+The limit is per server, so that calls that wait for a frozen leader leave room for its successor.
+"""
 
 IDLE_SECONDS = 5.0
-"""Shorter than the server's keep-alive timeout, so that a reused connection is still open."""
+"""How long an idle connection is kept for reuse.
+
+It is shorter than the server's keep-alive timeout, so that a reused connection is still open.
+"""
 
 _OK = 200
 _FAILED = re.compile(
     rb"<methodResponse>(?:<fault>|<params><param><value><array><data><value><boolean>0)"
 )
 _HEAD_BYTES = 160
-"""A response shows within so many bytes whether the call failed."""
+"""How many bytes at the start of a response are searched for the sign of a failure."""
 
 _UNREACHABLE = "Cannot process request, the leader cannot be reached"
 
@@ -91,7 +100,7 @@ class Forwarder:
         context: verifies HTTPS endpoints; None uses the system's CAs.
 
     Attributes:
-        confirmed: returns the addresses of a name that may get a session while DNS fails.
+        confirmed: returns a host name's addresses that are safe to send sessions to if DNS fails.
     """
 
     def __init__(
@@ -112,6 +121,7 @@ class Forwarder:
         self._session: aiohttp.ClientSession | None = None
 
     def _client(self) -> aiohttp.ClientSession:
+        """Return the HTTP session, creating it on first use."""
         if self._session is None:
             self._session = aiohttp.ClientSession(
                 connector=Connector(
@@ -135,12 +145,13 @@ class Forwarder:
 
     @asynccontextmanager
     async def turn(self, uid: int | str, term: int = 0) -> AsyncIterator[None]:
-        """Hold one of a user's connections to the leader of ``term``.
+        """Acquire one of a user's ``CONNECTIONS_EACH`` slots for calls to the leader of ``term``.
 
-        Calls that are made for no user pass the name of their procedure as ``uid``.
+        The slot is held until the block ends. Calls that are made for no user pass the name of
+        their procedure as ``uid``.
 
         Raises:
-            Failure: none became free in time.
+            Failure: no slot became free in time.
         """
         connections = self._by_user[uid, term]
         try:
@@ -171,7 +182,7 @@ class Forwarder:
         """Send a call to ``endpoint``, and return the response unchanged.
 
         Args:
-            endpoint: its XML-RPC URL.
+            endpoint: the other server's XML-RPC URL.
             body: the request, unchanged.
             hops: how often it was forwarded before.
             writes: whether it can change anything.
@@ -238,7 +249,11 @@ def _unreachable(error: Exception) -> str:
 
 
 def _with_headers(body: bytes, response: aiohttp.ClientResponse) -> bytes:
-    """Return the leader's answer, with what its headers say."""
+    """Return the leader's response body, annotated with its failure kind or its warnings.
+
+    Both are read from the HTTP headers. If a failure has no such header, its kind is inferred from
+    the body.
+    """
     headers = response.headers
     if kind := replies.read_kind(headers.get(replies.KIND_HEADER)):
         details = (headers.get(replies.ATTRIBUTE_HEADER), headers.get(replies.REASON_HEADER))
@@ -249,7 +264,7 @@ def _with_headers(body: bytes, response: aiohttp.ClientResponse) -> bytes:
 
 
 def _with_unstated_kind(body: bytes) -> bytes:
-    """Return an older leader's failure, with the kind that its text implies."""
+    """Return an older leader's failure response, annotated with the kind that its text implies."""
     try:
         _, text, code, *_ = cast("Any", xmlrpc.client.loads(body)[0][0])
     except xmlrpc.client.Fault:

@@ -1,4 +1,7 @@
-"""Brings a server up to date before it answers, so that clients see their own writes."""
+"""Brings a server up to date before it answers, so that clients see their own writes.
+
+The *read barrier* waits until this server has applied everything that the leader has committed.
+"""
 
 from __future__ import annotations
 
@@ -41,7 +44,11 @@ class Tables(Enum):
     """The call did not need a confirmation, so none was sought."""
 
     def qualify(self, failure: Failure) -> None:
-        """Make a refusal transient if it may be due to a change that this server lacks."""
+        """Set ``failure.kind`` to transient if outdated tables may have caused the failure.
+
+        This applies to failed authentication or authorization and to missing objects, if the tables
+        are ``BEHIND`` or ``UNCONFIRMED``.
+        """
         if self in (Tables.BEHIND, Tables.UNCONFIRMED) and failure.code in _FROM_TABLES:
             failure.kind = FailureKind.TRANSIENT
 
@@ -65,7 +72,11 @@ class Freshness:
             await asyncio.sleep(_POLL_SECONDS)
 
     async def confirm(self, *, awaits_leader: bool = False) -> Tables:
-        """Catch up with the current leader, by default without waiting for an election."""
+        """Try to catch up with the leader, and return how current this server's tables are.
+
+        Without a leader the result is ``UNCONFIRMED``. With ``awaits_leader``, the call first waits
+        up to ``GRACE_SECONDS`` for one.
+        """
         deadline = None
         while True:
             if self._database.serves():
@@ -85,10 +96,18 @@ class Freshness:
             await asyncio.sleep(_POLL_SECONDS)
 
     def catch_up(self) -> Awaitable[Tables]:
-        """Like ``confirm``, but wait briefly for a leader if this server knows of none."""
+        """Catch up with the leader, and return how current this server's tables are.
+
+        Unlike a plain ``confirm``, this waits briefly for a leader if there is none.
+        """
         return self.confirm(awaits_leader=True)
 
     def _grace_end(self) -> float:
+        """Return the time until which reads wait for a leader in the current outage.
+
+        A new grace period starts if the term or the applied index has changed, or a read barrier
+        has succeeded, since the last call.
+        """
         status = self._database.status()
         if (outage := (status.term, status.applied_index)) != self._outage:
             self._outage, self._grace_until = outage, self._now() + GRACE_SECONDS
@@ -96,10 +115,12 @@ class Freshness:
 
 
 def _has_leader(status: RaftStatus) -> bool:
+    """Return True if the server is a follower with a known leader."""
     return status.role is Role.FOLLOWER and status.leader_id != NO_SERVER
 
 
 def _is_undecided(status: RaftStatus) -> bool:
+    """Return True if the server is a candidate, or leads but is not yet ready to serve."""
     return status.role is Role.CANDIDATE or (
         status.role is not Role.FOLLOWER and not status.serving
     )

@@ -59,16 +59,18 @@ _log = structlog.get_logger()
 
 
 class _SetBusy(Protocol):
-    def __call__(self, protocol: object, *, is_busy: bool) -> None: ...
+    def __call__(self, protocol: object, *, is_busy: bool) -> None:
+        """Mark a connection as busy, which protects it from eviction, or as idle again."""
 
 
 class HttpCalls:
-    """The calls in progress, whether they came through aiohttp or a ``SimpleConnection``.
+    """Serves and tracks calls, whether they came through aiohttp or a ``SimpleConnection``.
 
     Attributes:
-        body_max: bytes of a request's body.
+        body_max: the maximum size of a request's body, in bytes.
         is_stopping: once it is set, each answer closes its connection.
-        set_busy: keeps a connection from being evicted. It is the listener's, once that exists.
+        set_busy: protects a connection from eviction. ``ApiServer.start`` assigns the listener's
+            method.
     """
 
     set_busy: _SetBusy
@@ -109,7 +111,11 @@ class HttpCalls:
         return response
 
     async def handle_simple(self, connection: SimpleConnection, body: bytes) -> None:
-        """Like ``handle``, for a request that needs none of its checks."""
+        """Dispatch a call that ``simple_http`` has read, and send the answer on ``connection``.
+
+        Such a request is a short POST without special headers, so it needs none of the checks of
+        ``handle``.
+        """
         task = asyncio.current_task()
         turns = self._turns
         assert task is not None
@@ -141,7 +147,7 @@ class HttpCalls:
             await self._all_answered.wait()
 
     async def cancel(self, seconds: float) -> None:
-        """Cancel the calls in progress, and give them so long to report an unknown outcome."""
+        """Cancel the calls in progress, and wait up to ``seconds`` for them to send an error."""
         self._dispatcher.answer_cancelled_calls()
         for task in list(self._in_progress):
             task.cancel()
@@ -149,18 +155,27 @@ class HttpCalls:
             await asyncio.wait(list(self._in_progress), timeout=seconds)
 
     def _answered(self, task: asyncio.Task[Any]) -> None:
+        """Stop tracking a finished call.
+
+        At shutdown, the last one wakes ``wait_until_answered``.
+        """
         self._in_progress.discard(task)
         if self.is_stopping and not self._in_progress:
             self._all_answered.set()
 
     async def _answer(self, request: web.BaseRequest, work: Work) -> web.StreamResponse:
+        """Read the request's body, dispatch the call, and return the HTTP response.
+
+        A body that is too large, malformed or too slow gets an error response, and so does a long
+        one without a valid session.
+        """
         if (request.content_length or 0) > self._bodies.most:
             return self._too_large()
         try:
-            body, whole = await self._bodies.start(request)
+            body, is_complete = await self._bodies.start(request)
             if len(body) > self._bodies.most:
                 return self._too_large()
-            if whole and len(body) <= SMALL:
+            if is_complete and len(body) <= SMALL:
                 return await self._call(request, body, work)
             async with self._bodies.long(request, body, work) as body:
                 return await self._call(request, body, work)
@@ -200,6 +215,10 @@ class HttpCalls:
             self.set_busy(protocol, is_busy=False)
 
     async def _stream(self, request: web.BaseRequest, answer: Streamed) -> web.StreamResponse:
+        """Stream an answer through aiohttp, and return the response.
+
+        Abort the connection on error.
+        """
         response = web.StreamResponse()
         response.content_type = _CONTENT_TYPE
         send_headers = partial(response.prepare, request)
@@ -219,10 +238,14 @@ class HttpCalls:
         """Stream a long answer, generating it only as fast as the client reads.
 
         Returns:
-            False on an error, which only aborting the connection can still report.
+            True if the answer was sent completely. On False the caller must abort the connection,
+            which is the only way left to report the error.
         """
 
         async def send(pieces: Iterable[bytes]) -> None:
+            """Write the pieces to the response within the timeouts, and let other calls run
+            between.
+            """
             with self._disconnects.watch(connection, is_responding=True) as watch:
                 async with asyncio.timeout(ANSWER_SECONDS):
                     for piece in watch.with_probes(pieces):
@@ -243,6 +266,10 @@ class HttpCalls:
         return True
 
     async def _check_long_call(self, start: bytes, work: Work) -> web.Response | None:
+        """Authenticate a long call from its first bytes, and return None if it may continue.
+
+        Otherwise count the rejection, and return an error response that closes the connection.
+        """
         refusal = await self._dispatcher.check_start(Envelope(start, work))
         if refusal is None:
             return None
@@ -252,6 +279,7 @@ class HttpCalls:
         return response
 
     def _too_large(self) -> web.Response:
+        """Count an oversized request, and return a fault response that closes the connection."""
         self._rejected("request_too_large")
         fault = Fault(FaultCode.LIMIT, f"A request has {self._bodies.most} bytes at most")
         response = _response(failed(write_fault(fault), FailureKind.REFUSED))
@@ -260,6 +288,7 @@ class HttpCalls:
 
 
 def _response(answer: bytes) -> web.Response:
+    """Wrap an encoded answer in an HTTP response, with headers for its failure or warnings."""
     return web.Response(body=bytes(answer), content_type=_CONTENT_TYPE, headers=headers_of(answer))
 
 

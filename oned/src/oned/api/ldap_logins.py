@@ -1,7 +1,8 @@
 """Verifies LDAP passwords before a session is authenticated, without delaying other calls.
 
-Each server queries the directory itself. If the account must be created or changed, a follower
-passes the session to the leader, which queries it again: no server trusts another's check.
+A *session* is the ``user:password`` string that each call carries. Each server queries the LDAP
+directory itself. If the account must be created or changed, a follower passes the session to the
+leader, which queries the directory again: no server trusts another's check.
 """
 
 from __future__ import annotations
@@ -58,10 +59,14 @@ class DirectoryLogins:
         services.peer_calls.serve(UPDATE_ACCOUNT, self._update_for_follower)
 
     async def prepare(self, session: str, address: str, *, for_follower: bool = False) -> None:
-        """Have the directory verify a session that needs it, and tell the authenticator.
+        """Verify a session with the directory, and cache the result in the authenticator.
+
+        Creates or updates the user's account if it differs from the directory's entry. Does nothing
+        if the session needs no lookup, or this server was removed from its zone. With
+        ``for_follower``, a cached success is verified again, and the session is never forwarded.
 
         Raises:
-            Failure: the directory or the leader cannot be asked.
+            Failure: the directory or the leader is unavailable, or the zone's level is too low.
         """
         services = self._services
         authenticator = self._services.authenticator
@@ -105,6 +110,14 @@ class DirectoryLogins:
     async def _synchronize(
         self, session: str, address: str, account: Account, *, may_forward: bool
     ) -> None:
+        """Create or update an LDAP user's account so that it matches ``account``.
+
+        The leader writes the change itself. A follower, if ``may_forward``, sends the session to
+        the leader and catches up.
+
+        Raises:
+            Failure: the change failed, or has not reached this follower's tables.
+        """
         database = self._services.database
         if database.leads():
             method = directory_users.SYNCHRONIZE
@@ -121,7 +134,13 @@ class DirectoryLogins:
             raise transient("Cannot process request, your account is being updated, try again")
 
     async def _look_up(self, session: str, address: str) -> Entry | None:
-        """Ask the directory. Concurrent calls of one session share the lookup."""
+        """Verify a session in a thread. Return its directory entry, or None if it is rejected.
+
+        Concurrent calls with the same session share one lookup.
+
+        Raises:
+            Failure: too many logins are waiting, or the directory is unavailable.
+        """
         lookup = self._lookups.get(session)
         waiting = self._waiting
         is_full = lookup is None and len(self._lookups) >= LOOKUPS_MAX
@@ -141,13 +160,18 @@ class DirectoryLogins:
             await asyncio.wait([lookup], timeout=WAIT_SECONDS)
         finally:
             waiting -= Counter([address])
-        found = lookup.result() if lookup.done() else _unavailable("no answer in time")
-        if isinstance(found, Failure):
-            raise found
-        return found
+        outcome = lookup.result() if lookup.done() else _unavailable("no answer in time")
+        if isinstance(outcome, Failure):
+            raise outcome
+        return outcome
 
 
 def _verify(path: Path, session: str) -> Entry | Failure | None:
+    """Check a session's password with the LDAP servers that the file at ``path`` configures.
+
+    This blocks. It returns the user's entry, or None if the login is rejected. An error is logged
+    and returned as a ``Failure``.
+    """
     name, _, password = session.partition(":")
     try:
         from oned.api.logins.ldap import client  # noqa: PLC0415 - most zones never need it
@@ -158,5 +182,6 @@ def _verify(path: Path, session: str) -> Entry | Failure | None:
 
 
 def _unavailable(reason: str) -> Failure:
+    """Log why LDAP is unavailable, and return a transient failure that omits the reason."""
     _log.error("an LDAP login cannot be checked", error=reason)
     return transient("Cannot process request, LDAP is unavailable: see this server's log")

@@ -15,13 +15,15 @@ from oned.raft.types import NO_SERVER, Member, Role
 _POLL_SECONDS = 0.02
 _WAIT_SECONDS = 1.0
 _SLOW_DISKS_SECONDS = 1.5
-"""From this delay by slow disks, every call gets the long timeout: it may queue behind others."""
+"""The disk delay from which every call gets the long timeout, as it may queue behind others."""
 
 _Request = TypeVar("_Request")
 _Reply = TypeVar("_Reply")
 
 
 class Leader:
+    """Finds the current leader, and sends it client calls and peer procedures."""
+
     def __init__(self, services: Services, forwarder: Forwarder) -> None:
         self._database = services.database
         self._now = services.sources.now
@@ -37,7 +39,7 @@ class Leader:
         return None
 
     async def endpoint(self, wait: float) -> str | None:
-        """Wait up to ``wait`` seconds for another server to lead, and return its endpoint.
+        """Wait up to ``wait`` seconds for another server to lead. Return its endpoint, or None.
 
         Slow disks prolong the wait, as they prolong an election.
         """
@@ -121,12 +123,15 @@ class Leader:
         is_slow: bool = False,
         address: str = "",
     ) -> bytes:
-        """Like ``Forwarder.forward``, but do not wait for a dead leader once it is replaced.
+        """Forward a client's call to the leader at ``endpoint``, and return the response.
 
-        A request that is still unsent then goes to the successor, which may be this server.
+        The wait for a dead leader ends once it is replaced. A request that is still unsent then
+        goes to the successor, which may be this server. ``address`` is the client's; see
+        ``Forwarder.forward`` for the other arguments and the failures.
         """
 
         async def send(to: str) -> bytes:
+            """Forward the call to the endpoint ``to``, and return the response."""
             return await self._forwarder.forward(
                 to,
                 body,
@@ -144,6 +149,6 @@ class Leader:
             return await send(self._successor(endpoint) or endpoint)
 
     def _successor(self, endpoint: str) -> str | None:
-        """Return the endpoint of the current leader, if one is known and it is another."""
+        """Return the current leader's endpoint, or None if it is unknown or still ``endpoint``."""
         member = self._database.configuration().get(self._database.status().leader_id)
         return None if member is None or member.endpoint == endpoint else member.endpoint

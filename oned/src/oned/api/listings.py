@@ -1,4 +1,7 @@
-"""Reads lists in parts, so that a long one need not fit into memory."""
+"""Reads and renders XML lists of objects in chunks, so that a long one need not fit in memory.
+
+A ``Listing`` selects rows of a table and renders them. A ``Stream`` computes its text in parts.
+"""
 
 from __future__ import annotations
 
@@ -41,26 +44,27 @@ class LongList:
         with closing(self._reader.scan(*listing.chosen.objects())) as rows:
             is_last = False
             while not is_last:
-                found, is_last = chunk(rows)
-                for run in listing.runs(found, CHUNK):
+                chunk_rows, is_last = chunk(rows)
+                for run in listing.runs(chunk_rows, CHUNK):
                     yield from _shown(listing, run)
         yield f"{listing.ending}</{root}>"
 
     def short(self) -> str | None:
-        """Return the whole list, or None if its rows are longer than one chunk.
+        """Return the complete list as XML, or None if its rows are longer than one chunk.
 
-        From then on, a long page begins with the object that it begins with now.
+        In the latter case the listing is pinned to its current first object, so that a page still
+        begins there when it is streamed.
         """
         listing = self._listing
-        found, is_last = first_rows(self._reader, listing)
+        rows, is_last = first_rows(self._reader, listing)
         if not is_last:
-            self._listing = replace(listing, chosen=listing.chosen.starting_at(found[0][0]))
+            self._listing = replace(listing, chosen=listing.chosen.starting_at(rows[0][0]))
             return None
         root = listing.chosen.kind.pool_root
-        return f"<{root}>{listing.show(found)}{listing.ending}</{root}>"
+        return f"<{root}>{listing.show(rows)}{listing.ending}</{root}>"
 
     def size(self) -> int:
-        """Return the bytes of its stored bodies."""
+        """Return the total size of the listed objects' stored XML, in bytes."""
         return int(self._reader.rows(*self._listing.chosen.size())[0][0] or 0)
 
 
@@ -74,22 +78,27 @@ class LongStream:
         return self._parts()
 
     def _parts(self) -> Generator[str, None, None]:
+        """Yield the root's opening tag, the computed parts, and the closing tag."""
         yield f"<{self._stream.root}>"
         yield from self._stream.parts()
         yield f"</{self._stream.root}>"
 
     def short(self) -> str | None:
-        """Return the whole answer, or None if it takes too long to compute at once."""
+        """Return the complete answer, or None if it has ``_SHORT_PARTS`` parts or more."""
         with closing(self._parts()) as parts:
             first = list(islice(parts, _SHORT_PARTS))
         return "".join(first) if len(first) < _SHORT_PARTS else None
 
 
-def _shown(listing: Listing, found: list[Row]) -> Iterator[str]:
-    """Render rows, with an empty part for each pause that this needs."""
+def _shown(listing: Listing, rows: list[Row]) -> Iterator[str]:
+    """Yield the XML of the rows.
+
+    If rendering needs lengthy work first, an empty string is yielded for each step of it, so that
+    the sender can let other calls run.
+    """
     while True:
         try:
-            text = listing.show(found)
+            text = listing.show(rows)
         except Unfinished as unfinished:
             yield ""
             yield from ("" for _ in unfinished.rest)
@@ -99,24 +108,27 @@ def _shown(listing: Listing, found: list[Row]) -> Iterator[str]:
 
 
 def chunk(rows: Iterator[Row], characters: int = CHUNK) -> tuple[list[Row], bool]:
-    """Read rows until they fill a chunk. Also return whether they ran out first."""
-    found = []
+    """Read rows until their bodies reach ``characters``. Return them, and True if rows ran out."""
+    chunk_rows = []
     size = 0
     for row in rows:
-        found.append(row)
+        chunk_rows.append(row)
         size += len(str(row[1]))
         if size >= characters:
-            return found, False
-    return found, True
+            return chunk_rows, False
+    return chunk_rows, True
 
 
 def first_rows(reader: Reader, listing: Listing, characters: int = CHUNK) -> tuple[list[Row], bool]:
-    """Read a list's first chunk, counting what is joined. Also return whether that is all."""
+    """Return the rows of a list's first chunk, and whether they are the complete list.
+
+    Data that the listing joins to the rows also counts towards ``characters``.
+    """
     with closing(reader.scan(*listing.chosen.objects())) as rows:
-        found, is_last = chunk(rows, characters)
+        chunk_rows, is_last = chunk(rows, characters)
         is_last = is_last or next(rows, None) is None
-    first = next(listing.runs(found, characters))
-    return first, is_last and len(first) == len(found)
+    first = next(listing.runs(chunk_rows, characters))
+    return first, is_last and len(first) == len(chunk_rows)
 
 
 def read(listing: Listing | Stream, reader: Reader) -> str | LongList | LongStream:
@@ -128,13 +140,13 @@ def read(listing: Listing | Stream, reader: Reader) -> str | LongList | LongStre
     if isinstance(listing, Stream):
         stream = LongStream(listing)
         return stream.short() or stream
-    found = LongList(listing, reader)
-    short = found.short()
+    long_list = LongList(listing, reader)
+    short = long_list.short()
     if short is not None:
         return short
-    if listing.has_parts and (size := found.size()) > LIST_MAX:
+    if listing.has_parts and (size := long_list.size()) > LIST_MAX:
         raise internal_error(
             f"The list has {size >> 20} MiB, and an answer {LIST_MAX >> 20} at most:"
             " ask for a part of it, by its range of IDs or as a page"
         )
-    return found
+    return long_list

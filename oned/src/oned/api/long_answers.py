@@ -1,6 +1,7 @@
 """Streams answers that are too long to build in memory.
 
-They are generated as fast as the client reads them. Users and groups share their memory.
+They are generated as fast as the client reads them, within a memory budget that is divided among
+users and groups.
 """
 
 from __future__ import annotations
@@ -30,15 +31,18 @@ Send: TypeAlias = Callable[[Iterable[bytes]], Awaitable[None]]
 class Streamed(Protocol):
     """A response that is generated while it is sent. Close it, even if it was never sent."""
 
-    async def write(self, send: Send) -> None: ...
+    async def write(self, send: Send) -> None:
+        """Generate the response, and pass its pieces to ``send``."""
 
-    def close(self) -> None: ...
+    def close(self) -> None:
+        """Release the response's resources, whether or not it was sent."""
 
 
 class LongAnswer:
     """The ``Streamed`` response to a read of a long string or list."""
 
     def __init__(self, text: Iterable[str], done: Callable[[], None]) -> None:
+        """Prepare to stream the parts of ``text``. ``close`` calls ``done``."""
         self.pieces: Generator[bytes, None, None] = write_success_in_pieces(text)
         self._done = done
 

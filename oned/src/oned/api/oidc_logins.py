@@ -1,8 +1,8 @@
-"""Has the leader record a single sign-on: the account, its groups, and that the attempt is used.
+"""Records an OpenID Connect sign-on on the leader: the account, its groups and the used attempt.
 
-An *attempt* is one visit to the provider's login page, and its ID begins with its start time. Any
-server verifies the provider's answer, and passes the result to the leader. Recording the same
-result again changes nothing, so the call is retried across a failover.
+An *attempt* is one visit to the identity provider's login page, and its ID begins with its start
+time. Any server verifies the provider's answer, and passes the result to the leader. Recording is
+idempotent, so the call is retried across a failover.
 """
 
 from __future__ import annotations
@@ -36,7 +36,13 @@ _UPDATING = "Cannot process request, your account is being updated, try again"
 
 
 class VerifiedSignOn(Struct, frozen=True):
-    """``attempt`` is a key of ``receipts``; ``request`` tells a retry from a replay."""
+    """A login that the provider has confirmed, and that the leader is to record.
+
+    Attributes:
+        person: the user's identity and groups.
+        attempt: the attempt's ID, which becomes a key of ``receipts``.
+        request: a random token that distinguishes this server's retry from a replay.
+    """
 
     person: Person
     attempt: str
@@ -49,7 +55,11 @@ RECORD_SIGN_ON = Procedure(
 
 
 class ProviderLogins:
-    """One for each server, also without a provider: it may lead those that have one."""
+    """Records single sign-ons.
+
+    Each server has an instance, even without a configured provider, because it may lead servers
+    that have one.
+    """
 
     def __init__(self, services: Services, changes: Changes, leader: Leader) -> None:
         self._services = services
@@ -58,17 +68,20 @@ class ProviderLogins:
         services.peer_calls.serve(RECORD_SIGN_ON, self._record_for_follower)
 
     def sign(self, *facts: str) -> str:
-        """Return a value that only the zone's servers can compute. Raises ``Failure``."""
+        """Return the signature of ``facts`` by the zone's key. Raise ``Failure`` without a key."""
         if (cipher := self._services.vault.cipher()) is None:
             raise internal_error(NO_KEY)
         return cipher.sign(msgspec.json.encode(["single sign-on", *facts]).decode())
 
     def is_open(self, attempt: str) -> bool:
-        """Whether an attempt is young enough to be finished."""
+        """Return True if the attempt began within ``ATTEMPT_SECONDS`` of now."""
         return abs(self._services.now() - int(attempt[:10])) <= ATTEMPT_SECONDS
 
     async def record(self, person: Person, attempt: str) -> User:
-        """Return the account of a verified person, at most once for each attempt.
+        """Create or update a verified person's account, mark the attempt used, and return the user.
+
+        Retries for up to ``LEADER_SECONDS``. Each attempt succeeds at most once, except in a
+        read-only zone, which cannot mark it.
 
         Raises:
             Failure: the person may not log in, or the zone has no leader.
@@ -84,7 +97,15 @@ class ProviderLogins:
         return user
 
     async def _try(self, sign_on: VerifiedSignOn) -> User | None:
-        """Return None if the leader has changed, or this server is behind."""
+        """Try once to record a sign-on, on this server or through the leader.
+
+        Returns:
+            The user, or None if the caller should retry because the leader is unavailable or this
+            server has not applied the change yet.
+
+        Raises:
+            Failure: the sign-on is refused.
+        """
         services = self._services
         person = sign_on.person
         if services.zone.value.is_read_only or services.database.leads():
@@ -100,10 +121,10 @@ class ProviderLogins:
             return None
         await services.freshness.confirm()
         user = provider_users.check(services.database.reader, person)
-        is_here = user and self._changes.read(
+        is_applied = user and self._changes.read(
             provider_users.is_spent, user.oid, sign_on.attempt, sign_on.request
         )
-        return user if is_here else None
+        return user if is_applied else None
 
     async def _record_for_follower(self, sign_on: VerifiedSignOn, _address: str) -> None:
         """On the leader, record a sign-on that another server has verified.
@@ -119,6 +140,15 @@ class ProviderLogins:
         await self._carry_out(sign_on)
 
     async def _carry_out(self, sign_on: VerifiedSignOn) -> User:
+        """Create the account or update its groups, mark the attempt used, and return the user.
+
+        A retry of a recorded sign-on changes nothing. A zone that cannot write accounts admits an
+        existing user who has lost no group, and a read-only zone does not mark the attempt.
+
+        Raises:
+            Failure: the person may not log in, or the account is not up to date.
+            ProposalError: a change could not be committed.
+        """
         services = self._services
         changes = self._changes
         person = sign_on.person

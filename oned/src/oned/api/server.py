@@ -143,10 +143,10 @@ class ApiServer:
         self._routes[path] = route
 
     async def start(self) -> None:
-        """Listen.
+        """Start listening on the API port, and on the shared and OneGate ports if configured.
 
         Raises:
-            OSError: the address cannot be bound.
+            OSError: an address cannot be bound.
         """
         limits = self._config.xmlrpc
         tls = self._config.api_tls
@@ -196,7 +196,7 @@ class ApiServer:
         )
 
     async def follow_membership(self) -> None:
-        """Listen on SHARED_PORT only while this server has not been removed from its zone."""
+        """Close SHARED_PORT if this server was removed from its zone, and otherwise open it."""
         async with self._shared_port_lock:
             if self._listener is not None and not self._calls.is_stopping:
                 try:
@@ -258,4 +258,5 @@ class ApiServer:
 
 
 def _request(message: Any, payload: Any, protocol: Any, writer: Any, task: Any) -> web.BaseRequest:
+    """Build aiohttp's request object. This is the HTTP server's request factory."""
     return web.BaseRequest(message, payload, protocol, writer, task, task.get_loop())

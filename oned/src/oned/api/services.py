@@ -63,7 +63,12 @@ class Services(TransactionServices):
         """Set if LDAP is used. Await it with a session and address before ``caller``."""
 
     async def slow_down(self, session: str, address: str, *, via: str = "api") -> None:
-        """See ``Authenticator.slow_down``. A refusal is recorded in the audit trail."""
+        """Delay a login while its address or user is throttled for wrong passwords.
+
+        Raises:
+            TooManyGuesses: ``Authenticator.slow_down`` refuses the login. This is recorded in the
+                audit trail, with ``via`` as the interface that was used.
+        """
         try:
             await self.authenticator.slow_down(session, self.database.reader, address)
         except TooManyGuesses:
@@ -71,9 +76,14 @@ class Services(TransactionServices):
             raise
 
     def caller(self, session: str, address: str, *, via: str = "api") -> Caller | None:
-        """Check a session against this server's tables: see ``Authenticator.caller``.
+        """Authenticate a session against this server's tables. Return the caller, or None if wrong.
 
-        A failure is recorded in the audit trail, with ``via`` as the way in.
+        A failure is recorded in the audit trail, with ``via`` as the interface that was used.
+
+        Raises:
+            NeedsToken: the password is right, but the user needs a second factor. If ``via`` is
+                "console", the caller is returned instead.
+            TooManyGuesses: the login is throttled.
         """
         database = self.database
         version = database.table_version(*LOGIN_TABLES)
@@ -82,7 +92,7 @@ class Services(TransactionServices):
                 session, reader=database.reader, version=version, address=address
             )
         except NeedsToken as error:
-            if via == "console":  # It asks for the code itself.
+            if via == "console":  # The console asks for the second factor itself.
                 return error.caller
             self.audit.login(error.caller.uname, address, via=via, error="NEEDS_TOKEN")
             raise

@@ -10,13 +10,16 @@ _HEAD = b"HTTP/1.1 200 OK\r\nContent-Type: text/xml\r\n%b\r\nDate: %b\r\n%b\r\n"
 
 
 def head(headers: bytes, *, stays_open: bool) -> bytes:
-    """Return all that precedes the body of an XML answer. ``headers`` say where the body ends."""
+    """Return the HTTP status line and headers for an XML answer.
+
+    ``headers`` are included, and must contain Content-Length or Transfer-Encoding.
+    """
     closing = b"" if stays_open else b"Connection: close\r\n"
     return _HEAD % (headers, rfc822_formatted_time().encode(), closing)
 
 
 def whole(answer: bytes, *, stays_open: bool) -> bytes:
-    """Return the response with an XML answer and its own headers."""
+    """Return the complete HTTP response for an XML answer, with its failure or warning headers."""
     headers = b"Content-Length: %d" % len(answer)
     if type(answer) is not bytes:
         for name, value in headers_of(answer):

@@ -41,15 +41,15 @@ def read(body: bytes, parameters_max: int) -> tuple[str, tuple[Value, ...]] | No
     if len(body) > BODY_MAX or not (head := _HEAD.match(text := body.decode("latin-1"))):
         return None
     values: list[Value] = []
-    at = head.end()
-    while found := _PARAMETER.match(text, at):
-        string, _tag, number, flag = found.groups()
+    position = head.end()
+    while parameter := _PARAMETER.match(text, position):
+        string, _tag, number, flag = parameter.groups()
         if string is None:
             values.append(int(number) if number else flag == "1")
         else:
             values.append(_unescape(string) if "&" in string else string)
-        at = found.end()
-    if len(values) > parameters_max or not _END.fullmatch(text, at):
+        position = parameter.end()
+    if len(values) > parameters_max or not _END.fullmatch(text, position):
         return None
     return head[2], tuple(values)
 

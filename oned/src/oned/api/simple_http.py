@@ -1,10 +1,10 @@
-"""Serves the usual HTTP request of a call without aiohttp.
+"""Serves the typical HTTP request of an XML-RPC call without aiohttp, as a fast path.
 
 Without it, a write of ``benchmarks.together`` costs the leader 30 % more CPU time, a read 80 %.
 
-It accepts a strict subset of what aiohttp does: a short POST to ``PATH`` with the few headers that
-clients send. It never reports an error. At the first other request, it passes the connection and
-all unread bytes to aiohttp, for good.
+It accepts a strict subset of what aiohttp does. A *simple* request is a short POST to ``PATH`` with
+the few headers that clients send. This module never rejects a request: at the first one that is not
+simple, it permanently hands the connection and all unread bytes to aiohttp.
 """
 
 from __future__ import annotations
@@ -120,12 +120,14 @@ class SimpleConnection(asyncio.Protocol):
         self.transport.abort()
 
     def _leave(self) -> None:
+        """Remove this connection from the set of open simple connections, and cancel its timers."""
         self._connections.discard(self)
         self._idle_timer.cancel()
         if self._body_timer is not None:
             self._body_timer.cancel()
 
     def _close_if_idle(self) -> None:
+        """Close the connection if its idle timeout has expired, or schedule the next check."""
         left = self._idle_since + self._idle_seconds - self._loop.time()
         if self._call is not None or self._body_timer is not None:
             left = self._idle_seconds
@@ -137,6 +139,7 @@ class SimpleConnection(asyncio.Protocol):
     # --- requests ------------------------------------------------------------------
 
     def data_received(self, data: bytes) -> None:
+        """Buffer the data and start the next request, or pause reading if a call is running."""
         self._unread += data
         if self._call is None:
             self._next_request()
@@ -145,19 +148,24 @@ class SimpleConnection(asyncio.Protocol):
             self.transport.pause_reading()
 
     def eof_received(self) -> bool:
-        """Stay open until the requests that have arrived are answered."""
+        """Return True to keep a half-closed connection open until its requests are answered."""
         self._has_ended = self._call is not None and can_half_close(self.transport)
         return self._has_ended
 
     def _next_request(self) -> None:
+        """Take the next request from the buffer, and start a task that serves it.
+
+        Hands the connection to aiohttp if the request is not simple, or its body is still
+        incomplete after ``BODY_SECONDS``.
+        """
         unread = self._unread
         end = unread.find(b"\r\n\r\n", 0, HEAD_MAX)
-        found = read_head(unread[:end]) if end > 0 else None
-        if found is None or found[0] > self._body_max:
+        parsed_head = read_head(unread[:end]) if end > 0 else None
+        if parsed_head is None or parsed_head[0] > self._body_max:
             self._pass_on()
             return
         start = end + 4
-        length, self.stays_open, self.forwarded_for = found
+        length, self.stays_open, self.forwarded_for = parsed_head
         if len(unread) < start + length:
             self._resume_reading()
             self._body_timer = self._body_timer or self._loop.call_later(
@@ -171,12 +179,16 @@ class SimpleConnection(asyncio.Protocol):
         self._call = self._loop.create_task(self._serve(unread[start : start + length]))
 
     def _resume_reading(self) -> None:
-        """Call only when no whole request is buffered, or the buffer would grow with each one."""
+        """Resume reading from the socket if it was paused.
+
+        Call this only when no complete request is buffered, or the buffer would grow with each one.
+        """
         if not self._is_reading:
             self._is_reading = True
             self.transport.resume_reading()
 
     def _pass_on(self) -> None:
+        """Hand the connection and its unread bytes to aiohttp, unless it is closing."""
         if not self.transport.is_closing():
             self._leave()
             self._resume_reading()
@@ -187,6 +199,10 @@ class SimpleConnection(asyncio.Protocol):
                 self.close()
 
     async def _serve(self, body: bytes) -> None:
+        """Answer one request, then continue with the next one or close the connection.
+
+        An unexpected exception is logged, and answered with HTTP 500 unless streaming has begun.
+        """
         try:
             await self._answer(self, body)
         except asyncio.CancelledError:
@@ -219,12 +235,12 @@ class SimpleConnection(asyncio.Protocol):
         self._write(whole(answer, stays_open=self.stays_open))
 
     async def prepare(self) -> None:
-        """Begin a response whose length is not known."""
+        """Send the headers of a chunked response."""
         self._is_streaming = True
         await self._send(head(b"Transfer-Encoding: chunked", stays_open=self.stays_open))
 
     async def write(self, piece: bytes) -> None:
-        """Continue that response, and wait while the client is not reading.
+        """Send one chunk of a chunked response, and wait while the client is not reading.
 
         Raises:
             ConnectionResetError: the connection is closed.
@@ -237,6 +253,11 @@ class SimpleConnection(asyncio.Protocol):
         self._is_streaming = False
 
     async def _send(self, data: bytes) -> None:
+        """Write data, and wait while the send buffer is full.
+
+        Raises:
+            ConnectionResetError: the connection is closed.
+        """
         if self.transport.is_closing():
             raise ConnectionResetError("the client has closed the connection")
         self.transport.write(data)
@@ -244,6 +265,7 @@ class SimpleConnection(asyncio.Protocol):
             await self._writable.wait()
 
     def _write(self, data: bytes) -> None:
+        """Write data without waiting, or drop it if the connection is closing."""
         if not self.transport.is_closing():
             self.transport.write(data)
 

@@ -165,7 +165,7 @@ def _fault(error: Exception) -> Fault:
 
 
 def _check(body: bytes, limits: Limits) -> None:
-    """Reject expensive documents before parsing them."""
+    """Raise ``Fault`` if the body has a document type or too many tags, without parsing it."""
     if b"<!DOCTYPE" in body and _DOCTYPE.match(body):
         raise Fault(FaultCode.PARSE, "A document type is not allowed")
     if has_more_tags(body, limits.tags):
@@ -173,6 +173,7 @@ def _check(body: bytes, limits: Limits) -> None:
 
 
 def _call(root: etree._Element, limits: Limits) -> MethodCall:
+    """Convert a parsed ``methodCall`` element. Raise ``Fault`` if it is invalid or too large."""
     if root.getroottree().docinfo.internalDTD is not None:
         raise Fault(FaultCode.PARSE, "A document type is not allowed")
     if root.tag != "methodCall":
@@ -185,7 +186,7 @@ def _call(root: etree._Element, limits: Limits) -> MethodCall:
         raise Fault(FaultCode.LIMIT, f"A method's name has {limits.name} characters at most")
     if len(children) == 1 and name != MULTICALL:
         return MethodCall(name, ())
-    if [each.tag for each in children[1:]] != ["params"]:
+    if [child.tag for child in children[1:]] != ["params"]:
         raise Fault(FaultCode.PARSE, "methodCall holds methodName and params, nothing else")
     if name == MULTICALL:
         return MethodCall(name, (), _calls(children[1], limits))
@@ -193,6 +194,11 @@ def _call(root: etree._Element, limits: Limits) -> MethodCall:
 
 
 def _calls(parameters: etree._Element, limits: Limits) -> tuple[bytes | Fault, ...]:
+    """Return each item of a multicall as a request body, or as a fault if it is malformed.
+
+    Raises:
+        Fault: the parameters are not a single array, or it has too many calls.
+    """
     data = parameters.find("param/value/array/data")
     if data is None or len(parameters) != 1:
         raise Fault(FaultCode.TYPE, f"{MULTICALL} takes one array of calls")
@@ -202,21 +208,25 @@ def _calls(parameters: etree._Element, limits: Limits) -> tuple[bytes | Fault, .
 
 
 def _single_call(item: etree._Element) -> bytes | Fault:
-    members = {it.findtext("name"): it.find("value") for it in item.iterfind("struct/member")}
+    """Return one item of a multicall as a request body, or a fault if it is malformed."""
+    members = {
+        member.findtext("name"): member.find("value") for member in item.iterfind("struct/member")
+    }
     method = members.get("methodName")
     parameters = members.get("params")
     data = None if parameters is None else parameters.find("array/data")
     if method is None or data is None:
         return Fault(FaultCode.TYPE, "A call is a struct with methodName and the array params")
     name = method.findtext("string", method.text or "")
-    values = (etree.tostring(it, encoding="utf-8", with_tail=False) for it in data)
+    values = (etree.tostring(element, encoding="utf-8", with_tail=False) for element in data)
     return b"<methodCall><methodName>%b</methodName><params>%b</params></methodCall>" % (
         _escape(name).encode(),
-        b"".join([b"<param>%b</param>" % it for it in values]),
+        b"".join([b"<param>%b</param>" % value for value in values]),
     )
 
 
 def _parameters(element: etree._Element, limits: Limits) -> tuple[Value, ...]:
+    """Decode the values of a ``params`` element. Raise ``Fault`` if invalid or too many."""
     if len(element) > limits.parameters:
         raise Fault(FaultCode.LIMIT, f"A call has {limits.parameters} parameters at most")
     values = []
@@ -228,6 +238,11 @@ def _parameters(element: etree._Element, limits: Limits) -> tuple[Value, ...]:
 
 
 def _value(element: etree._Element, limits: Limits, *, nested: bool = False) -> Value:
+    """Decode a ``value`` element, or raise ``Fault`` if it is invalid.
+
+    Types that the API does not use become ``Unsupported``, and so does an array that is ``nested``
+    in another.
+    """
     if not len(element):
         return _string(element, limits)
     if len(element) > 1 or (element.text or "").strip(_BLANK):
@@ -254,6 +269,7 @@ def _value(element: etree._Element, limits: Limits, *, nested: bool = False) -> 
 
 
 def _array(element: etree._Element, limits: Limits) -> tuple[Value, ...]:
+    """Decode the items of an ``array`` element. Raise ``Fault`` if invalid or too many."""
     if len(element) != 1 or element[0].tag != "data":
         raise Fault(FaultCode.PARSE, "An array holds one data element")
     data = element[0]
@@ -268,12 +284,14 @@ def _array(element: etree._Element, limits: Limits) -> tuple[Value, ...]:
 
 
 def _text(element: etree._Element) -> str:
+    """Return an element's text. Raise ``Fault`` if it has child elements."""
     if len(element):
         raise Fault(FaultCode.PARSE, f"{element.tag} holds text only")
     return element.text or ""
 
 
 def _string(element: etree._Element, limits: Limits) -> str:
+    """Return an element's text. Raise ``Fault`` if it is too long or has child elements."""
     text = _text(element)
     if len(text) > limits.string:
         raise Fault(FaultCode.LIMIT, f"A string has {limits.string} characters at most")
@@ -281,6 +299,7 @@ def _string(element: etree._Element, limits: Limits) -> str:
 
 
 def _integer(element: etree._Element, size: int) -> int:
+    """Parse an element's text as a signed integer of ``size`` bytes, or raise ``Fault``."""
     text = _text(element)
     if not _INTEGER.fullmatch(text):
         raise Fault(FaultCode.TYPE, f"An {element.tag} is a decimal number")
@@ -309,6 +328,7 @@ def _escape(text: str) -> str:
 
 
 def _write(value: Answer) -> str:
+    """Encode a string, boolean, integer or sequence as an XML-RPC ``value`` element."""
     if isinstance(value, str):
         return f"<value><string>{_escape(value)}</string></value>"
     if isinstance(value, bool):
@@ -347,6 +367,7 @@ def write_answer(value: Answer) -> bytes:
 
 
 def write_fault(fault: Fault) -> bytes:
+    """Encode an XML-RPC fault response."""
     return (
         f"{_HEAD}<fault><value><struct>"
         f"<member><name>faultCode</name><value><int>{fault.code:d}</int></value></member>"
@@ -356,20 +377,25 @@ def write_fault(fault: Fault) -> bytes:
 
 
 def result(response: bytes) -> Iterator[bytes]:
-    """Turn a whole response into the pieces of its result in a multicall."""
+    """Convert a complete response into an item of a multicall's result array, in pieces."""
     if response.startswith(fault := f"{_HEAD}<fault>".encode()):
         return iter([response[len(fault) : response.rindex(b"</fault>")]])
     return long_result(_pieces(response))
 
 
 def _pieces(response: bytes) -> Iterator[bytes]:
+    """Split a response into pieces of at most ``PIECE`` bytes, the last being its closing tags."""
     end = len(response) - len(_PARAM_END)
     yield from (response[at : min(at + PIECE, end)] for at in range(0, end, PIECE))
     yield response[end:]
 
 
 def long_result(pieces: Iterator[bytes]) -> Iterator[bytes]:
-    """Like ``result``, for a success whose first and last pieces contain the outer tags."""
+    """Convert the pieces of a response into those of an item of a multicall's result array.
+
+    The response must not be a fault, and its first and last pieces must contain its outer tags,
+    which are replaced by an array's.
+    """
     last = _ARRAY.encode() + next(pieces).removeprefix(_PARAM.encode())
     for piece in pieces:
         yield last
