@@ -1,4 +1,8 @@
-"""Decides whether the leader hands over, to whom, and who campaigns last."""
+"""Decides whether the leader transfers leadership, to whom, and who campaigns last.
+
+A server's *findings* are its current impairments: faults that make it less fit to lead, such as a
+wrong clock. A *rival* is another voter, and so a possible successor.
+"""
 
 from __future__ import annotations
 
@@ -33,10 +37,10 @@ class Attempt(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Rival:
-    """Another voter.
+    """Another voter, as a possible successor.
 
     Attributes:
-        findings: None if its fitness is unknown.
+        findings: its impairments, or None if its fitness is unknown.
         is_ready: it has caught up, answers, and has contact with a majority.
         troubled_at: when it was last impaired, or failed to take over.
     """
@@ -50,12 +54,15 @@ class Rival:
 
 @dataclass(frozen=True, slots=True)
 class Situation:
-    """What the leader knows.
+    """The leader's input to ``choose``.
 
     Attributes:
-        despite: its impairments that an administrator has accepted.
-        transfers: those of the whole zone.
-        fitter_since: from the previous choice.
+        findings: the leader's own impairments.
+        is_automatic: automatic transfers are enabled.
+        despite: the names of the leader's impairments that an administrator has accepted.
+        transfers: the recent automatic transfers in the whole zone.
+        fitter_since: since when each rival has been fitter than the leader, from the previous
+            ``Choice``.
     """
 
     now: float
@@ -69,7 +76,13 @@ class Situation:
 
 @dataclass(frozen=True, slots=True)
 class Choice:
-    """The successor, or why an impaired leader stays. A fit leader gets neither."""
+    """The result of ``choose``. All fields are empty for a fit leader.
+
+    Attributes:
+        to: the successor, or None if the leader stays.
+        stays: the reason why an impaired leader stays.
+        fitter_since: state to pass to the next ``Situation``.
+    """
 
     to: ServerId | None = None
     stays: str = ""
@@ -77,34 +90,51 @@ class Choice:
 
 
 def choose(situation: Situation) -> Choice:
-    """Decide on an automatic transfer."""
+    """Return the successor of an impaired leader, or the reason why that leader stays.
+
+    The successor is the best rival that is ready and has been fitter for ``SETTLE_SECONDS``. A fit
+    leader gets an empty ``Choice``.
+    """
     now = situation.now
     despite = situation.despite
     if not (own := impairing(situation.findings)):
         return Choice()
-    if not (own := [it for it in own if it.name not in despite and EVERYTHING not in despite]):
+    if not (
+        own := [
+            finding for finding in own if finding.name not in despite and EVERYTHING not in despite
+        ]
+    ):
         return Choice(stays="an administrator keeps it, until 'onezone server-release'")
     if not situation.is_automatic:
         return Choice(stays="automatic transfers are turned off by RAFT/AUTO_TRANSFER")
-    waits = {it: _seconds_until_allowed(cause(it), situation) for it in own}
-    if not (own := [it for it in own if not waits[it]]):
+    waits = {finding: _seconds_until_allowed(cause(finding), situation) for finding in own}
+    if not (own := [finding for finding in own if not waits[finding]]):
         reason = f"the leader has moved {TRANSFERS_MAX} times in ten minutes for that"
         return Choice(stays=f"{reason}, and may move again in {min(waits.values()):.0f} s")
     fitter = [
-        it
-        for it in situation.rivals
-        if it.findings is not None and it.uptime >= WARM_UP_SECONDS and is_fitter(it.findings, own)
+        rival
+        for rival in situation.rivals
+        if rival.findings is not None
+        and rival.uptime >= WARM_UP_SECONDS
+        and is_fitter(rival.findings, own)
     ]
-    since = {it.server_id: situation.fitter_since.get(it.server_id, now) for it in fitter}
+    since = {rival.server_id: situation.fitter_since.get(rival.server_id, now) for rival in fitter}
     if not fitter:
         return Choice(stays="no other server is known to be fitter")
-    settled = [it for it in fitter if it.is_ready and now - since[it.server_id] >= SETTLE_SECONDS]
+    settled = [
+        rival
+        for rival in fitter
+        if rival.is_ready and now - since[rival.server_id] >= SETTLE_SECONDS
+    ]
     if not settled:
         return Choice(None, "a fitter server is not ready to take over yet", since)
-    return Choice(min(settled, key=lambda it: (rank(it), it.troubled_at, it.server_id)).server_id)
+    return Choice(
+        min(settled, key=lambda rival: (rank(rival), rival.troubled_at, rival.server_id)).server_id
+    )
 
 
 def _seconds_until_allowed(why: str, situation: Situation) -> float:
+    """Return the seconds until the rate limit allows a transfer for the cause ``why``, or 0."""
     times = sorted(it.at for it in situation.transfers if why in it.causes)
     if len(times) < TRANSFERS_MAX:
         return 0.0
@@ -112,32 +142,40 @@ def _seconds_until_allowed(why: str, situation: Situation) -> float:
 
 
 def is_fitter(these: Iterable[Finding], those: Iterable[Finding]) -> bool:
-    """Whether moving the leader to a server with ``these`` is clearly a gain.
+    """Return True if a server with the findings ``these`` is clearly fitter than with ``those``.
 
-    It is if the worst impairment becomes less severe, or if one goes away and none is added.
-    Trading one impairment for another is not worth a transfer.
+    That is so if its worst impairment is less severe, or if the worst are equally severe and its
+    impairments are a proper subset of the other's. Trading one impairment for another is not worth
+    a transfer.
     """
     these = impairing(these)
     those = impairing(those)
     if _worst(these) != _worst(those):
         return _worst(these) < _worst(those)
-    return {it.name for it in these} < {it.name for it in those}
+    return {finding.name for finding in these} < {finding.name for finding in those}
 
 
 def rank(rival: Rival) -> tuple[int, int]:
-    """Order successors: the fit ones first, then those of unknown fitness, then the impaired."""
-    found = impairing(rival.findings or ())
-    if not found and (rival.findings is None or rival.uptime < WARM_UP_SECONDS):
+    """Return a sort key that puts fit rivals first, then those of unknown fitness, then the rest.
+
+    Impaired rivals are ordered by their worst severity, and then by their number of impairments.
+    """
+    impairments = impairing(rival.findings or ())
+    if not impairments and (rival.findings is None or rival.uptime < WARM_UP_SECONDS):
         return Severity.NOTICE, 1
-    return _worst(found), len(found)
+    return _worst(impairments), len(impairments)
 
 
 def campaigns_last(findings: Sequence[Finding], rivals: Iterable[Rival]) -> bool:
-    """Whether a server should leave an election to one of ``rivals``, if that one can win it."""
+    """Return True if a server with ``findings`` should let a rival start an election first.
+
+    It should if it is impaired, and a ready rival is fitter or of unknown fitness.
+    """
     return bool(impairing(findings)) and any(
         it.findings is None or is_fitter(it.findings, findings) for it in rivals if it.is_ready
     )
 
 
 def _worst(findings: Iterable[Finding]) -> int:
+    """Return the highest severity of the findings, or ``NOTICE`` if there are none."""
     return max((it.severity for it in findings), default=Severity.NOTICE)

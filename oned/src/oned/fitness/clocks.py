@@ -1,6 +1,10 @@
-"""Compares the servers' wall clocks, and tells the zone's time: see docs/explanation/clocks.md.
+"""Compares the servers' wall clocks, and computes the *zone's time*, on which they agree.
 
-``oned.fitness.zone_time`` defines a *base*, and decides which of their movements are believed.
+A clock is represented by its *base*: its time minus this server's monotonic clock. A *leap* is a
+jump of more than ``JUMP_SECONDS``. After a leap, work that deletes by date is *held* (suspended). A
+server's *belief* is its estimate of the zone's time, and a ``Memory`` is the belief in a form that
+can be saved and sent. ``oned.fitness.zone_time`` decides which jumps the belief follows. See
+docs/explanation/clocks.md.
 """
 
 from __future__ import annotations
@@ -48,38 +52,43 @@ _HELD = "purges and scheduled actions that delete are held"
 
 
 def is_future(time: float, now: float) -> bool:
-    """Whether a recorded time is so far ahead that a clock must have been wrong."""
+    """Return True if ``time`` is so far ahead of ``now`` that a clock must have been wrong."""
     return time > now + JUMP_SECONDS
 
 
 class Machine(Protocol):
     """A server's own clocks: see ``oned.clock_and_rng.Sources``."""
 
-    def now(self) -> float: ...
+    def now(self) -> float:
+        """Return the monotonic time in seconds."""
 
-    def wall(self) -> float: ...
+    def wall(self) -> float:
+        """Return the system clock's time, in seconds since the epoch."""
 
-    def asleep(self) -> float: ...
+    def asleep(self) -> float:
+        """Return the total seconds for which the machine has been suspended."""
 
 
 @dataclass(frozen=True, slots=True)
 class _Reading:
+    """A server's clock: its base, the uncertainty in seconds, and when it was read."""
+
     base: float
     error: float
     at: float
 
 
 class ZoneClock:
-    """The zone's time, as one server knows it.
+    """One server's estimate of the zone's time.
 
     That is the time of the majority's clocks, unless they have leapt. Servers share their time
     source, so their agreement does not prove a leap right: the zone counts on from the former time.
 
     Args:
-        name: this server's.
-        machine: its own clocks.
-        memory: the last that ``save`` was given, by an earlier process.
-        save: keeps a value for the next process.
+        name: this server's name.
+        machine: this server's clocks.
+        memory: the last value that an earlier process passed to ``save``.
+        save: stores a value for the next process.
     """
 
     def __init__(
@@ -119,22 +128,30 @@ class ZoneClock:
         return wall if self._belief.base == self._own else now + self._belief.base
 
     def offsets(self) -> ClockOffsets:
-        """Return how other times differ from the last result of ``wall``."""
-        if self._offsets.expiry:  # It shrinks all the time.
+        """Return how the system clocks and related times differ from the zone's time.
+
+        Call ``wall`` first: it brings the offsets up to date if the system clock has jumped.
+        """
+        if self._offsets.expiry:  # This offset shrinks continuously.
             self._judge()
         return self._offsets
 
     def is_sure(self) -> bool:
-        """Whether ``wall`` may decide what cannot be undone. All that deletes by time asks this."""
+        """Return True if the zone's time is reliable enough for irreversible actions.
+
+        It is not during a hold, or while a new process lacks its peers' clocks or disagrees with
+        them. All code that deletes by date checks this.
+        """
         self._judge()
         return not (self._belief.is_held or self._dissenters() or self._awaits_peers())
 
     def tick(self, voters: Collection[str], mute: Collection[str] = ()) -> None:
-        """Called once a second.
+        """Store the current voters, update the belief, and save it if due. Call it once a second.
 
         Args:
-            voters: their names. A solo server gives its own, and one that has yet to join none.
-            mute: those that are connected, but of a release that does not tell its time.
+            voters: the voters' names. A solo server passes its own, and one that has yet to join
+                passes none.
+            mute: the voters that are connected, but whose release does not report its time.
         """
         self._voters = voters
         self._mute = mute
@@ -144,13 +161,13 @@ class ZoneClock:
             self.save()
 
     def hear(self, name: str, wall: float, error: float, memory: Memory | None = None) -> None:
-        """Record a peer's clock, and adopt its belief if it knows better.
+        """Record a peer's clock, and adopt the peer's belief if that is more reliable.
 
         Args:
-            name: the peer's.
-            wall: what its clock shows now.
-            error: the uncertainty of that, which is the time that its report has travelled.
-            memory: its belief, unless it is of release 0.5.
+            name: the peer's name.
+            wall: the time that the peer's clock shows now.
+            error: the uncertainty of ``wall`` in seconds, which is the report's time in transit.
+            memory: the peer's belief, or None from release 0.5.
         """
         if not math.isfinite(wall):
             return
@@ -164,10 +181,12 @@ class ZoneClock:
         self._judge()
 
     def _is_better(self, theirs: Belief, error: float) -> bool:
-        """Whether a voter has seen a later acceptance, or more of the zone's life.
+        """Return True if this server should replace its belief with a voter's, ``theirs``.
 
-        A server that was away cannot tell a leap from its own absence. Among equals the earlier
-        time wins, since it deletes less.
+        A new server's belief never wins, and a new or non-voting server adopts any other. Otherwise
+        the belief with more calls of ``accept`` wins, and then the one that has run longer with a
+        majority: a server that was away cannot tell a leap from its own absence. Among equals a
+        clearly earlier time wins, since it deletes less.
         """
         ours = self._belief
         if not theirs.age:
@@ -181,7 +200,10 @@ class ZoneClock:
         return theirs.base < ours.base - 2 * (TOLERANCE_SECONDS + error)
 
     def accept(self) -> bool:
-        """Take this server's clock for right; return False if a majority contradicts it."""
+        """Set the zone's time to this server's clock, end any hold, save, and return True.
+
+        Return False instead if a majority of the clocks contradicts this one.
+        """
         self._judge()
         if self._agreed is not None and self._shown() != self._own:
             return False
@@ -191,24 +213,28 @@ class ZoneClock:
         return True
 
     def memory(self) -> Memory:
-        """Return this server's belief, for its peers and its next process."""
+        """Update this server's belief, and return it for its peers and its next process."""
         self._judge()
         return self._belief.memory(self._own, self._now())
 
     def save(self) -> None:
+        """Pass the current belief to the ``save`` callback, and set when the next save is due."""
         memory = self.memory()
         self._save_at = self._now() + (SAVE_SECONDS if memory.age else 0)
         self._saved = self._own, self._belief.base
-        self._save(replace(memory, leap=None))  # The leader stores that in the tables.
+        self._save(replace(memory, leap=None))  # The leader stores the leap in the tables.
 
     def offset(self, name: str) -> float | None:
-        """Return how far a server's clock is ahead of the majority's, if both are known."""
+        """Return the seconds that a server's clock is ahead of the majority's; None if unknown."""
         self._judge()
         reading = self._current().get(name)
         return None if reading is None or self._agreed is None else reading.base - self._agreed
 
     def findings(self) -> Iterator[Finding]:
-        """Yield this server's impairment, and the zone's problem if what deletes is held."""
+        """Yield this server's ``CLOCK`` impairment, if any, and ``CLOCK_HELD`` during a hold.
+
+        The hold is reported only while this server has contact with a majority.
+        """
         self._judge()
         yield from self._impairments()
         if self._belief.since and self._is_backed():
@@ -220,6 +246,7 @@ class ZoneClock:
             )
 
     def _impairments(self) -> Iterator[Finding]:
+        """Yield one finding if this server's clock differs from the zone's time or its peers'."""
         offset = self._own - self._belief.base
         if self._belief.since:
             if abs(offset) > JUMP_SECONDS:
@@ -240,14 +267,18 @@ class ZoneClock:
             yield from self._differences()
 
     def _differences(self) -> Iterator[Finding]:
-        """Yield a notice if clocks differ, and no majority can say which one is wrong."""
-        for name, it in sorted(self._of_voters().items()):
-            if abs(offset := self._own - it.base) > TOLERANCE_SECONDS + it.error:
-                found = CLOCK.found(f"has a clock that is {_distance(offset)} {name}'s")
-                yield replace(found, severity=int(Severity.NOTICE))
+        """Yield a notice about the first voter whose clock differs from this server's, if any.
+
+        This is for when no majority can say which clock is wrong.
+        """
+        for name, reading in sorted(self._of_voters().items()):
+            if abs(offset := self._own - reading.base) > TOLERANCE_SECONDS + reading.error:
+                finding = CLOCK.found(f"has a clock that is {_distance(offset)} {name}'s")
+                yield replace(finding, severity=int(Severity.NOTICE))
                 return
 
     def _judge(self) -> None:
+        """Read this server's clocks, and update the majority's base, the belief and the offsets."""
         self._wake()
         now = self._now()
         belief = self._belief
@@ -269,13 +300,17 @@ class ZoneClock:
         )
 
     def _shown(self) -> float:
-        """Return the base of this server's clock, unless a majority contradicts it."""
+        """Return the base of this server's clock, or the majority's base if the two disagree."""
         own = self._own
         agreed = self._agreed
         return own if agreed is None or abs(own - agreed) <= TOLERANCE_SECONDS else agreed
 
     def _followed(self) -> float:
-        """Return the base to follow. Without a majority, that of the clock which leapt least."""
+        """Return the base that the zone's time should follow: normally that of ``_shown``.
+
+        If this server's clock has leapt and no majority agrees, it is the base of the clock that
+        leapt least.
+        """
         base = self._belief.base
         if self._agreed is not None or abs(self._own - base) <= JUMP_SECONDS:
             return self._shown()
@@ -284,7 +319,10 @@ class ZoneClock:
         return self._own if abs(nearest - self._own) <= JUMP_SECONDS else nearest
 
     def _wake(self) -> None:
-        """The monotonic clock stands still while the machine is suspended, which is no jump."""
+        """After the machine was suspended, advance the belief and discard the peers' readings.
+
+        The monotonic clock stands still during a suspension, which must not count as a leap.
+        """
         slept = self._asleep() - self._slept
         if abs(slept) > TOLERANCE_SECONDS:
             self._slept += slept
@@ -292,48 +330,65 @@ class ZoneClock:
             self._readings.clear()
 
     def _current(self) -> dict[str, _Reading]:
+        """Return this server's clock reading and its peers' recent ones, by server name."""
         now = self._now()
-        fresh = {name: it for name, it in self._readings.items() if now - it.at < FRESH_SECONDS}
+        fresh = {
+            name: reading
+            for name, reading in self._readings.items()
+            if now - reading.at < FRESH_SECONDS
+        }
         return {self._name: _Reading(self._own, 0.0, now)} | fresh
 
     def _of_voters(self) -> dict[str, _Reading]:
-        return {name: it for name, it in self._current().items() if name in self._voters}
+        """Return the recent clock readings of the voters, by server name."""
+        return {name: reading for name, reading in self._current().items() if name in self._voters}
 
     def _majority(self) -> float | None:
-        """Return the base that most voters agree with. One clock alone confirms nothing."""
+        """Return the base on which a majority of the voters, and at least two, agree; else None."""
         readings = self._of_voters().values()
-        for one in sorted(readings, key=lambda it: it.error):
+        for candidate in sorted(readings, key=lambda reading: reading.error):
             near = sum(
-                abs(it.base - one.base) <= TOLERANCE_SECONDS + it.error + one.error
-                for it in readings
+                abs(other.base - candidate.base)
+                <= TOLERANCE_SECONDS + other.error + candidate.error
+                for other in readings
             )
             if near > max(len(self._voters) / 2, 1):
-                return one.base
+                return candidate.base
         return None
 
     def _dissenters(self) -> dict[str, float]:
-        """Return the voters that contradict a time which nobody has confirmed."""
+        """Return, by name, the bases of voters whose clocks are a leap away from this server's.
+
+        The result is empty once a majority or an administrator has confirmed this process's time.
+        """
         if self._is_confirmed:
             return {}
-        bases = {name: it.base for name, it in self._of_voters().items()}
-        return {name: it for name, it in bases.items() if abs(it - self._own) > JUMP_SECONDS}
+        bases = {name: reading.base for name, reading in self._of_voters().items()}
+        return {name: base for name, base in bases.items() if abs(base - self._own) > JUMP_SECONDS}
 
     def _awaits_peers(self) -> bool:
-        """Whether a new process has yet to hear the clocks of those that could elect it."""
+        """Return True if this process's time is unconfirmed, and it lacks a majority's clocks."""
         return not self._is_confirmed and bool(self._voters) and not self._hears_majority()
 
     def _hears_majority(self) -> bool:
+        """Return True if there are recent clock readings from a majority of the voters.
+
+        Connected voters whose release does not report its time count too.
+        """
         return 2 * len({*self._of_voters(), *self._mute}) > len(self._voters)
 
     def _is_backed(self) -> bool:
+        """Return True if a majority is in contact, and no voter disputes an unconfirmed time."""
         return self._hears_majority() and not self._dissenters()
 
 
 def _uncertain_time(detail: str) -> Finding:
+    """Return a ``CLOCK`` finding whose remedy suggests ``onezone clock-accept``."""
     return replace(CLOCK.found(detail), remedy=_ACCEPT)
 
 
 def _distance(offset: float) -> str:
+    """Format an offset in seconds as a phrase such as "3 hours ahead of" or "7 s behind"."""
     units = (("days", _DAY), ("hours", 3600), ("minutes", 60))
     unit, size = next((it for it in units if abs(offset) >= 2 * it[1]), ("s", 1))
     return f"{abs(offset) / size:.0f} {unit} {'ahead of' if offset > 0 else 'behind'}"

@@ -1,4 +1,8 @@
-"""Finds the standing problems in a server's ``/status``: see docs/reference/admin-api.md."""
+"""Finds standing problems in a server's ``/status``: see docs/reference/admin-api.md.
+
+A *standing problem* is a condition that is listed for as long as it lasts. Each ``of_x`` function
+yields a ``Finding`` for each such problem in one part of the status.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +31,11 @@ _DAY = 86400
 
 
 def of_status(status: Section) -> Iterator[Finding]:
-    """Yield the problems in ``/status``, to which the server's ``elections`` are added."""
+    """Yield the problems with certificates, replication, archive, standby, federation, takeover.
+
+    ``status`` is the content of ``/status``, with the server's recent ``elections`` as an extra
+    key.
+    """
     yield from of_certificates(status["certificates"], status["time"])
     yield from _of_replication(status)
     yield from _of_copies(status["archive"], status["standby"])
@@ -38,7 +46,7 @@ def of_status(status: Section) -> Iterator[Finding]:
 
 
 def of_certificates(certificates: Mapping[str, Section], now: float) -> Iterator[Finding]:
-    """Yield the certificates that are near their end, and the CAs behind them that are."""
+    """Yield a finding for each port's certificate or CA that expires soon or has expired."""
     for port, certificate in certificates.items():
         if severity := _urgency(certificate, now, CERTIFICATE_DAYS):
             text = f"has a certificate on its {port} port that {_ending(certificate, now)}"
@@ -50,7 +58,11 @@ def of_certificates(certificates: Mapping[str, Section], now: float) -> Iterator
 
 
 def _urgency(validity: Section, now: float, days: int) -> Severity | None:
-    """Scale the limits with the lifetime, since short-lived certificates are renewed late."""
+    """Return how severe a certificate's coming expiry is, or None if it is still far away.
+
+    The warning begins ``days`` before the expiry, and becomes critical at ``CRITICAL_DAYS``. Both
+    limits shrink with the lifetime, since short-lived certificates are renewed late.
+    """
     end = _seconds(validity["not_after"])
     left = end - now
     lifetime = end - _seconds(validity["not_before"])
@@ -60,15 +72,18 @@ def _urgency(validity: Section, now: float, days: int) -> Severity | None:
 
 
 def _ending(validity: Section, now: float) -> str:
+    """Return the phrase "expires at DATE" or "expired at DATE" for a certificate."""
     end = validity["not_after"]
     return f"{'expires' if _seconds(end) > now else 'expired'} at {end}"
 
 
 def _seconds(moment: str) -> float:
+    """Convert an ISO 8601 time to seconds since the epoch."""
     return datetime.fromisoformat(moment).timestamp()
 
 
 def _of_replication(status: Section) -> Iterator[Finding]:
+    """Yield findings if voters lag far behind, or if the leader has changed too often."""
     if behind := [member["name"] for member in status["members"] if _lags(member)]:
         text = f"The leader is more than {LAG_MAX:,} entries ahead of {listed(behind)}"
         yield problems.LAGGING.found(text)
@@ -82,13 +97,17 @@ def _of_replication(status: Section) -> Iterator[Finding]:
 
 
 def _lags(member: Section) -> bool:
-    """Whether a voter is far behind. A learner and a silent server are listed as such."""
+    """Return True if a member votes and answers, but is more than ``LAG_MAX`` entries behind.
+
+    Learners and unreachable servers are reported as separate problems.
+    """
     silence = member["last_contact_seconds"]
     answers = silence is not None and silence < FRESH_SECONDS
     return bool(member["voter"] and answers and (member["lag"] or 0) > LAG_MAX)
 
 
 def _of_copies(archive: Section | None, standby: Section | None) -> Iterator[Finding]:
+    """Yield a finding each if the log's archive, or this standby zone, fails or lags."""
     if archive and archive["errors"]:
         yield problems.ARCHIVE.found("The zone's archive cannot be written")
     elif archive and archive["lag_seconds"] > ARCHIVE_LAG_SECONDS:
@@ -100,6 +119,10 @@ def _of_copies(archive: Section | None, standby: Section | None) -> Iterator[Fin
 
 
 def _of_federation(federation: Section) -> Iterator[Finding]:
+    """Yield a finding if this is a restored master that waits, or a slave that is out of date.
+
+    A slave is out of date if its master does not answer, or is far ahead.
+    """
     if reason := federation.get("waiting"):
         text = f"This restored master changes no shared object yet: {reason.rstrip('.')}"
         yield problems.FEDERATION_WAITING.found(text)
@@ -110,7 +133,10 @@ def _of_federation(federation: Section) -> Iterator[Finding]:
 
 
 def of_activation(phase: str, advice: str, zone_id: int, *, is_standby: bool) -> Iterator[Finding]:
-    """Yield why a zone changes no host, given ``activation`` and its advice."""
+    """Yield an ``INACTIVE`` finding unless the zone's activation ``phase`` is "active".
+
+    An inactive zone changes nothing on its hosts. ``advice``, if not empty, becomes the remedy.
+    """
     if phase == "active":
         return
     if advice:
@@ -128,7 +154,10 @@ def of_activation(phase: str, advice: str, zone_id: int, *, is_standby: bool) ->
 
 
 def of_endpoint(zone_id: int, endpoint: str, servers: Iterable[str]) -> Iterator[Finding]:
-    """Find a zone's ENDPOINT that still names HTTP on the port where its servers demand HTTPS."""
+    """Yield a finding if the zone's ``endpoint`` names HTTP on a port that demands HTTPS.
+
+    ``servers`` are the endpoint URLs of the zone's servers.
+    """
     with suppress(ValueError):
         own, *others = map(urlsplit, (endpoint, *servers))
         if own.scheme == "http" and ("https", own.port) in [

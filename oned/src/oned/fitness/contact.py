@@ -1,4 +1,4 @@
-"""Finds partial partitions: two servers that would not hear each other in an election."""
+"""Detects partial partitions: two running servers that could not exchange votes."""
 
 from __future__ import annotations
 
@@ -10,10 +10,12 @@ from oned.fitness.impairments import PEERS, Finding, listed
 def findings(
     name: str, hears: Mapping[str, Collection[str]], members: Collection[str]
 ) -> Iterator[Finding]:
-    """Judge the server ``name``. ``hears`` has each peer that it hears, and whom that one hears.
+    """Yield a ``PEERS`` finding if the server ``name`` lacks contact with a running member.
 
-    A server that nobody hears is down, which is no fault of this one.
+    ``hears`` maps each peer from which that server receives reports to the servers from which the
+    peer receives them. A member from which no peer receives reports is down, which is no fault of
+    this server.
     """
-    heard_by_others = {each for heard in hears.values() for each in heard if each in members}
-    if lost := [it for it in heard_by_others - {name} if name not in hears.get(it, ())]:
+    heard_by_others = {server for heard in hears.values() for server in heard if server in members}
+    if lost := [peer for peer in heard_by_others - {name} if name not in hears.get(peer, ())]:
         yield PEERS.found(f"has no contact with {listed(lost)}, but another server has")

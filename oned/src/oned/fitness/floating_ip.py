@@ -1,11 +1,12 @@
-"""Judges a floating IP by its result: whether the leader has it, and who gets an answer there.
+"""Checks that a floating IP works: that the leader has it, and answers the other servers.
 
-In each round, every server asks on its interface who has the address. The holder's kernel answers.
-The questions are broadcasts, so they also show which servers reach each other, even on interfaces
-without an address. Servers share what they notice as a ``View``, and each judges only itself.
+In each *round*, every server *asks* on its interface who has the address, as with an ARP request.
+The holder's kernel answers. The questions are broadcasts, so they also show which servers reach
+each other, even on interfaces without an address. Servers share their observations as a ``View``,
+and each reports only its own impairment: a fault that makes it less fit to lead.
 
-Silence alone proves nothing, because a server may stand in a routed site or in a network without
-ARP. It counts only where there is evidence that an answer is due.
+Silence alone proves nothing, because a server may be in a routed site or in a network without ARP.
+It counts only where there is evidence that an answer is due.
 """
 
 from __future__ import annotations
@@ -89,7 +90,7 @@ class View:
 
 
 class Roles(NamedTuple):
-    """The zone as a server knows it.
+    """The names of the zone's leader and voters, as one server sees them.
 
     Attributes:
         leader: empty if there is none. A server names itself only once it serves.
@@ -107,10 +108,11 @@ class Segment:
     roles: Roles
 
     def is_majority(self, names: Iterable[str]) -> bool:
+        """Return True if ``names`` include more than half of the voters."""
         return 2 * len(set(names).intersection(self.roles.voters)) > len(self.roles.voters)
 
     def contacts(self, name: str) -> set[str]:
-        """Return a server, and those with which it exchanges frames in both directions."""
+        """Return ``name`` and the servers with which it exchanges frames in both directions."""
         own = self.views[name]
         return {name} | {
             peer
@@ -121,12 +123,16 @@ class Segment:
         }
 
     def is_reachable(self, name: str) -> bool:
-        """Whether a server is in contact with a majority, or gets answers from one that is."""
+        """Return True if a server, or the leader that answers it, has contact with a majority."""
         anchors = {name, self.views[name].reaches} & self.views.keys()
         return any(self.is_majority(self.contacts(anchor)) for anchor in anchors)
 
     def lost_peers(self, name: str) -> set[str]:
-        """Return the servers that a server should have contact with, but has not."""
+        """Return the servers with which ``name`` should have contact, but has none.
+
+        Contact is expected if there was some earlier, or if both are in the address's subnet and
+        the peer is reachable.
+        """
         own = self.views[name]
         return {
             peer
@@ -140,7 +146,10 @@ class Segment:
         } - self.contacts(name)
 
     def witnesses(self) -> list[str]:
-        """Return the majority that should get an answer from the leader but does not, if any."""
+        """Return the servers whose expected answer from the leader is missing.
+
+        The list is empty unless they are a majority of the voters.
+        """
         leader = self.roles.leader
         if leader not in self.views:
             return []
@@ -179,7 +188,9 @@ class AddressWatch:
         self.is_missing = False
 
     def record(self, observed: Round, leader: str) -> None:
-        """Count a round, during which ``leader`` led."""
+        """Store a round's observations, and update for how long peers and ``leader`` were
+        silent.
+        """
         self._round = observed
         self._rounds_asked = self._rounds_asked + 1 if observed.has_asked else 0
         heard = self._owners(observed.answers | observed.askers)
@@ -199,7 +210,10 @@ class AddressWatch:
             self._unanswered_rounds += 1
 
     def _owners(self, macs: frozenset[str]) -> list[str]:
-        """Return the peers that have these MAC addresses. A machine may also answer itself."""
+        """Return the names of the peers that have any of these MAC addresses.
+
+        A machine may also answer itself, so the address of its own interface is ignored.
+        """
         macs -= {self._round.mac}
         foreign = macs.difference(self._round.other_macs)
         return [
@@ -209,6 +223,7 @@ class AddressWatch:
         ]
 
     def view(self) -> View:
+        """Return the summary of the recent rounds that this server sends to its peers."""
         is_silent = self._unanswered_rounds >= SILENT_ROUNDS
         hears = (name for name, count in self._silent_rounds.items() if count < SILENT_ROUNDS)
         return View(
@@ -226,13 +241,17 @@ class AddressWatch:
         )
 
     def forget_failure(self) -> None:
-        """Give the hook a new chance, for example because it was changed."""
+        """Clear the remembered failure and all timers, for example because the hook was changed."""
         self._since = {}
         self._failure = ""
         self._is_failing = self.is_missing = False
 
     def judge(self, now: float, peers: Mapping[str, View], roles: Roles) -> str:
-        """Take the peers' views, and return this server's impairment as a phrase, or ""."""
+        """Store the peers' views, and return this server's impairment as a phrase, or "" if none.
+
+        Also update ``is_missing`` and the timers. A failure that this server had as the leader is
+        remembered, and still returned for ``REMEMBER_SECONDS``.
+        """
         self._peers = peers
         self._has_worked |= any(view.reaches == self._server for view in peers.values())
         for removed in self._silent_rounds.keys() - {*peers, *roles.voters}:
@@ -259,7 +278,11 @@ class AddressWatch:
         return verdict or self._failure
 
     def outage(self, leader: str) -> str:
-        """Say that the leader lacks the address, if hooks are known to fail, or return ""."""
+        """Return a sentence saying that the leader lacks the address, or "".
+
+        There is one if this server leads and its hook has not added the address in time, or if it
+        has failed as the leader before and ``leader`` lacks the address now.
+        """
         successor = self._peers.get(leader)
         if not self.is_missing and not (self._failure and successor and not successor.holds):
             return ""
@@ -269,6 +292,10 @@ class AddressWatch:
         return f"Nobody holds the floating IP {self._ip}"
 
     def _judge_leader(self, segment: Segment, has_lasted: Callable[[str, float], bool]) -> str:
+        """Return this leader's impairment as a phrase, or "", and update the remembered failure.
+
+        It is impaired if its hook has not added the address in time, or a majority gets no answer.
+        """
         address = f"the floating IP {self._ip} on {self._interface}"
         if not segment.views[self._server].holds:
             if not has_lasted("missing", HOOK_SECONDS):
@@ -287,6 +314,10 @@ class AddressWatch:
         return f"has {address}, but does not answer {listed(witnesses)} when they ask for it"
 
     def _judge_follower(self, segment: Segment, has_lasted: Callable[[str, float], bool]) -> str:
+        """Return a phrase if this follower still has the address or is cut off from its network.
+
+        Return "" otherwise.
+        """
         own = segment.views[self._server]
         leader = segment.views.get(segment.roles.leader)
         is_left_over = self._round.holds and leader is not None and leader.mac != own.mac
@@ -302,6 +333,9 @@ class AddressWatch:
         return self._cut_off(strangers) if strangers else ""
 
     def _cut_off(self, peers: Iterable[str]) -> str:
+        """Return the phrase that says this server has no contact with ``peers`` on the
+        interface.
+        """
         return (
             f"has a link on {self._interface}, but does not reach the network of the floating IP"
             f" {self._ip}: it has no contact there with {listed(peers)}"
@@ -330,12 +364,19 @@ class FloatingIpProbe(Probe[dict[str, View]]):
         self.watches = {ip: AddressWatch(server, ip, name) for ip, name in interfaces.items()}
 
     def record(self, ip: str, observed: Round) -> None:
+        """Pass one round's observations to the ``AddressWatch`` of ``ip``."""
         self.watches[ip].record(observed, self._roles().leader)
 
     def facts(self) -> dict[str, View] | None:
+        """Return this server's view of each floating IP, or None if none is configured."""
         return {ip: watch.view() for ip, watch in self.watches.items()} or None
 
     def judge(self, peers: Mapping[str, dict[str, View]]) -> Iterator[Finding]:
+        """Update each watch with the peers' views, and yield the resulting findings.
+
+        They are ``ADDRESS`` if this server is impaired, and ``FLOATING_IP`` if the leader lacks an
+        address.
+        """
         verdicts = []
         for ip, watch in self.watches.items():
             views = {name: facts[ip] for name, facts in peers.items() if ip in facts}

@@ -1,4 +1,8 @@
-"""All impairments. Status, metrics, the console, conditions and the manual come from this list."""
+"""Declares all *impairments*: faults that make a running server less fit to lead.
+
+An impaired leader automatically transfers leadership to a fitter server. Status, metrics, the
+console, conditions and the manual all come from this list.
+"""
 
 from __future__ import annotations
 
@@ -40,9 +44,10 @@ class Impairment:
     """Something that can keep a server from doing a leader's job.
 
     Attributes:
-        probe: when a server has it, for the manual.
+        probe: the condition under which a server has it, as text for the manual.
         after_seconds: how long a probe must find it before it counts.
-        counts_as: another that the same fault can cause, with which it shares its transfers.
+        counts_as: another impairment that the same fault can cause. Both share one rate limit
+            for automatic transfers.
     """
 
     name: str
@@ -53,7 +58,7 @@ class Impairment:
     counts_as: str = ""
 
     def found(self, detail: str) -> Finding:
-        """Return a finding. ``detail`` is public, so it must contain no secret."""
+        """Return a ``Finding`` of this impairment. ``detail`` is public, so put no secret in it."""
         return Finding(self.name, int(self.severity), detail[:DETAIL_LENGTH], self.remedy)
 
 
@@ -170,8 +175,8 @@ CLEARTEXT = Impairment(
 )
 
 ALL = {
-    each.name: each
-    for each in (
+    impairment.name: impairment
+    for impairment in (
         *(ADDRESS, API_PORT, DATABASE, NO_HOSTS, HOSTS, CLOCK, PEERS, CPU),
         *(DISK_SPEED, DISK_SPACE, KEY, HOOK_SCRIPT, SETTINGS, CLEARTEXT, DESCRIPTORS),
     )
@@ -179,17 +184,19 @@ ALL = {
 
 
 def impairing(findings: Iterable[Finding]) -> list[Finding]:
-    """Return the findings that count against a server, which notices do not."""
-    return [each for each in findings if each.severity > Severity.NOTICE]
+    """Return the findings that are more severe than a notice, and so count against a server."""
+    return [finding for finding in findings if finding.severity > Severity.NOTICE]
 
 
 def cause(finding: Finding) -> str:
-    """Name what an automatic transfer for one of this server's findings is counted against."""
+    """Return the name of the impairment whose rate limit a transfer for ``finding`` counts
+    against.
+    """
     return ALL[finding.name].counts_as or finding.name
 
 
 def listed(names: Iterable[str]) -> str:
-    """Join names for a finding's detail, and abbreviate a long list."""
+    """Return the names sorted and joined by commas. A long list ends in "and N more"."""
     ordered = sorted(names)
     more = len(ordered) - NAMES_SHOWN
     return ", ".join(ordered[:NAMES_SHOWN]) + (f" and {more} more" if more > 0 else "")

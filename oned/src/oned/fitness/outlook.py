@@ -1,4 +1,8 @@
-"""Builds the list of standing problems from what the servers report."""
+"""Builds the list of standing problems, the zone's current faults, from the servers' reports.
+
+A *view* is one server's ``Overview`` of all members. A ``Concern`` is one entry of the list. An
+*impairment* is a fault that makes a server less fit to lead.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +25,8 @@ _VOTERS_FOR_FAILOVER = 3
 def standing(*views: Overview) -> list[Concern]:
     """Return the zone's standing problems: those of each server, and then the zone's own.
 
-    One server's view is enough. Further ones add what servers that it lacks say of themselves.
+    One server's view is enough. Further views add the problems of servers that the first cannot
+    reach.
     """
     zone = combine(views)
     concerns: list[Concern] = []
@@ -46,15 +51,27 @@ def _of_zone(zone: Overview) -> list[Concern]:
 
 
 def combine(views: Sequence[Overview]) -> Overview:
-    """Return the first view, completed by what the servers that it lacks say of themselves.
+    """Return the first view, with each server's problems filled in from the other views.
 
-    Such a server stays unreachable: it runs, but is cut off.
+    A server's own view is preferred. If the first view has it as unreachable, its impairments are
+    copied too, but it stays unreachable: it runs, but is cut off.
     """
-    own = {it.name: it for view in views for it in view.servers if it.name == view.server}
+    own = {
+        server.name: server
+        for view in views
+        for server in view.servers
+        if server.name == view.server
+    }
     # A view of release 0.5 has no problems but impairments.
-    known = {it.name: it.problems for view in reversed(views) for it in view.servers if it.problems}
+    known = {
+        server.name: server.problems
+        for view in reversed(views)
+        for server in view.servers
+        if server.problems
+    }
 
     def completed(server: Server) -> Server:
+        """Return ``server`` with its problems from the best view, and impairments if cut off."""
         itself = own.get(server.name)
         if server.state is not State.UNREACHABLE:
             return replace(
@@ -69,11 +86,12 @@ def combine(views: Sequence[Overview]) -> Overview:
 
 
 def leader_of(zone: Overview) -> Server | None:
+    """Return the server that leads and is reachable, or None."""
     return next((it for it in zone.servers if it.leads and it.state is not State.UNREACHABLE), None)
 
 
 def of_membership(server: Server) -> Iterator[Concern]:
-    """Yield why a server could not take over, whatever its fitness."""
+    """Yield a concern if a server cannot take over because it is unreachable or a learner."""
     name = server.name
     if server.state is State.UNREACHABLE:
         yield problems.UNREACHABLE.concern(f"{name} is down, fenced or cut off", server=name)
@@ -83,26 +101,41 @@ def of_membership(server: Server) -> Iterator[Concern]:
 
 
 def of_fitness(server: Server) -> Iterator[Concern]:
+    """Yield a concern for each impairment of a server, and one if its fitness is unknown."""
     name = server.name
-    for each in server.impairments:
-        yield Concern(name, each.name, each.severity, f"{name} {each.detail}", each.remedy)
+    for impairment in server.impairments:
+        yield Concern(
+            name,
+            impairment.name,
+            impairment.severity,
+            f"{name} {impairment.detail}",
+            impairment.remedy,
+        )
     if server.state is State.UNKNOWN:
         text = f"{name} runs a release that reports no fitness, and gets no automatic transfer"
         yield problems.UNKNOWN.concern(text, server=name)
 
 
 def of_leadership(zone: Overview, views: Sequence[Overview]) -> Iterator[Concern]:
-    """Yield what keeps the leader from handing over, now or when it becomes impaired."""
+    """Yield a concern for each obstacle to an automatic transfer of leadership.
+
+    These are an impaired leader that stays, the lack of a fit successor, impairments that an
+    administrator has accepted, and transfers that are turned off.
+    """
     leader = leader_of(zone)
-    others = [it for it in zone.servers if it.voter and it is not leader]
+    others = [server for server in zone.servers if server.voter and server is not leader]
     if leader and others and zone.leader_stays and leader.state is State.IMPAIRED:
         text = f"{leader.name} is impaired, but still leads: {zone.leader_stays}"
         yield problems.STAYS.concern(text, server=leader.name)
-    if leader and others and not any(it.state in {State.FIT, State.UNKNOWN} for it in others):
+    if (
+        leader
+        and others
+        and not any(server.state in {State.FIT, State.UNKNOWN} for server in others)
+    ):
         text = f"No fit server could take over from {leader.name}"
-        remedy = f"Repair {listed(it.name for it in others)}."
+        remedy = f"Repair {listed(server.name for server in others)}."
         yield problems.NO_SUCCESSOR.concern(text, remedy=remedy)
-    for kept in (it for it in zone.servers if it.despite):
+    for kept in (server for server in zone.servers if server.despite):
         accepted = "any impairment" if EVERYTHING in kept.despite else ", ".join(kept.despite)
         text = f"An administrator lets {kept.name} lead despite {accepted}"
         yield problems.KEPT.concern(text, server=kept.name)
@@ -114,7 +147,7 @@ def of_leadership(zone: Overview, views: Sequence[Overview]) -> Iterator[Concern
 
 
 def of_quorum(zone: Overview) -> Iterator[Concern]:
-    """Yield whether the zone has a leader, and would have one after another failure."""
+    """Yield concerns if the zone lacks a quorum or a leader, or one more failure would stop it."""
     voters = [it for it in zone.servers if it.voter]
     absent = [it.name for it in voters if not _votes(it)]
     up = len(voters) - len(absent)
@@ -139,5 +172,6 @@ def of_quorum(zone: Overview) -> Iterator[Concern]:
 
 
 def _votes(server: Server) -> bool:
+    """Return True if a voter is able to vote: it is reachable, and its database works."""
     is_broken = any(it.name == DATABASE.name for it in server.impairments)
     return server.state is not State.UNREACHABLE and not is_broken

@@ -1,4 +1,7 @@
-"""One server's view of the zone's fitness: ``fitness`` in ``/status``, and ``one.zone.fitness``."""
+"""Defines one server's summary of how fit each member of the zone is to lead.
+
+Users see it as ``fitness`` in ``/status``, and through ``one.zone.fitness``.
+"""
 
 from __future__ import annotations
 
@@ -28,6 +31,7 @@ class Shown:
 
     @classmethod
     def of(cls, finding: Finding) -> Shown:
+        """Convert a finding for display. An unknown severity becomes the nearest known one."""
         severity = Severity(min(max(finding.severity, min(Severity)), max(Severity)))
         return cls(finding.name, severity.name.lower(), finding.detail, finding.remedy)
 

@@ -67,26 +67,30 @@ class Problem:
     after_seconds: float = 0.0
 
     def found(self, detail: str, *, severity: Severity | None = None, remedy: str = "") -> Finding:
-        """Return a probe's finding.
+        """Return a ``Finding`` of this problem, for a probe to report.
 
         Args:
             detail: a phrase that follows the server's name if the subject is a server, and else a
                 sentence without its full stop. The admin port shows it without a login, so it
                 must contain no secret, and no name or text of a tenant.
-            severity: replaces the declared one.
-            remedy: replaces the declared one.
+            severity: overrides the declared severity.
+            remedy: overrides the declared remedy.
         """
         level = self.severity if severity is None else severity
         return Finding(self.name, int(level), detail[:DETAIL_LENGTH], remedy or self.remedy)
 
     def concern(self, text: str, *, server: str = "", remedy: str = "") -> Concern:
-        """Return an entry for the list, with a whole sentence as its text."""
+        """Return this problem's entry for the list of standing problems.
+
+        ``text`` is a complete sentence. An empty ``server`` means the whole zone, and an empty
+        ``remedy`` the declared one.
+        """
         severity = self.severity.name.lower()
         return Concern(server, self.name, severity, text, remedy or self.remedy, self.failover)
 
 
 def concern_of(finding: Finding, server: str) -> Concern:
-    """Turn a finding of this server's probes into an entry for the list."""
+    """Convert a finding of ``server``'s probes to an entry for the list of standing problems."""
     problem = ALL[finding.name]
     severity = Severity(finding.severity).name.lower()
     about = server if problem.subject is Subject.SERVER else ""

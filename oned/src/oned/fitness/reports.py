@@ -1,4 +1,4 @@
-"""What a server tells its peers each second, outside the log."""
+"""Defines the fitness report that a server sends its peers each second, outside the Raft log."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from oned.fitness.zone_time import Memory
 
 INTERVAL_SECONDS = 1.0
 FRESH_SECONDS = 3.5
-"""An older report says nothing about its sender."""
+"""The age at which a report expires."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,7 +35,7 @@ class Timing:
         wall: the sender's own wall clock.
         echo: ``sent`` of the last report from the receiver, if there was one.
         held: the seconds since that report arrived.
-        belief: what the sender takes for the zone's time. Release 0.5 does not tell.
+        belief: the sender's estimate of the zone's time. Release 0.5 does not send it.
     """
 
     sent: float
@@ -53,7 +53,8 @@ class FitnessReport:
         uptime: the seconds for which its probes have run.
         hears: the peers from which it has a fresh report.
         facts: MessagePack, by the name of the probe.
-        leads: for a peer that cannot follow Raft, because its database has failed.
+        leads: whether it is the leader. A peer whose database has failed cannot learn that
+            from Raft.
         stays: why it still leads although it is impaired; else empty.
         problems: what it has found beside impairments. Release 0.5 ignores this field.
         auto_transfer: its ``RAFT/AUTO_TRANSFER``.

@@ -81,7 +81,9 @@ class DiskComparison:
         self._slowest_at = NOT_YET
 
     def judge(self, now: float, *, began: float, syncs: float, has_successor: bool) -> Verdict:
-        """Return what the leader should do. Call it repeatedly, for as long as a wait lasts.
+        """Return whether a leader that waits for its disk should wait on, test or step down.
+
+        Call it repeatedly during the wait: it records how long the followers take to sync.
 
         The followers may have synced just before a shared fault began, so only a test that starts
         after the leader's patience has run out shows that they are faster.
@@ -117,7 +119,7 @@ class DiskComparison:
 
 
 def is_shared(sync_seconds: Iterable[float], *, voters: int) -> bool:
-    """Whether every majority has a very slow disk, given the sync times of the voters.
+    """Return True if every majority has a very slow disk, given the voters' sync times.
 
     Another leader would then be no faster, and might not even get its votes.
     """
@@ -125,6 +127,10 @@ def is_shared(sync_seconds: Iterable[float], *, voters: int) -> bool:
 
 
 def expected_seconds(own: float, peers: Iterable[float], *, voters: int) -> float:
-    """Return how long a sync takes on the fastest majority with this server; 0 if it is quick."""
+    """Return how long a sync takes on the fastest majority that includes this server.
+
+    ``own`` and ``peers`` are sync times. The result is 0 if the sync is quick, and at most
+    ``EXPECTED_SECONDS_MAX``.
+    """
     seconds = max([own, *sorted(peers)[: voters // 2]])
     return min(seconds, EXPECTED_SECONDS_MAX) if seconds >= SYNC_SECONDS else 0.0

@@ -1,7 +1,10 @@
 """Decides which movements of the clocks the zone's time follows: see docs/explanation/clocks.md.
 
-A time is kept as its *base*: its distance from this server's monotonic clock. A base stays the
-same while time passes, so a leap shows at once.
+The *zone's time* is the wall-clock time on which the servers agree, and a ``Belief`` is one
+server's estimate of it. A time is kept as its *base*: that time minus this server's monotonic
+clock, ``now``. A base stays the same while time passes, so a *step* of the clocks shows
+immediately. A step of more than ``JUMP_SECONDS`` is a *leap*. A step forward is plausible after a
+*stop*, during which the zone did not run, or as a short *pause* of the machines.
 """
 
 from __future__ import annotations
@@ -19,7 +22,7 @@ PAUSE_SECONDS = 5400
 """A leap forward of up to this length counts as a pause of the machines."""
 
 STOP_SECONDS = 14 * _DAY
-"""A zone believes that it was stopped for this long."""
+"""The longest downtime that a starting zone accepts as real, and not as a wrong clock."""
 
 PROVEN_SECONDS = _DAY
 """For this long after a stop, a pause or an accepted leap, a leap back may be its correction."""
@@ -64,7 +67,7 @@ class Memory:
 
 
 class Belief:
-    """What one server takes for the zone's time.
+    """One server's estimate of the zone's time.
 
     Attributes:
         base: that of the zone's time.
@@ -96,7 +99,11 @@ class Belief:
 
     @classmethod
     def at_start(cls, memory: Memory | None, wall: float, now: float) -> Belief:
-        """Return the belief of a new process, whose machine's clock shows ``wall``."""
+        """Return the belief of a new process, whose machine's clock shows ``wall``.
+
+        It continues from the previous process's ``memory``, allowing for a stop. Without a memory,
+        it trusts ``wall``.
+        """
         if memory is None:
             return cls(Memory(wall, wall, wall, wall, age=0.0), now)
         belief = cls(memory, now)
@@ -115,7 +122,10 @@ class Belief:
         return belief
 
     def memory(self, own: float, now: float) -> Memory:
-        """Return its state at the monotonic time ``now``. ``own`` is the machine's base."""
+        """Return this belief as a ``Memory``, to save or send.
+
+        ``own`` is the system clock's base.
+        """
         return Memory(
             own=round(now + own, 2),
             time=round(now + self.base, 2),
@@ -136,7 +146,9 @@ class Belief:
         return bool(self.since) or self.advance > JUMP_SECONDS
 
     def follow(self, base: float, now: float, *, is_backed: bool) -> None:
-        """Move to the clocks' base if that is plausible, and otherwise keep counting.
+        """Move the zone's time to the clocks' base, if the step is plausible.
+
+        Otherwise keep the present base, and record in ``since`` when the clocks leapt away.
 
         Args:
             base: that of the clocks.
@@ -162,7 +174,11 @@ class Belief:
             self._unproven_seconds = 0.0
 
     def accept(self, base: float, now: float) -> None:
-        """Move to any base. After a mistaken leap forward, the clocks can still be set back."""
+        """Move the zone's time to ``base``, plausible or not, because an administrator says so.
+
+        This clears ``is_held`` and increments ``accepts``. After a mistaken leap forward, the
+        clocks can still be set back.
+        """
         is_leap = abs(base - self.base) > JUMP_SECONDS  # Otherwise, the command may be a repeat.
         self.earliest = min(self.base if is_leap else self.earliest, base)
         self._arrive(base, now)
@@ -171,17 +187,26 @@ class Belief:
         self.age = self.age or 1.0
 
     def skip(self, seconds: float) -> None:
-        """Add time that has passed without the monotonic clock."""
+        """Advance the zone's time by ``seconds`` that the monotonic clock has not counted."""
         self.base += seconds
         self.earliest += seconds
 
     def adopt(self, other: Belief) -> Belief:
-        """Return a peer's belief, giving it this one's correction window if their times agree."""
+        """Return a peer's belief ``other``, prepared to replace this one.
+
+        If their times agree, ``other`` gets this belief's progress towards ``PROVEN_SECONDS``,
+        after which a leap back no longer counts as a correction.
+        """
         if abs(other.base - self.base) <= JUMP_SECONDS:
             other._unproven_seconds = self._unproven_seconds
         return other
 
     def _arrive(self, base: float, now: float) -> None:
+        """Set the zone's time to ``base``, and mark it as following the clocks again.
+
+        If it catches up with clocks that had leapt ahead, record that in ``leap``. A leap back
+        clears ``leap``.
+        """
         step = round(base - self.base)
         if step < -JUMP_SECONDS:
             self.leap = None
@@ -191,6 +216,11 @@ class Belief:
         self.since = 0
 
     def _count(self, now: float, *, is_backed: bool) -> None:
+        """Account for the time since the last call: raise ``age``, and let recent steps decay.
+
+        Unless a majority runs and does not dispute the clocks (``is_backed``), only ``setback``
+        decays.
+        """
         seconds = now - self._counted_at
         self._counted_at = now
         self.setback = max(self.setback - seconds * _SETTLING_RATE, 0.0)
@@ -202,10 +232,15 @@ class Belief:
             self.stopped *= 0.5 ** (seconds / _STOP_HALF_LIFE_SECONDS)
 
     def _add_step(self, step: float) -> None:
-        """Account for a step: as part of a stop if it can be one, and otherwise as a pause."""
+        """Add a step of the clocks, in seconds, to the sums of recent stops and steps.
+
+        As much as possible counts as a stop (``stopped``), and the rest as a pause (``advance``). A
+        small step back is added to ``setback``. A first long stop also moves ``earliest`` up to the
+        present base.
+        """
         of_stop = max(min(step, self.stop), -self.stopped) if self.stop else 0.0
         if of_stop > JUMP_SECONDS and self.stopped + self.advance < 1:
-            self.earliest = self.base  # The last run has proven it.
+            self.earliest = self.base  # The last run has shown that this base was right.
         self.stop -= of_stop
         self.stopped += of_stop
         self.advance = max(self.advance + step - of_stop, 0.0)

@@ -7,16 +7,22 @@ import os
 import resource
 
 RESERVE = 8
-"""With fewer free descriptors, whatever runs at the same time fails now and then."""
+"""How many descriptors must be free. With fewer, concurrent work fails now and then."""
 
 
 def is_exhaustion(error: BaseException) -> bool:
-    """Whether an error says that no descriptor was free, and so nothing about a file or a peer."""
+    """Return True if an error means that no descriptor was free (EMFILE or ENFILE).
+
+    Such an error says nothing about the file or the peer.
+    """
     return isinstance(error, OSError) and error.errno in (errno.EMFILE, errno.ENFILE)
 
 
 def shortage() -> str:
-    """Name the limit of open files that is reached, or return "". This touches no disk."""
+    """Return a phrase naming the exhausted limit, or "" if ``RESERVE`` descriptors can be opened.
+
+    This touches no disk.
+    """
     limit, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
     opened: list[int] = []
     try:

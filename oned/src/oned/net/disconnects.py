@@ -97,7 +97,10 @@ class _Watch:
         self._tasks.pop(self, None)
 
     def check_client(self) -> bool:
-        """Return False if the client is gone, and close its connection. Probe it if in doubt."""
+        """Return False if the client is gone, and close its connection. Otherwise return True.
+
+        A client that has sent a FIN may still be waiting, so it is probed at doubling intervals.
+        """
         transport = self._connection.transport
         if transport is None or transport.is_closing():
             return False

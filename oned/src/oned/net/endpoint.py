@@ -49,11 +49,11 @@ def _own_host(name: str, listen_address: str) -> str:
 def is_own(host: str) -> bool:
     """Whether ``host`` resolves only to addresses of this machine."""
     try:
-        found = socket.getaddrinfo(host, 0, type=socket.SOCK_DGRAM) if host else []
-        for family, kind, _, _, address in found:
+        addresses = socket.getaddrinfo(host, 0, type=socket.SOCK_DGRAM) if host else []
+        for family, kind, _, _, address in addresses:
             with socket.socket(family, kind) as probe:
                 probe.bind(address)
                 probe.connect(probe.getsockname())  # With ip_nonlocal_bind, only this fails.
     except OSError:
         return False
-    return bool(found)
+    return bool(addresses)

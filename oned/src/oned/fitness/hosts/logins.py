@@ -1,4 +1,10 @@
-"""This server's own attempts to log in to hosts, and when the next ones are due."""
+"""Records this server's test logins to hosts over SSH, and schedules the next attempts.
+
+A ``Trail`` is the history of attempts at one host. *Urgent* attempts, and those at hosts that a
+server has *asked* about, come first. A slow background *sweep* tries all other hosts. A *session*
+is a login that is kept open. Times are monotonic, and ``NEVER`` lies in the past, so an attempt due
+then is due immediately.
+"""
 
 from __future__ import annotations
 
@@ -13,13 +19,13 @@ SESSIONS_MAX = 8
 """Logins that stay open. They show a lost route within seconds, and add nothing to auth logs."""
 
 SWEEP_SECONDS = 600.0
-"""Between two logins to a host about which nobody has doubts."""
+"""The interval between logins to a reachable host that no server asks about."""
 BACKGROUND_SECONDS = 1.0
-"""Between any two logins for which nobody waits."""
+"""The shortest interval between any two logins of the background sweep."""
 
 FIRST_PAUSE_SECONDS = 0.5
 PENALTY_SECONDS = 11.0
-"""OpenSSH's PerSourcePenalties add 5 seconds for each refused key."""
+"""The pause after a refused key, since OpenSSH's PerSourcePenalties add 5 seconds for each."""
 
 FALSE_ALARMS_MAX = 3
 FALSE_ALARM_SECONDS = 30.0
@@ -46,6 +52,7 @@ class Outcome(IntEnum):
 
     @property
     def is_sign_of_life(self) -> bool:
+        """Whether the host accepted the connection, even if the login then failed."""
         return self < Outcome.SILENT
 
 
@@ -85,7 +92,7 @@ class Trail:
 
     @property
     def again_at(self) -> float:
-        """When a host that is in doubt is tried again."""
+        """The time of the next attempt at a host that fails or is asked about, with backoff."""
         if self.outcome is None:
             return NEVER
         if self.outcome is Outcome.DENIED:
@@ -95,18 +102,19 @@ class Trail:
 
     @property
     def hangs_after(self) -> float:
+        """The seconds after which an attempt counts as hanging; infinite before any success."""
         return max(HANGING_SECONDS, HANGING_FACTOR * self.took)
 
     @property
     def swept_at(self) -> float:
-        """When a host that nobody asks about is tried again."""
+        """The time at which the background sweep should try the host again."""
         if self.is_outdated:
             return NEVER
         return self.ended + SWEEP_SECONDS if self.outcome is Outcome.REACHED else self.again_at
 
 
 class Logins:
-    """The schedule. Times are those of a monotonic clock.
+    """The history and schedule of this server's login attempts at all hosts.
 
     Attributes:
         failing: the hosts whose last attempt has failed, or hangs.
@@ -122,20 +130,29 @@ class Logins:
         self._background_at = NEVER
 
     def follow(self, hosts: Iterable[str]) -> None:
-        self.trails = {it: self.trails.get(it) or Trail() for it in hosts}
-        self.failing = {host: it for host, it in self.failing.items() if host in self.trails}
+        """Set the hosts to track: add trails for new ones, and forget hosts that are not listed."""
+        self.trails = {host: self.trails.get(host) or Trail() for host in hosts}
+        self.failing = {host: trail for host, trail in self.failing.items() if host in self.trails}
         self._urgent = {host: at for host, at in self._urgent.items() if host in self.trails}
-        self.sessions = sum(it.has_session for it in self.trails.values())
+        self.sessions = sum(trail.has_session for trail in self.trails.values())
 
     def hurry(self, host: str, now: float, *, despite_penalty: bool = False) -> None:
-        """Have a new attempt begin at once, and the next ones follow quickly."""
+        """Schedule an urgent attempt at a tracked host for now, and reset its backoff.
+
+        After a refused key the attempt waits for ``PENALTY_SECONDS``, unless ``despite_penalty`` is
+        set.
+        """
         if trail := self.trails.get(host):
             trail.repeats = 0
             is_penalised = trail.outcome is Outcome.DENIED and not despite_penalty
             self._plan(host, max(now, trail.ended + PENALTY_SECONDS) if is_penalised else now)
 
     def suspect(self, host: str, now: float) -> None:
-        """Try a host that may just have been lost."""
+        """Schedule an urgent attempt at a host that may just have become unreachable.
+
+        Do nothing if the host is already failing, being tried or scheduled. After repeated false
+        alarms, the attempt is delayed.
+        """
         trail = self.trails.get(host)
         if trail is None or host in self.failing or trail.running or host in self._urgent:
             return
@@ -146,21 +163,27 @@ class Logins:
         self._plan(host, now if is_trusted else max(now, trail.ended + FALSE_ALARM_SECONDS))
 
     def outdate(self, now: float, asked: Collection[str]) -> None:
-        """Try all hosts again, because this server's SSH files have changed."""
+        """Make all hosts due for another attempt, because this server's SSH files have changed.
+
+        Hosts with a session, and those in ``asked``, become urgent.
+        """
         for host, trail in self.trails.items():
             trail.is_outdated = True
             if trail.has_session or host in asked:
                 self.hurry(host, now, despite_penalty=True)
 
     def take(self, now: float, asked: Collection[str]) -> str | None:
-        """Begin the most pressing attempt that is due, and return its host."""
+        """Mark the most pressing due attempt as running, and return its host; None if none is due.
+
+        The caller logs in, and calls ``release`` afterwards.
+        """
         due = [(host not in asked, at, host) for at, host in self._planned(asked) if at <= now]
         if not due and now >= self._background_at:
             self._background_at = now + BACKGROUND_SECONDS
             due = [
                 (True, at, host)
-                for host, it in self.trails.items()
-                if (at := it.swept_at) <= now and not it.running and host not in asked
+                for host, trail in self.trails.items()
+                if (at := trail.swept_at) <= now and not trail.running and host not in asked
             ]
         if not due:
             return None
@@ -171,16 +194,20 @@ class Logins:
         return host
 
     def next_at(self, asked: Collection[str]) -> float:
-        """When ``take`` may have a host, unless something happens before."""
+        """Return the earliest time at which ``take`` may return a host, as scheduled now."""
         return min([self._background_at, *(at for at, _ in self._planned(asked))])
 
     def release(self, host: str) -> None:
-        """End what ``take`` began."""
+        """Mark an attempt that ``take`` returned as no longer running."""
         if (trail := self.trails.get(host)) and trail.running:
             trail.running -= 1
 
     def record(self, host: str, outcome: Outcome, began: float, now: float) -> bool:
-        """Note an outcome. Return False if it tells nothing new."""
+        """Store an attempt's outcome in the host's trail, update ``failing``, and return True.
+
+        Return False, and store nothing, for an unknown host, or for a failure that began before the
+        last recorded attempt.
+        """
         trail = self.trails.get(host)
         if trail is None or (began < trail.began and outcome is not Outcome.REACHED):
             return False
@@ -196,45 +223,66 @@ class Logins:
             trail.outcome = outcome
             trail.same_since = began
             trail.repeats = 0
-        trail.began, trail.ended, trail.repeats = max(began, trail.began), now, trail.repeats + 1
+        trail.began = max(began, trail.began)
+        trail.ended = now
+        trail.repeats += 1
         return True
 
     def note_hanging(self, host: str, began: float, now: float) -> None:
-        """Doubt a host before the attempt ends, as behind a jump host it may do so late."""
+        """Mark a host as failing while its attempt still hangs, unless a later one has ended.
+
+        Behind a jump host, an attempt may take long to fail.
+        """
         if (trail := self.trails.get(host)) and began >= trail.began:
             self._note_failure(host, began, now)
 
     def wants_session(self, host: str) -> bool:
+        """Return True if a tracked host has no session, and fewer than ``SESSIONS_MAX`` are
+        open.
+        """
         trail = self.trails.get(host)
         return trail is not None and not trail.has_session and self.sessions < SESSIONS_MAX
 
     def note_session(self, host: str, *, is_open: bool) -> None:
+        """Record that a host's session was opened or closed, and update the count of sessions."""
         if trail := self.trails.get(host):
             self.sessions += is_open - trail.has_session
             trail.has_session = is_open
 
     def _note_failure(self, host: str, began: float, now: float) -> None:
+        """Record when a failed attempt began, and add the host to ``failing``.
+
+        If it was not failing before, count its session as closed, and try to replace that session.
+        """
         trail = self.trails[host]
         trail.failed_at = max(trail.failed_at, began)
         if trail.failing_since is None:
-            trail.failing_since, self.failing[host] = now, trail
+            trail.failing_since = now
+            self.failing[host] = trail
             self.note_session(host, is_open=False)
             self._try_another(now)
 
     def _try_another(self, now: float) -> None:
-        """Replace a lost session, which also tells whether only this host is lost."""
-        for host, it in self.trails.items() if self.sessions < SESSIONS_MAX else ():
-            is_idle = not (it.has_session or it.running or host in self._urgent)
-            if is_idle and it.outcome is Outcome.REACHED:
+        """Schedule an urgent login to one idle, reachable host, if another session is allowed.
+
+        This replaces a lost session, and also shows whether more than one host is lost.
+        """
+        for host, trail in self.trails.items() if self.sessions < SESSIONS_MAX else ():
+            is_idle = not (trail.has_session or trail.running or host in self._urgent)
+            if is_idle and trail.outcome is Outcome.REACHED:
                 self._plan(host, now)
                 return
 
     def _plan(self, host: str, at: float) -> None:
+        """Schedule an urgent attempt at ``host`` for the time ``at``, unless one is due earlier."""
         self._urgent[host] = min(at, self._urgent.get(host, at))
 
     def _planned(self, asked: Collection[str]) -> Iterable[tuple[float, str]]:
+        """Yield (due time, host) for the urgent attempts, and for the idle hosts in ``asked``."""
         # An urgent attempt does not wait for an older one. Two are far below sshd's MaxStartups.
-        yield from ((at, it) for it, at in self._urgent.items() if self.trails[it].running <= 1)
+        yield from (
+            (at, host) for host, at in self._urgent.items() if self.trails[host].running <= 1
+        )
         for host in asked:
             if (trail := self.trails.get(host)) and not trail.running:
                 yield trail.again_at, host

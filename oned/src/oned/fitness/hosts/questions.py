@@ -1,7 +1,8 @@
-"""How servers ask each other to try hosts.
+"""Defines *questions*, by which a server asks its peers to try logging in to a host.
 
-An answer repeats its question's stamp, and is about attempts that began after the question arrived.
-So the order of attempts on different servers is known without comparing their clocks.
+An answer repeats its question's timestamp, and is about attempts that began after the question
+arrived. So the order of attempts on different servers is known without comparing their clocks. A
+``Board`` holds a server's open questions.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ class Answer(NamedTuple):
     """The last attempt since a question.
 
     Attributes:
-        outcome: None if the host is silent, but only since a moment.
+        outcome: None if the host is silent, but not yet for long enough to count.
         is_repeated: the attempt before it had the same outcome, and was also after the question.
     """
 
@@ -37,7 +38,7 @@ class Answer(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class HostFacts:
-    """What a server shares. It is empty while all hosts answer."""
+    """The questions and answers that a server sends its peers; empty while all hosts answer."""
 
     questions: tuple[Question, ...] = ()
     answers: tuple[Answer, ...] = ()
@@ -77,22 +78,33 @@ class Board:
     def arrange(
         self, wanted: Collection[str], now: float, stays: Callable[[Asked], bool] = lambda _: False
     ) -> None:
-        """Open and close questions. One that ``stays`` keeps its place beyond its turn."""
+        """Open questions about as many ``wanted`` hosts as fit, and close all other questions.
+
+        An open question keeps its place during its turn, and afterwards while ``stays`` returns
+        True for it. Free places go to the hosts that have waited longest.
+        """
 
         def place(host: str) -> tuple[bool, float]:
-            it = self.open.get(host)
-            is_kept = it is not None and (now - it.opened < self._turn_seconds or stays(it))
+            """Return a sort key: hosts that keep their question first, then by their last turn."""
+            asked = self.open.get(host)
+            is_kept = asked is not None and (
+                now - asked.opened < self._turn_seconds or stays(asked)
+            )
             return not is_kept, self._last_turn.get(host, NEVER)
 
         chosen = sorted(wanted, key=place)[: self._size]
-        self.open = {it: self.open.get(it) or Asked(now, now) for it in chosen}
+        self.open = {host: self.open.get(host) or Asked(now, now) for host in chosen}
         self._last_turn = {host: at for host, at in self._last_turn.items() if host in wanted}
-        self._last_turn |= {host: it.opened for host, it in self.open.items()}
+        self._last_turn |= {host: asked.opened for host, asked in self.open.items()}
 
     def questions(self, *, is_for_fencing: bool) -> list[Question]:
-        return sorted(Question(host, it.stamp, is_for_fencing) for host, it in self.open.items())
+        """Return the open questions, sorted by host, each with the flag ``is_for_fencing``."""
+        return sorted(
+            Question(host, asked.stamp, is_for_fencing) for host, asked in self.open.items()
+        )
 
     def hear(self, server: str, answer: Answer, now: float) -> None:
+        """Store a server's answer, if its question is still open and has the same timestamp."""
         host, stamp, _ = answer.question
         if (asked := self.open.get(host)) and asked.stamp == stamp:
             asked.heard[server] = Heard(answer.outcome, answer.is_repeated, now)

@@ -1,4 +1,9 @@
-"""Decides whether this server has lost hosts that others reach, and whether one may be fenced."""
+"""Decides whether this server has lost hosts that others reach, and whether one may be fenced.
+
+Servers exchange *facts*: *questions*, which ask all servers to try an SSH login to a host, and the
+*answers*. A server asks about the hosts at which its own logins fail, and about those that it wants
+to fence (power off).
+"""
 
 from __future__ import annotations
 
@@ -39,7 +44,7 @@ class Objection(NamedTuple):
 
 @dataclass(slots=True)
 class _Task:
-    """A question that this server has got, and its attempts since then."""
+    """A question that this server has received, and the outcome of its attempts since then."""
 
     arrived: float
     outcome: Outcome | None = None
@@ -69,8 +74,13 @@ class Reach:
     # --- the exchange ------------------------------------------------------------------
 
     def facts(self, now: float) -> HostFacts:
-        """Return this server's current questions and answers."""
-        self._failing_hosts.arrange(self.logins.failing, now, lambda it: bool(_reached_by(it, now)))
+        """Update which questions are open, and return this server's questions and answers.
+
+        The result is also passed to ``hear``, because a server answers its own questions too.
+        """
+        self._failing_hosts.arrange(
+            self.logins.failing, now, lambda asked: bool(_reached_by(asked, now))
+        )
         self._fencings.arrange(self._to_fence, now)
         questions = (
             *self._failing_hosts.questions(is_for_fencing=False),
@@ -81,6 +91,10 @@ class Reach:
         return facts
 
     def hear(self, server: str, facts: HostFacts, now: float) -> None:
+        """Process a server's facts: store its questions, and its answers to this server's.
+
+        The questions replace that server's earlier ones, and new ones schedule a login.
+        """
         known = self._tasks.get(server, {})
         tasks = {}
         for question in facts.questions[: FAILING_HOSTS_MAX + FENCINGS_MAX]:
@@ -97,12 +111,17 @@ class Reach:
                 self._record_login_answer(server, answer, now)
 
     def keep(self, peers: Collection[str]) -> None:
-        """Forget the questions of all other peers."""
-        self._tasks = {it: its for it, its in self._tasks.items() if it in (self._name, *peers)}
-        self.asked = {it.host for tasks in self._tasks.values() for it in tasks}
+        """Forget the questions of all servers except this one and ``peers``; update ``asked``."""
+        self._tasks = {
+            server: tasks for server, tasks in self._tasks.items() if server in (self._name, *peers)
+        }
+        self.asked = {question.host for tasks in self._tasks.values() for question in tasks}
 
     def record(self, host: str, outcome: Outcome, began: float, now: float) -> None:
-        """Note how an attempt of this server has ended."""
+        """Record the outcome of a login, also as the answer to earlier questions about the host.
+
+        A success closes this server's own question about the failing host.
+        """
         if not self.logins.record(host, outcome, began, now):
             return
         if outcome is Outcome.REACHED:
@@ -110,15 +129,26 @@ class Reach:
         for tasks in self._tasks.values() if host in self.asked else ():
             for question, task in tasks.items():
                 if question.host == host and task.arrived <= began:
-                    task.outcome, task.is_repeated = outcome, task.outcome is outcome
+                    task.is_repeated = task.outcome is outcome
+                    task.outcome = outcome
 
     def _begin(self, server: str, question: Question, now: float) -> None:
+        """Schedule an urgent login for a new question from ``server``.
+
+        Unless the question is about fencing, do not if it is this server's own, or if the host is
+        failing and already being tried.
+        """
         trail = self.logins.failing.get(question.host)
         is_under_way = server == self._name or (trail is not None and trail.running)
         if question.is_for_fencing or not is_under_way:
             self.logins.hurry(question.host, now)
 
     def _answers(self, now: float) -> Iterator[Answer]:
+        """Yield an answer to each received question whose host has been tried since it arrived.
+
+        A stale ``SILENT`` outcome is omitted, and one that has not lasted ``SILENT_SECONDS`` is
+        sent as None.
+        """
         for asker, tasks in self._tasks.items():
             for question, task in tasks.items():
                 trail = self.logins.trails.get(question.host)
@@ -135,9 +165,13 @@ class Reach:
     # --- impairments -------------------------------------------------------------------
 
     def _record_login_answer(self, server: str, answer: Answer, now: float) -> None:
+        """Store a peer's answer about a host at which this server's logins fail.
+
+        When a peer first reaches the host, record the time and schedule an immediate retry.
+        """
         self._failing_hosts.hear(server, answer, now)
         if asked := self._failing_hosts.open.get(answer.question.host):
-            if all(it.outcome is not Outcome.REACHED for it in asked.heard.values()):
+            if all(heard.outcome is not Outcome.REACHED for heard in asked.heard.values()):
                 asked.reached_at = None
             elif asked.reached_at is None:
                 asked.reached_at = now
@@ -159,13 +193,17 @@ class Reach:
         }
 
     def findings(self, now: float) -> Iterator[Finding]:
+        """Yield an impairment if this server cannot reach hosts that a peer reaches.
+
+        It is ``HOSTS`` if this server still reaches other hosts, and otherwise ``NO_HOSTS``.
+        """
         if not (lost := self.lost(now)):
             return
-        trails = [self.logins.failing[it] for it in sorted(lost)]
-        peers = listed({it for its in lost.values() for it in its})
+        trails = [self.logins.failing[host] for host in sorted(lost)]
+        peers = listed({peer for reaching in lost.values() for peer in reaching})
         cause = _CAUSES.get(trails[0].outcome, "its login hangs")
         hosts = f"{listed(lost)}, unlike {peers}: {cause}"
-        last_loss = max(it.failing_since or 0.0 for it in trails)
+        last_loss = max(trail.failing_since or 0.0 for trail in trails)
         if self.logins.sessions or self.logins.reached_at > last_loss:
             yield HOSTS.found(f"cannot reach {hosts}")
         else:
@@ -176,10 +214,11 @@ class Reach:
     def objection(
         self, host: str, since: float, peers: Collection[str], now: float
     ) -> Objection | None:
-        """Ask about a host until ``withdraw``. Return None once it may be fenced.
+        """Return why a host must not be fenced yet, or None once it may be.
 
-        Only attempts after ``since`` count. ``peers`` are those that are connected, and of a
-        release that answers.
+        This also opens a question about the host, which is asked until ``withdraw``. Only attempts
+        after ``since`` count. ``peers`` are the servers that are connected, and of a release that
+        answers.
         """
         if host not in self._to_fence:
             self._to_fence[host] = None
@@ -188,39 +227,48 @@ class Reach:
             return Objection("the servers are busy with other hosts") if peers else None
         if asked.stamp < since:
             asked.stamp = now
-            asked.heard = {name: _outdated(it) for name, it in asked.heard.items()}
+            asked.heard = {name: _outdated(answer) for name, answer in asked.heard.items()}
         # A peer that has reached the host still objects for a while after it has disconnected.
         servers = [self._name, *peers] if peers else []
-        asked.heard = {it: Heard(None, False, now) for it in servers} | {
-            name: it for name, it in asked.heard.items() if name in servers or _is_alive(it)
+        asked.heard = {name: Heard(None, False, now) for name in servers} | {
+            name: answer
+            for name, answer in asked.heard.items()
+            if name in servers or _is_alive(answer)
         }
         limit = ANSWER_SECONDS * self._factor
-        heard = {name: it for name, it in asked.heard.items() if now - it.at < limit}
-        if alive := [name for name, it in heard.items() if _is_alive(it)]:
+        heard = {name: answer for name, answer in asked.heard.items() if now - answer.at < limit}
+        if alive := [name for name, answer in heard.items() if _is_alive(answer)]:
             return Objection(f"it still answers {listed(alive)}", is_alive=True)
         awaited = [
-            name for name, it in heard.items() if it.outcome is None or now - it.at > FRESH_SECONDS
+            name
+            for name, answer in heard.items()
+            if answer.outcome is None or now - answer.at > FRESH_SECONDS
         ]
         return Objection(f"{listed(awaited)} must try it first") if awaited else None
 
     def withdraw(self, host: str | None = None) -> None:
-        """Stop asking whether a host may be fenced, or any host."""
-        for each in list(self._to_fence) if host is None else [host]:
-            self._to_fence.pop(each, None)
-            self._fencings.open.pop(each, None)
+        """Stop asking whether ``host`` may be fenced. None stands for all hosts."""
+        for name in list(self._to_fence) if host is None else [host]:
+            self._to_fence.pop(name, None)
+            self._fencings.open.pop(name, None)
 
 
 def _reached_by(asked: Asked, now: float) -> list[str]:
+    """Return the servers that recently reported two successful logins in a row for a question."""
     return [
         name
-        for name, it in asked.heard.items()
-        if it.outcome is Outcome.REACHED and it.is_repeated and now - it.at < FRESH_SECONDS
+        for name, answer in asked.heard.items()
+        if answer.outcome is Outcome.REACHED
+        and answer.is_repeated
+        and now - answer.at < FRESH_SECONDS
     ]
 
 
 def _is_alive(heard: Heard) -> bool:
+    """Return True if an answer says that the host accepted a connection."""
     return heard.outcome is not None and heard.outcome.is_sign_of_life
 
 
 def _outdated(heard: Heard) -> Heard:
+    """Return the answer without its outcome, or unchanged if it shows that the host is alive."""
     return heard if _is_alive(heard) else heard._replace(outcome=None)
