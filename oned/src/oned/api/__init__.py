@@ -1,15 +1,24 @@
-"""The public port: XML-RPC over HTTP, logins, and forwarding to the leader.
+"""Serves the public ports: XML-RPC over HTTP, logins, and forwarding to the leader.
 
-No method is implemented here: those are in ``oned.resources``.
+No API method is implemented here: those are in ``oned.resources``. Start reading at ``dispatcher``.
 
-server          listening, routes and shutdown; ``simple_http`` parses the usual request itself
-http_calls      requests and answers of calls; ``bodies`` reads them within a memory budget
-dispatcher      the way of a call through ``steps``: start here
-xmlrpc          the codec; ``long_answers`` and ``listings`` stream large responses
-logins          checks sessions; ``ldap_logins`` first asks the directory, if there is one
-freshness       waits until this server has every acknowledged write
-leader          finds the leader; ``forwarding`` sends it a request, which ``attempts`` watches
-peer_calls      typed calls between the zone's servers; ``compat`` reaches older releases
-channels        backups, tunnels, uploads, events and OneGate
-services        the state that all calls share, such as ``metrics``
+A *call* is one XML-RPC request. Its first parameter is the *session*, usually ``user:password``,
+from which authentication derives the *caller*. A *fault* is an XML-RPC protocol error, while a
+*failure* is an error in OpenNebula's result array. A failure's *kind* tells the client whether a
+retry is safe. *Long* requests and answers are handled in pieces, within a memory budget.
+
+- ``server`` listens, routes by path, and shuts down.
+- ``http_calls`` handles the HTTP side of calls; ``bodies`` reads requests, and ``clients`` finds
+  their source address.
+- ``simple_http``, ``short_response`` and ``simple_calls`` are a fast path for typical calls.
+- ``dispatcher`` takes a call through ``steps``.
+- ``xmlrpc`` is the codec; ``long_answers`` and ``listings`` stream large responses.
+- ``logins`` checks sessions; ``ldap_logins`` and ``oidc_logins`` keep the accounts of external
+  users up to date.
+- ``freshness`` waits until this server has every acknowledged write.
+- ``leader`` finds the leader; ``forwarding`` sends it a request, which ``attempts`` watches.
+- ``peer_calls`` has typed calls between the zone's servers; ``compat`` reaches older releases.
+- ``auditor`` stores, logs and trims audit records in the background.
+- ``channels`` has backups, tunnels, uploads, events and OneGate.
+- ``services`` holds the state that all calls share, such as ``metrics``.
 """

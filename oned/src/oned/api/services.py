@@ -63,7 +63,7 @@ class Services(TransactionServices):
         """Set if LDAP is used. Await it with a session and address before ``caller``."""
 
     async def slow_down(self, session: str, address: str, *, via: str = "api") -> None:
-        """Delay a login while its address or user is throttled for wrong passwords.
+        """Delay a password check if logins for many different users have failed from ``address``.
 
         Raises:
             TooManyGuesses: ``Authenticator.slow_down`` refuses the login. This is recorded in the

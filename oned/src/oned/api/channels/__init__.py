@@ -1,5 +1,8 @@
-"""The endpoints besides XML-RPC, one module or folder each.
+"""Serves the *channels*: the endpoints other than XML-RPC.
 
-``backups``, ``tunnels`` and ``uploads`` are paths on the API port, and share ``http_access``.
-``publisher`` (ZeroMQ events) and ``onegate`` (for guests) have their own ports.
+``addresses``, ``backups``, ``tunnels`` and ``uploads`` are paths on the API port. Start reading at
+``http_access``, which has their authentication and errors.
+
+Two channels have their own ports. ``publisher`` sends ZeroMQ events, using the protocol in ``zmtp``
+and the limits in ``event_budget``. ``onegate`` serves guests, the systems that run inside VMs.
 """

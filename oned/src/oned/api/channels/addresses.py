@@ -14,7 +14,10 @@ PATH = "/addresses"
 async def answer(
     services: Services, forwarder: Forwarder, request: web.BaseRequest
 ) -> web.Response:
-    """Return the addresses to which this server itself would forward a call, as a JSON list."""
+    """Authenticate the client, and return the confirmed addresses of ``host`` as a JSON list.
+
+    These are the addresses to which this server itself would forward a call while DNS fails.
+    """
     if request.method != "GET":
         return Refusal(405, "Addresses are asked for with GET", {"Allow": "GET"}).response
     try:

@@ -3,8 +3,9 @@
 Any server can answer, preferably a follower. A subprocess writes one backup at a time. The response
 carries its length and checksum, so that clients can detect truncation.
 
-A server with a sealing key adds the zone's files and seals the backup, always for its own key. A
-client may ask for the plain database instead, as ``onedb fsck`` does, and gets no files then.
+A server with a sealing key adds the zone's files and *seals* (encrypts) the backup, always for its
+own key. A client may ask for the plain database instead, as ``onedb fsck`` does, and gets no files
+then. A *deposit* is an encrypted file beside the sealing key, whose presence a client may require.
 """
 
 from __future__ import annotations
@@ -51,7 +52,7 @@ SEALED_HEADER = "X-One-Sealed"
 """The JSON header of the snapshot inside a sealed backup, which the client cannot read."""
 
 DEPOSIT_HEADER = "X-One-Deposit"
-"""In a request: the file beside the sealing key without which no backup is wanted."""
+"""In a request: the name of a deposit that must exist before the backup is taken."""
 
 DEPOSIT_SECONDS = 150
 """How long a request waits for that file. The kubelet delivers a Secret within two minutes."""
@@ -87,7 +88,14 @@ class Backups:
             return await self._export_and_send(request, is_current=is_current)
 
     async def _authorize(self, request: web.BaseRequest) -> Tables:
-        """Refuse all but administrators, and return how current this server's tables are."""
+        """Validate and audit a backup request, and return how current this server's tables are.
+
+        Also waits for the deposit, if the request names one.
+
+        Raises:
+            Refusal: the request is invalid or not an administrator's, the deposit is missing, or
+                another backup is running.
+        """
         if request.method != "GET":
             raise Refusal(405, "A backup is asked for with GET", {"Allow": "GET"})
         # Without a leader this gives up: a backup of stale tables is better than none.
@@ -109,6 +117,11 @@ class Backups:
         return tables
 
     async def _wait_for_deposit(self, name: str) -> None:
+        """Wait up to ``DEPOSIT_SECONDS`` until the sealing key and the deposit ``name`` exist.
+
+        Raises:
+            Refusal: the name is invalid, or the wait timed out.
+        """
         if not _DEPOSIT_NAME.fullmatch(name):
             raise Refusal(400, f"{DEPOSIT_HEADER} must be a file name that ends in .age")
         keyring = Keyring.of(self._services.config.path)
@@ -121,6 +134,11 @@ class Backups:
     async def _export_and_send(
         self, request: web.BaseRequest, *, is_current: bool
     ) -> web.StreamResponse:
+        """Take a backup, stream it to the client, and record the outcome in the metrics.
+
+        Returns the response, which is HTTP 503 if no backup could be taken. ``is_current`` is
+        reported in ``CURRENT_HEADER``.
+        """
         started = self._now()
         size = 0
         try:
@@ -132,8 +150,8 @@ class Backups:
                     (SERVER_HEADER, str(self._database.status().server_id)),
                     (CURRENT_HEADER, "yes" if is_current else "no"),
                 ]
-                response, whole = await _send(request, path, export, headers)
-                size = export.size if whole else 0
+                response, is_complete = await _send(request, path, export, headers)
+                size = export.size if is_complete else 0
                 return response
         except (StorageError, OSError) as error:
             return Refusal(503, f"No backup could be made: {error}").response
@@ -143,15 +161,19 @@ class Backups:
 
     @asynccontextmanager
     async def _take(self, form: str) -> AsyncIterator[tuple[Path, Export, list[tuple[str, str]]]]:
-        """Provide the file, and the headers that describe a sealed one."""
+        """Write a temporary backup, and yield its path, its metadata and extra response headers.
+
+        The backup is sealed unless ``form`` is "plain" or the server has no sealing key. Only a
+        sealed one has extra headers.
+        """
         settings = self._services.config.path
         async with self._database.backup() as (path, export):
             if form == "plain" or not Keyring.of(settings).seals():
                 yield path, export, []
                 return
             # In the state directory, where a starting server removes abandoned ones.
-            with scratch_directory(path.parent.parent) as made:
-                target = Path(made) / "zone.bck"
+            with scratch_directory(path.parent.parent) as directory:
+                target = Path(directory) / "zone.bck"
                 arguments = map(str, (settings, path, target, form))
                 sealed = await run(_SEALER, *arguments, stop=signal.SIGTERM)
                 headers = [("Warning", text) for text in warnings.to_headers(sealed.warnings)]

@@ -26,7 +26,10 @@ _STATUS = {
 
 
 class Refusal(Exception):
-    """A request that is answered with an HTTP error. By default, the status implies the kind."""
+    """Raised to answer a request with an HTTP error.
+
+    The status determines the header with the failure's kind, unless ``headers`` overrides it.
+    """
 
     def __init__(self, status: int, text: str, headers: Mapping[str, str] | None = None) -> None:
         super().__init__(text)
@@ -35,11 +38,13 @@ class Refusal(Exception):
 
     @classmethod
     def of(cls, failure: Failure) -> Refusal:
+        """Convert an API failure into a refusal with the matching HTTP status, by default 409."""
         headers = failure_headers(failure.kind, failure.attribute)
         return cls(_STATUS.get(failure.code, 409), failure.text, headers)
 
     @property
     def response(self) -> web.Response:
+        """A new plain-text HTTP response that reports this error."""
         return web.Response(status=self.status, text=f"{self}\n", headers=self._headers)
 
 
@@ -57,7 +62,10 @@ def session_of(request: web.BaseRequest) -> str:
 async def authenticate(
     services: Services, session: str, address: str, *, via: str = "api"
 ) -> Caller:
-    """Check a session against this server's tables or LDAP, or raise ``Refusal``."""
+    """Return a session's caller from this server's tables or LDAP, or raise ``Refusal``.
+
+    The login throttle applies, and a wrong password is audited with ``via`` as the interface.
+    """
     if services.database.is_removed:
         raise Refusal(503, REMOVED)
     try:

@@ -31,7 +31,7 @@ WAITING_MAX = 64 * 2**20
 SUBSCRIBERS_MAX = 10_000
 """Connections to the port. FireEdge opens one for each page that shows live updates."""
 BUDGET_BYTES = 64 * 2**20
-"""For the subscriptions and the unsent messages of all subscribers."""
+"""The memory limit for the subscriptions and the unsent messages of all subscribers."""
 
 _RECEIVE_BYTES, _SEND_BYTES = 2048, 32 * 1024
 """The kernel's buffers of a connection, which would otherwise grow to megabytes."""
@@ -57,6 +57,7 @@ class Publisher:
         self._tasks = Supervisor()
 
     def start(self) -> None:
+        """Start serving the event port in the background, if one is configured."""
         if self._options.port:
             self._tasks.keep("event port", self._serve)
 
@@ -64,19 +65,28 @@ class Publisher:
         await self._tasks.stop()
 
     def wants(self, method: str) -> bool:
+        """Return True if any subscriber wants events about calls of this API method."""
         return call_events.has_event(method) and any(
-            self._audience(call_events.topic(method, succeeded=each)) for each in (True, False)
+            self._audience(call_events.topic(method, succeeded=succeeded))
+            for succeeded in (True, False)
         )
 
     def called(self, event: CallEvent) -> None:
+        """Queue the event of an API call for publishing, or drop it if the queue is full."""
         self._enqueue(event, len(event.info))
 
     def _applied(self, changes: Sequence[RowChange]) -> None:
+        """Queue an event for each state change in rows that this server has just applied.
+
+        On a follower, also queue a call event if a VM's change shows that its guest reported ready.
+        """
         is_follower = not self._services.database.leads()
         for change in changes:
             source = SOURCES[change.table]
             oid = int(change.key or 0)
-            before, after = (str(it["body"]) if it else "" for it in (change.before, change.after))
+            before, after = (
+                str(row["body"]) if row else "" for row in (change.before, change.after)
+            )
             if event := state_events.detect(source, oid, before, after):
                 self._enqueue(event, len(event.body))
             may_report = is_follower and source is state_events.VM
@@ -84,14 +94,21 @@ class Publisher:
                 self.called(report)
 
     def _enqueue(self, event: StateEvent | CallEvent, size: int) -> None:
+        """Queue an event of ``size`` characters, or drop it if ``WAITING_MAX`` is reached."""
         if self._waiting_size < WAITING_MAX:
             self._waiting_size += size
             self._waiting.put_nowait((event, size))
 
     def _audience(self, topic: str) -> set[zmtp.Subscriber]:
-        return {it for end in range(len(topic) + 1) for it in self._prefixes.get(topic[:end], ())}
+        """Return the subscribers that have subscribed to any prefix of ``topic``."""
+        return {
+            subscriber
+            for end in range(len(topic) + 1)
+            for subscriber in self._prefixes.get(topic[:end], ())
+        }
 
     async def _serve(self) -> None:
+        """Bind the event port, retrying until that succeeds, and publish until cancelled."""
         if isinstance(port := await self._bind(), str):
             log = _log.info if self._options == Options() else _log.warning
             log("waiting for the event port", port=self._options.port, reason=port)
@@ -104,12 +121,12 @@ class Publisher:
             await self._connections.stop()
 
     async def _bind(self) -> asyncio.Server | str:
-        """Listen, or return the error."""
+        """Listen on the event port. Return the server, or the error's text if that fails."""
         try:
-            found = await asyncio.get_running_loop().getaddrinfo(
+            resolved = await asyncio.get_running_loop().getaddrinfo(
                 self._options.address, self._options.port, type=socket.SOCK_STREAM
             )
-            family, address = min((each[0], str(each[4][0])) for each in found)  # IPv4 first
+            family, address = min((info[0], str(info[4][0])) for info in resolved)  # IPv4 first
             if address == "::" and not socket.has_dualstack_ipv6():
                 family = socket.AF_INET
                 address = ""
@@ -123,7 +140,8 @@ class Publisher:
         return await asyncio.start_server(self._accept, sock=listening, limit=zmtp.FRAME_BYTES_MAX)
 
     def _accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        if not (peer := writer.get_extra_info("peername")):  # It has gone already.
+        """Add a new connection to the budget as a subscriber, and start its task."""
+        if not (peer := writer.get_extra_info("peername")):  # The client has disconnected.
             writer.transport.abort()
             return
         writer.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
@@ -135,12 +153,18 @@ class Publisher:
         self._connections.spawn("event subscriber", subscriber.serve())
 
     def _evicted(self, address: str) -> None:
+        """Count an evicted subscriber, and log a warning at most every ``_LOG_SECONDS``."""
         self._services.count_rejection("event_subscribers")
         if (now := self._services.sources.now()) >= self._next_log:
             self._next_log = now + _LOG_SECONDS
             _log.warning("the event port is full, so a subscriber is disconnected", address=address)
 
     def _follow(self, subscriber: zmtp.Subscriber, prefix: str, is_added: bool) -> None:
+        """Add or remove a subscriber's topic prefix.
+
+        The first subscription starts listening to row changes and calls, and removing the last one
+        stops it.
+        """
         was_wanted = bool(self._prefixes)
         if is_added:
             self._prefixes.setdefault(prefix, set()).add(subscriber)
@@ -153,6 +177,7 @@ class Publisher:
             self._outbox.listener = self if self._prefixes else None
 
     async def _send_all(self) -> None:
+        """Encode each queued event and pass it to its subscribers, until cancelled."""
         now = self._services.sources.now
         deadline = 0.0
         while True:

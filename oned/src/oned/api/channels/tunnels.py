@@ -58,6 +58,8 @@ _log = structlog.get_logger()
 
 
 class _End(NamedTuple):
+    """The close code and the reason with which a tunnel's WebSocket is closed."""
+
     code: WSCloseCode = WSCloseCode.OK
     reason: str = ""
 
@@ -70,7 +72,7 @@ class Tunnels:
         self._stopping = asyncio.Event()
 
     def stop(self) -> None:
-        """Tell all clients that this server stops."""
+        """Signal all open tunnels to close because this server stops. Does not wait for them."""
         self._stopping.set()
 
     async def answer(self, request: web.BaseRequest) -> web.StreamResponse:
@@ -87,6 +89,13 @@ class Tunnels:
         return response
 
     async def _serve(self, request: web.BaseRequest) -> web.StreamResponse:
+        """Authorize, open and audit a tunnel, relay data until it ends, and return the WebSocket.
+
+        Raises:
+            Refusal: the request is invalid or not allowed, this server is not up to date, or there
+                are too many tunnels.
+            StreamError: the stream to the host cannot be opened.
+        """
         socket = web.WebSocketResponse(
             protocols=("binary",),
             compress=False,
@@ -131,6 +140,11 @@ class Tunnels:
     async def _authorize(
         self, request: web.BaseRequest, wanted: Wanted
     ) -> tuple[Caller, Destination]:
+        """Authenticate and authorize a request. Return its caller and where the tunnel leads.
+
+        Raises:
+            Refusal: the login or the tunnel is refused, or the database is unavailable.
+        """
         services = self._services
         caller = await authenticate(
             services, session_of(request), services.clients.address(request)
@@ -144,11 +158,15 @@ class Tunnels:
             raise Refusal(503, failures.NO_DATABASE) from None
 
     async def _charged(self, caller: Caller, sending: Coroutine[Any, Any, None]) -> None:
-        """Pass a block on within the caller's share of the CPU."""
+        """Await ``sending``, and charge its CPU time to the caller's fair share."""
         turns = self._services.turns
         await turns.run(Work(turns.account(caller.uid), is_authenticated=True), sending)
 
     async def _run_until_one_ends(self, *parts: Coroutine[Any, Any, _End]) -> _End:
+        """Run a tunnel's coroutines until the first ends, and return the close code and reason.
+
+        A stream error, a refusal or a disconnect is converted into such a result.
+        """
         try:
             return await background.first(*parts)
         except StreamError as error:
@@ -159,6 +177,16 @@ class Tunnels:
             return _End(WSCloseCode.GOING_AWAY, "The client has disconnected")
 
     async def _recheck(self, request: web.BaseRequest, wanted: Wanted, opened: Destination) -> _End:
+        """Authorize an open tunnel again every ``RECHECK_SECONDS``, until it must be closed.
+
+        Returns:
+            The close code and reason, if the server stops, has been unable to catch up with a
+            leader for too long, or the destination differs from ``opened``.
+
+        Raises:
+            Refusal: the caller is no longer authorized.
+            ConnectionResetError: the client has disconnected.
+        """
         now = self._services.sources.now
         confirmed = now()
         while request.transport is not None and not request.transport.is_closing():
@@ -176,17 +204,21 @@ class Tunnels:
 
 
 def _parse(request: web.BaseRequest) -> Wanted:
-    found = _URL.fullmatch(request.path_qs)
-    if found is None or int(found[3] or 0) > _PORT_MAX:
+    """Read the VM, tunnel type, port and NIC from the URL. Raise ``Refusal`` if it is invalid."""
+    match = _URL.fullmatch(request.path_qs)
+    if match is None or int(match[3] or 0) > _PORT_MAX:
         raise Refusal(
             404, f"A tunnel is at {PATH}/vm/ID/ followed by vnc, serial or tcp/PORT[?nic=ID]"
         )
-    vm, console, port, nic = found.groups()
+    vm, console, port, nic = match.groups()
     return Wanted(int(vm), console or "tcp", int(port or 0), int(nic) if nic else None)
 
 
 def _check_origin(request: web.BaseRequest) -> None:
-    """Reject other sites: browsers add stored credentials to a WebSocket that any page opens."""
+    """Raise ``Refusal`` if the request has an Origin header that differs from its Host.
+
+    Browsers add stored credentials to a WebSocket that a page of any site opens.
+    """
     origin = request.headers.get("Origin")
     if (
         origin is not None
@@ -196,6 +228,10 @@ def _check_origin(request: web.BaseRequest) -> None:
 
 
 async def _to_guest(socket: web.WebSocketResponse, stream: Stream, charged: _Charged) -> _End:
+    """Copy the client's binary messages to the guest, and return why the copying ended.
+
+    An empty message sends EOF. A text message, or any message after EOF, ends the tunnel.
+    """
     has_ended = False
     async for message in socket:
         if message.type is WSMsgType.ERROR:
@@ -213,18 +249,21 @@ async def _to_guest(socket: web.WebSocketResponse, stream: Stream, charged: _Cha
 
 
 async def _to_client(stream: Stream, socket: web.WebSocketResponse, charged: _Charged) -> _End:
+    """Copy the guest's output to the client until EOF, and return a normal close code."""
     while block := await stream.read():
         await charged(socket.send_bytes(block))
     return _End()
 
 
 async def _ping(socket: web.WebSocketResponse) -> _End:
+    """Ping the client every ``PING_SECONDS``. Ends only by an exception or cancellation."""
     while True:
         await asyncio.sleep(PING_SECONDS)
         await socket.ping()
 
 
 async def _close(request: web.BaseRequest, socket: web.WebSocketResponse, end: _End) -> None:
+    """Close the WebSocket as ``end`` says, and abort the connection if data remains unsent."""
     reason = end.reason.encode()[:_REASON_BYTES].decode(errors="ignore").encode()
     with suppress(TimeoutError):
         async with asyncio.timeout(SILENCE_SECONDS):

@@ -45,6 +45,7 @@ class Uploads:
         self._shares = Shares(STREAMS_MAX, STREAMS_PER_USER)
 
     async def answer(self, request: web.BaseRequest) -> web.StreamResponse:
+        """Serve an upload request. Return JSON, or an HTTP error that closes the connection."""
         try:
             return web.json_response(await self._serve(request))
         except Refusal as refusal:
@@ -53,6 +54,15 @@ class Uploads:
             return response
 
     async def _serve(self, request: web.BaseRequest) -> dict[str, int]:
+        """Authorize a request, and audit and relay its data, if any, to the storage host.
+
+        Returns:
+            The ``offset`` at which to continue and the file's total ``length``. A GET without an
+            image ID returns only the timeout ``idle_seconds``.
+
+        Raises:
+            Refusal: the request is invalid or not allowed, or the transfer failed.
+        """
         if request.method not in ("GET", "PUT"):
             raise Refusal(405, _USAGE, {"Allow": "GET, PUT"})
         services = self._services
@@ -90,7 +100,11 @@ class Uploads:
         return {"offset": offset, "length": row.order["work"]["length"]}
 
     async def _relay(self, request: web.BaseRequest, target: Target, part: Part) -> int:
-        """Pass the body on, one block at a time. Return the length of the staged file."""
+        """Stream the request's body to the storage host, and return the partial file's length.
+
+        Raises:
+            Refusal: the host refuses or fails, or the transfer stalls.
+        """
         try:
             async with (
                 asyncio.timeout(STALL_SECONDS) as stall,
@@ -103,7 +117,7 @@ class Uploads:
                 return int(await stream.read())
         except StreamError as error:
             text = str(error)
-            status = next((it for cause, it in _STATUS.items() if cause in text), 502)
+            status = next((code for cause, code in _STATUS.items() if cause in text), 502)
             raise Refusal(status, text) from None
         except ValueError:
             raise Refusal(502, f"{target.host} gave an invalid answer") from None
@@ -112,6 +126,12 @@ class Uploads:
 
 
 def _part(request: web.BaseRequest, row: OpenOrder) -> Part:
+    """Return the file and the byte range that a request uploads. A GET has an empty range.
+
+    Raises:
+        Refusal: the offset is invalid, the length is missing, or the range exceeds the image's
+            size.
+    """
     work = row.order["work"]
     if request.method == "GET":
         return Part(staged=work["staged"], offset=0, length=0)
@@ -125,6 +145,7 @@ def _part(request: web.BaseRequest, row: OpenOrder) -> Part:
 
 
 def _number(text: str) -> int:
+    """Parse a non-negative decimal number, or raise ``Refusal`` with the usage text."""
     if not _NUMBER.fullmatch(text):
         raise Refusal(400, _USAGE)
     return int(text)

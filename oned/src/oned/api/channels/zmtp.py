@@ -17,17 +17,17 @@ from oned.api.channels.event_budget import Budget, without
 
 PING_SECONDS = 1.0
 SILENCE_SECONDS = 5.0
-"""A subscriber reconnects when it has heard nothing for this long."""
+"""A subscriber reconnects when it has received nothing for this long."""
 HANDSHAKE_SECONDS = 30.0
 FRAME_BYTES_MAX = 1024
-"""Of a frame from a subscriber."""
+"""The maximum size of a frame from a subscriber."""
 SUBSCRIPTIONS_MAX = 100_000
-"""Of one subscriber. OneFlow has six for each VM that it waits for."""
+"""The limit for one subscriber. OneFlow has six subscriptions for each VM that it waits for."""
 BUFFER_BYTES = 16 * 1024
-"""Of a message, only so much is copied to a connection's own buffer at a time."""
+"""The most bytes of a message that are copied to a connection's own buffer at a time."""
 
 _SUBSCRIPTION_BYTES, _QUEUED_BYTES = 450, 48
-"""What the bookkeeping for a subscription and for a waiting message takes."""
+"""The memory overhead of one subscription, and of one queued message."""
 
 _MORE = 1
 _LONG = 2
@@ -45,23 +45,25 @@ class ProtocolError(Exception):
 
 
 def encode(frames: Sequence[bytes]) -> bytes:
-    """Return a message as it is sent."""
+    """Encode the frames as one multipart ZMTP message."""
     *first, last = frames
-    return b"".join([*(_frame(each, _MORE) for each in first), _frame(last, 0)])
+    return b"".join([*(_frame(frame, _MORE) for frame in first), _frame(last, 0)])
 
 
 def _frame(body: bytes, flags: int) -> bytes:
+    """Encode one ZMTP frame: flags, length and body."""
     if len(body) > _SHORT_MAX:
         return bytes([flags | _LONG]) + len(body).to_bytes(8) + body
     return bytes([flags, len(body)]) + body
 
 
 def _command(name: bytes, data: bytes) -> bytes:
+    """Encode a ZMTP command frame, such as PING."""
     return _frame(bytes([len(name)]) + name + data, _COMMAND)
 
 
 class Subscriber:
-    """One connection.
+    """One subscriber's connection, with its subscriptions and its queue of messages.
 
     Args:
         reader: its incoming stream.
@@ -90,14 +92,17 @@ class Subscriber:
         self._has_message = asyncio.Event()
 
     def send(self, message: bytes) -> None:
-        """Queue a message that ``encode`` returned."""
+        """Queue an encoded message and charge it to the budget, which may evict subscribers.
+
+        The message is dropped if the queue is full or the connection is closed.
+        """
         if len(self._waiting) < self._high_water_mark and not self._is_closed:
             self._waiting.append(message)
             self._has_message.set()
             self._budget.take(self, _QUEUED_BYTES, message)
 
     def close(self) -> None:
-        """End the connection, and release its subscriptions and messages at once."""
+        """Abort the connection, and release its subscriptions and queued messages. Idempotent."""
         if self._is_closed:
             return
         self._is_closed = True
@@ -150,11 +155,16 @@ class Subscriber:
         return (major, rest[0]) >= (3, 1)
 
     def _write(self, data: bytes) -> None:
+        """Write to the connection without waiting. Raise ``EOFError`` if it is closing."""
         if self._writer.is_closing():  # uvloop would raise RuntimeError
             raise EOFError
         self._writer.write(data)
 
     async def _read_frame(self) -> tuple[int, bytes]:
+        """Read a frame, and return its flags and body.
+
+        Raise ``ProtocolError`` if it is too long.
+        """
         (flags,) = await self._reader.readexactly(1)
         size = int.from_bytes(await self._reader.readexactly(8 if flags & _LONG else 1))
         if size > FRAME_BYTES_MAX:
@@ -162,6 +172,7 @@ class Subscriber:
         return flags, await self._reader.readexactly(size)
 
     async def _receive_all(self) -> None:
+        """Handle the peer's subscriptions, cancellations and PINGs until the connection fails."""
         while True:
             flags, body = await self._read_frame()
             if flags & _COMMAND and body:
@@ -177,6 +188,12 @@ class Subscriber:
             await asyncio.sleep(0)
 
     def _change(self, prefix: str, *, is_added: bool) -> None:
+        """Add or remove a subscription, notify the publisher, and update the budget. Idempotent.
+
+        Raises:
+            EOFError: the connection is closed.
+            ProtocolError: the subscriber has too many subscriptions.
+        """
         if self._is_closed:
             raise EOFError
         if is_added != (prefix in self._prefixes):
@@ -191,6 +208,7 @@ class Subscriber:
             charge(self, len(prefix) + _SUBSCRIPTION_BYTES)
 
     async def _send_all(self, ping: bytes) -> None:
+        """Send queued messages forever, with ``ping`` after each burst and regularly when idle."""
         while True:
             await self._send_first(ping)
             if not self._waiting:
@@ -200,7 +218,10 @@ class Subscriber:
                         await self._has_message.wait()
 
     async def _send_first(self, ping: bytes) -> None:
-        """Send the oldest message, if any. It stays in the budget until its last piece."""
+        """Dequeue and send the oldest message, if any, followed by ``ping`` if none remains.
+
+        The message stays charged to the budget until its last piece is written.
+        """
         message = self._waiting[0] if self._waiting else b""
         start = 0
         while len(message) - start > BUFFER_BYTES:

@@ -1,4 +1,11 @@
-"""Decides who a session belongs to: passwords, tokens, the console's tickets, and LDAP.
+"""Determines which user a session belongs to, and throttles password guessing.
 
-Start with ``authenticator``. What a user may then do is decided in ``oned.model.access``.
+A *session* is the credential string that each call carries: ``user:password``, ``user:token``, or a
+*ticket*, which the web console issues and signs at login. What a user may then do is decided in
+``oned.model.access``.
+
+Start reading at ``authenticator``. ``tickets`` and ``cipher_tokens`` check the credentials of the
+console and of OpenNebula's services. ``throttle`` slows down guesses at one user's password, and
+``addresses`` guesses at many users'. ``ldap`` and ``oidc`` are the clients of external identity
+services.
 """

@@ -26,7 +26,13 @@ ADDRESSES_MAX = 2048
 
 @dataclass(slots=True)
 class _Address:
-    """When the latest names failed, oldest first; failures as a suspect; the last wait's end."""
+    """The recent failed logins from one address.
+
+    Attributes:
+        names: the time of the last failure for each recent name, oldest first.
+        count: the failures since the address became suspect.
+        until: the time at which the latest delay ends.
+    """
 
     names: dict[bytes, float] = field(default_factory=dict)
     count: int = 0
@@ -39,41 +45,45 @@ class _Address:
 
 
 class Suspects:
-    """Counts failures by ``throttle.network_of`` an address. Names are keyed hashes."""
+    """Tracks failed logins for each network (``throttle.network_of``). Names are keyed hashes."""
 
     def __init__(self) -> None:
         self._addresses: OrderedDict[str, _Address] = OrderedDict()
 
     def is_suspect(self, network: str, now: float) -> bool:
-        found = self._addresses.get(network)
-        return found is not None and found.is_suspect(now)
+        failures = self._addresses.get(network)
+        return failures is not None and failures.is_suspect(now)
 
     def wrong(self, network: str, name: bytes, now: float) -> int:
-        """Record a failure. Return how many there were since the address became suspect."""
-        found = self._addresses.setdefault(network, _Address())
+        """Record a failed login. Return the count since the address became suspect, or else 0."""
+        failures = self._addresses.setdefault(network, _Address())
         self._addresses.move_to_end(network)
         if len(self._addresses) > ADDRESSES_MAX:
             self._addresses.popitem(last=False)
-        found.names.pop(name, None)
-        found.names[name] = now
-        if len(found.names) > NAMES_FREE:
-            del found.names[next(iter(found.names))]
-        found.count = found.count + 1 if found.is_suspect(now) else 0
-        return found.count
+        failures.names.pop(name, None)
+        failures.names[name] = now
+        if len(failures.names) > NAMES_FREE:
+            del failures.names[next(iter(failures.names))]
+        failures.count = failures.count + 1 if failures.is_suspect(now) else 0
+        return failures.count
 
     def next_wait(self, network: str, now: float) -> float:
-        """Return the seconds that a suspect's next password waits."""
-        found = self._addresses[network]
-        seconds = min(max(found.until - now, 0.0) + WAIT_SECONDS, WAIT_MAX_SECONDS)
-        found.until = now + seconds
+        """Reserve and return the delay, in seconds, for a suspect address's next password check.
+
+        It ends ``WAIT_SECONDS`` after the previous delay or after now, whichever is later, and is
+        at most ``WAIT_MAX_SECONDS``.
+        """
+        failures = self._addresses[network]
+        seconds = min(max(failures.until - now, 0.0) + WAIT_SECONDS, WAIT_MAX_SECONDS)
+        failures.until = now + seconds
         return seconds
 
 
 class WaitingRoom:
-    """Limits the passwords that wait, since each holds a request and its connection.
+    """Limits the number of delayed logins, since each holds a request and its connection.
 
     Args:
-        seats: in total. One address gets half of them.
+        seats: how many logins may wait in total. One address gets half of them.
     """
 
     def __init__(self, seats: int) -> None:
@@ -81,9 +91,11 @@ class WaitingRoom:
         self._taken: Counter[str] = Counter()
 
     def has_seat(self, network: str) -> bool:
+        """Return True if another login from this network may wait without exceeding a limit."""
         return self._taken[network] < self._seats // 2 and self._taken.total() < self._seats
 
     async def wait(self, network: str, seconds: float) -> None:
+        """Sleep for ``seconds``, counting as one of the network's delayed logins meanwhile."""
         self._taken[network] += 1
         try:
             await asyncio.sleep(seconds)

@@ -83,7 +83,10 @@ class Accepted:
 
     @property
     def is_single_factor(self) -> bool:
-        """Whether it is a password, or a token that a password may have made or read."""
+        """Whether the secret is a password, or a login token created without a second factor.
+
+        A password alone may have been enough to create or read such a token.
+        """
         return not (self.service or self.is_verified)
 
 
@@ -159,6 +162,8 @@ class Authenticator:
     ) -> Caller | None:
         """Return the session's caller, or None if the session is invalid.
 
+        A valid password or token is cached, and a wrong password counts towards the throttle.
+
         Args:
             session: parameter 0 of a call.
             reader: the tables.
@@ -167,7 +172,7 @@ class Authenticator:
 
         Raises:
             TooManyGuesses: the session was not checked.
-            NeedsToken: it is right, but not enough.
+            NeedsToken: the secret is right, but the user needs a second factor.
             NoUsers: the session cannot be checked; this does not count as a guess.
         """
         if len(session) > _SESSION_LENGTH_MAX:
@@ -179,15 +184,15 @@ class Authenticator:
         if self._guesses:
             # Before the cache lookup, since a hit would reveal that the guess is right.
             self._check_throttle(session, address, now)
-        known = self._sessions.get(key)
-        if known is not None:
-            if now < known.expires and self._unchanged(known, reader, version):
-                if known.is_password and (self._guesses or known.address != address):
+        cached = self._sessions.get(key)
+        if cached is not None:
+            if now < cached.expires and self._unchanged(cached, reader, version):
+                if cached.is_password and (self._guesses or cached.address != address):
                     self._guesses.prove(self._throttle_keys(session, address)[1])
                 self._sessions.move_to_end(key)
-                if known.address != address:
-                    known.address, known.caller = address, replace(known.caller, address=address)
-                return known.caller
+                if cached.address != address:
+                    cached.address, cached.caller = address, replace(cached.caller, address=address)
+                return cached.caller
             del self._sessions[key]
         names, accepted = self._accept(session, reader, now)
         if accepted is None:
@@ -207,7 +212,14 @@ class Authenticator:
         version: int,
         address: str,
     ) -> Caller:
-        """Return the caller of a right secret, and cache it. Raises ``NeedsToken``."""
+        """Build the caller for an accepted secret, cache the session, and return the caller.
+
+        A right password also resets its throttle. A change to any of the users in ``names``
+        invalidates the cached session.
+
+        Raises:
+            NeedsToken: the user needs a second factor.
+        """
         if accepted.is_password:
             self._guesses.right(*self._throttle_keys(session, address))
         caller = self._caller_of(accepted, reader, address, "api")
@@ -229,12 +241,14 @@ class Authenticator:
         return caller
 
     async def slow_down(self, session: str, reader: Reader, address: str) -> None:
-        """Await this before a session is checked: it waits if ``addresses`` says so.
+        """Delay a password check if logins for many different users have failed from ``address``.
 
-        If no seat is free, each name still has one attempt, so that filling them locks nobody out.
+        Await this before ``caller``. Tokens, and passwords that have already worked from the
+        address, are not delayed. If too many logins are waiting, each name still gets one immediate
+        attempt, so that filling the queue locks nobody out.
 
         Raises:
-            TooManyGuesses: no seat is free, and the name has failed from this address.
+            TooManyGuesses: too many logins are waiting, and the name has failed from this address.
         """
         if not address:  # The call did not come over the network.
             return
@@ -257,20 +271,25 @@ class Authenticator:
         return bool(self._guesses)
 
     def known(self, session: str, *, reader: Reader, version: int, address: str) -> Caller | None:
-        """Return the caller of a valid session that was last accepted from this address.
+        """Return the cached caller of a valid session last accepted from ``address``, or None.
 
-        This counts no guess, so it must not reveal a session to other addresses.
+        A miss does not count as a wrong password, so this must not reveal a session to other
+        addresses.
         """
         now = self._clock()
-        known = self._sessions.get(self._hash(session[: _SESSION_LENGTH_MAX + 1]))
-        if known is None or known.address != address or now >= known.expires:
+        cached = self._sessions.get(self._hash(session[: _SESSION_LENGTH_MAX + 1]))
+        if cached is None or cached.address != address or now >= cached.expires:
             return None
-        return known.caller if self._unchanged(known, reader, version) else None
+        return cached.caller if self._unchanged(cached, reader, version) else None
 
     def directory_name(
         self, session: str, reader: Reader, address: str, *, again: bool
     ) -> str | None:
-        """Return the account's name if the directory must verify this session now."""
+        """Return the account's name if LDAP must verify this session now, and otherwise None.
+
+        No lookup is due for users of other drivers, for login tokens, or while the login is
+        throttled. A cached LDAP result suffices too, unless ``again`` is set.
+        """
         name, _, secret = session.partition(":")
         if not secret or len(session) > _SESSION_LENGTH_MAX:
             return None
@@ -278,7 +297,9 @@ class Authenticator:
         if user is None:
             is_candidate = self._creates_users and bool(name) and _has_users(reader)
         else:
-            is_candidate = _uses_directory(user) and all(it.token != secret for it in user.tokens)
+            is_candidate = _uses_directory(user) and all(
+                token.token != secret for token in user.tokens
+            )
         if not is_candidate:
             return None
         now = self._clock()
@@ -288,7 +309,10 @@ class Authenticator:
         return None if self._guesses.pause(*self._throttle_keys(session, address), now) else name
 
     def note_verdict(self, session: str, user: User | None) -> None:
-        """Record that the directory accepted a session as ``user``, or refused it."""
+        """Cache that LDAP accepted a session as ``user``.
+
+        With None, only drop its cache entries.
+        """
         key = self._hash(session)
         self._sessions.pop(key, None)
         self._verdicts.pop(key, None)
@@ -297,7 +321,10 @@ class Authenticator:
             self._verdicts.add(key, Verdict(user.name, user.oid, expires, user.stamp))
 
     def _clock(self) -> float:
-        """Return the time. If it has gone back, cached logins would outlast their lifetime."""
+        """Return the time, and clear the session and LDAP caches if it has jumped backwards.
+
+        Cached logins would otherwise outlast their lifetime.
+        """
         now = self._wall()
         if now < self._latest - JUMP_SECONDS:
             self._sessions.clear()
@@ -306,7 +333,10 @@ class Authenticator:
         return now
 
     def _ticket_caller(self, ticket: str, reader: Reader, address: str) -> Caller | None:
-        """Check a ticket. Tickets cannot be guessed, so the login throttle does not apply."""
+        """Return the caller of a console ticket, or None if the ticket is invalid.
+
+        Tickets cannot be guessed, so the login throttle does not apply.
+        """
         if self._tickets is None or (holder := self._tickets.check(ticket, reader)) is None:
             return None
         user, token, _ = holder
@@ -314,6 +344,7 @@ class Authenticator:
         return self._caller_of(Accepted(user, egid, math.inf, secret), reader, address, "console")
 
     def _hash(self, text: str) -> bytes:
+        """Return the BLAKE2 hash of ``text``, keyed with this authenticator's random key."""
         keyed = self._keyed_hash.copy()
         keyed.update(text.encode())
         return keyed.digest()
@@ -327,17 +358,22 @@ class Authenticator:
         return self._hash(f"{name}:{network}"), self._hash(f"{session}:{network}")
 
     def _check_throttle(self, session: str, address: str, now: float) -> None:
+        """Count a refusal and raise ``TooManyGuesses`` if this login is currently throttled."""
         pause = self._guesses.pause(*self._throttle_keys(session, address), now)
         if pause > 0:
             self._count_refusal()
             raise TooManyGuesses(pause)
 
     def _count_refusal(self) -> None:
+        """Report a throttled login to the ``refused`` callback, which feeds the metrics."""
         if self._refused is not None:
             self._refused("wrong_passwords")
 
     def _is_guess(self, session: str, reader: Reader) -> bool:
-        """Whether it may be one. Tickets, service keys and tokens, even expired ones, are not."""
+        """Return True if the session could be a password guess, so that the throttle applies.
+
+        Tickets, service keys and a user's login tokens, even expired ones, are not guesses.
+        """
         if not session or (":" not in session and session.startswith(PREFIX)):
             return False
         name, _, secret = session.partition(":")
@@ -348,7 +384,10 @@ class Authenticator:
         )
 
     def _count_guess(self, session: str, address: str, reader: Reader, now: float) -> None:
-        """Count a wrong password, for its name and for its address."""
+        """Count a wrong password for its name and its address, and log repeated failures.
+
+        Does nothing if the session is not a password guess, such as an expired token.
+        """
         if not self._is_guess(session, reader):
             return
         name = session.partition(":")[0]
@@ -371,9 +410,10 @@ class Authenticator:
             )
 
     def _unchanged(self, session: _Session, reader: Reader, version: int) -> bool:
-        """Whether a session's users are unchanged.
+        """Return True if a cached session's users are unchanged and need no new second factor.
 
-        Their rows are compared only if the table's version has changed.
+        This is checked only if the tables' ``version`` differs from ``session.version``, which is
+        updated on success.
         """
         if version != session.version:
             if any(self._user(user.name, reader) is not user for user in session.users):
@@ -384,19 +424,22 @@ class Authenticator:
         return True
 
     def _user(self, name: str, reader: Reader) -> User | None:
-        """Load a user by name. The same object is returned until its row or denials change."""
+        """Return the named user with its denials (lockouts and revoked tokens) applied, or None.
+
+        The result is cached: the same object is returned until its row or its denials change.
+        """
         body = users.body_of(reader, name)
         if body is None:
             self._users.pop(name, None)
             return None
-        known = self._users.get(name)
+        cached = self._users.get(name)
         if (
-            known is not None
-            and known[0] == body
-            and known[2] == DENIALS.find(reader, uid=known[1].oid)
+            cached is not None
+            and cached[0] == body
+            and cached[2] == DENIALS.find(reader, uid=cached[1].oid)
         ):
             self._users.move_to_end(name)
-            return known[1]
+            return cached[1]
         user = denials.add_to(reader, User.parse(body))
         self._users[name] = (body, user, DENIALS.find(reader, uid=user.oid))
         if len(self._users) > USERS_MAX:
@@ -406,6 +449,12 @@ class Authenticator:
     def _accept(
         self, session: str, reader: Reader, now: float
     ) -> tuple[list[User], Accepted | None]:
+        """Check a session's secret as a cached LDAP login, login token, password or service token.
+
+        Returns:
+            The users on whose rows the result depends, and the accepted login, which is None if the
+            session is invalid.
+        """
         if self._verdicts and (verdict := self._verdicts.get(self._hash(session))):
             user = self._user(verdict.name, reader)
             expires = verdict.expires + GRACE_SECONDS
@@ -439,7 +488,12 @@ class Authenticator:
     def _accept_service(
         self, service: User, secret: str, reader: Reader, now: float
     ) -> Accepted | None:
-        """Check the ``target:token`` or ``target:egid:token`` that a service sends."""
+        """Check a service's ``target:token`` or ``target:egid:token``.
+
+        Returns:
+            The login of the target user. None if the token is invalid or expired, or the target is
+            missing, disabled or not in the effective group ``egid``.
+        """
         whom, _, token = secret.rpartition(":")
         target_name, _, group = whom.partition(":")
         if group and not _EGID.fullmatch(group):
@@ -462,6 +516,7 @@ class Authenticator:
         return Accepted(target, egid, now + seconds, service=service.name)
 
     def _caller_of(self, accepted: Accepted, reader: Reader, address: str, via: str) -> Caller:
+        """Build the ``Caller`` of an accepted login, restricted to its effective group, if any."""
         user = accepted.user
         restricted = accepted.egid != users.NO_EGID
         gname = user.gname
@@ -490,17 +545,20 @@ def _has_users(reader: Reader) -> bool:
 
 
 def _uses_directory(user: User) -> bool:
+    """Return True if the user is enabled and authenticates with LDAP."""
     return user.enabled and user.driver == users.LDAP_DRIVER
 
 
 def _valid_token(user: User, secret: str, now: float) -> users.LoginToken | None:
-    given = secret.encode()
+    """Return the user's unexpired login token that equals ``secret``, or None."""
+    secret_bytes = secret.encode()
     for token in user.tokens:
-        if hmac.compare_digest(token.token.encode(), given) and token.is_valid(now):
+        if hmac.compare_digest(token.token.encode(), secret_bytes) and token.is_valid(now):
             return token
     return None
 
 
 def _core_matches(stored: str, password: str) -> bool:
+    """Return True if the password's SHA-256 sum, or legacy SHA-1 sum, equals ``stored``."""
     digest = hashlib.sha1 if len(stored) == _SHA1_LENGTH else hashlib.sha256
     return hmac.compare_digest(digest(password.encode()).hexdigest().encode(), stored.encode())

@@ -35,10 +35,12 @@ def open_cipher_token(stored: str, token: str, prefix: str) -> int | None:
 
 
 def seconds_left(expires: int, now: float, offsets: ClockOffsets) -> float:
-    """Return for how long a token is valid at ``Sources.expiry_time``.
+    """Return the seconds until a token expires; zero or less if it has expired.
 
-    A service dates its tokens by its own clock, which may have leapt with those of the servers.
-    So a token is judged by the nearer of the two times.
+    ``now`` is the zone's ``Sources.expiry_time``. A service dates its tokens by its own clock,
+    which may have jumped with those of the servers. After such a jump, the token is judged by the
+    zone's time or the clocks', whichever is nearer to ``expires``. Clocks that were set back count
+    only for lives of up to ``SET_BACK_LIFE_SECONDS``.
     """
     by_zone = expires - now
     by_clocks = by_zone + offsets.expiry - offsets.shown
@@ -48,7 +50,10 @@ def seconds_left(expires: int, now: float, offsets: ClockOffsets) -> float:
 
 
 def seal_cipher_token(stored: str, prefix: str, expires: int) -> str:
-    """Create a token as a service does: see ``open_cipher_token``."""
+    """Encrypt ``prefix:expires`` with a service's ``stored`` password into a base64 token.
+
+    This is the inverse of ``open_cipher_token``.
+    """
     encryptor = _cipher(stored).encryptor()
     padder = _PADDING.padder()
     padded = padder.update(f"{prefix}:{expires}".encode()) + padder.finalize()
@@ -56,5 +61,6 @@ def seal_cipher_token(stored: str, prefix: str, expires: int) -> str:
 
 
 def _cipher(stored: str) -> Cipher[modes.CBC]:
+    """Return the AES-CBC cipher whose key and IV come from a service's stored password."""
     key = stored.encode()
     return Cipher(algorithms.AES(key[:32]), modes.CBC(key[:16]))

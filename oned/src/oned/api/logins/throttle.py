@@ -27,13 +27,16 @@ MEMORY_SECONDS = 900.0
 REMEMBERED_MAX = 4096
 """Maximum number of tracked name and address pairs. The least recent is evicted.
 
-Names of no user have as many again, so that inventing names does not evict real ones.
+Unknown names have a separate table of this size, so that inventing names does not evict real ones.
 """
 
 
 @lru_cache(maxsize=1024)
 def network_of(address: str) -> str:
-    """Return what counts as one address. An IPv6 client can choose any address of its /64."""
+    """Return the key by which an address is throttled: its /64 for IPv6, or else the address.
+
+    An IPv6 client can choose any address of its /64.
+    """
     with suppress(ValueError):
         return str(IPv6Network((address.partition("%")[0], 64), strict=False))
     return address
@@ -60,11 +63,12 @@ class Guesses:
         return bool(self._wrong or self._unknown)
 
     def has_failed(self, who: bytes, now: float) -> bool:
-        """Whether a failure of this name from this address is remembered."""
-        found = self._wrong.get(who) or self._unknown.get(who)
-        return found is not None and now - found.at < MEMORY_SECONDS
+        """Return True if ``who``, the hash of a name and address, has a recent failed login."""
+        failures = self._wrong.get(who) or self._unknown.get(who)
+        return failures is not None and now - failures.at < MEMORY_SECONDS
 
     def is_proven(self, session: bytes) -> bool:
+        """Return True if ``session``, the hash of name, password and address, has worked before."""
         return session in self._proven
 
     def pause(self, who: bytes, session: bytes, now: float) -> float:
@@ -75,17 +79,20 @@ class Guesses:
             session: hash of name, password and address.
             now: the time.
         """
-        found = self._wrong.get(who) or self._unknown.get(who)
-        if found is None or session in self._proven:
+        failures = self._wrong.get(who) or self._unknown.get(who)
+        if failures is None or session in self._proven:
             return 0.0
-        pause = found.until - now
+        pause = failures.until - now
         # A pause above the maximum means that the clock was set back: ignore it.
         return pause if 0 < pause <= PAUSE_MAX_SECONDS else 0.0
 
     def wrong(self, who: bytes, now: float, *, is_user: bool = True) -> int:
-        """Record a failure, and return the number of consecutive ones."""
-        found = self._wrong.pop(who, None) or self._unknown.pop(who, None)
-        count = found.number + 1 if found and now - found.at < MEMORY_SECONDS else 1
+        """Record a failed login, start its pause if due, and return the consecutive failures.
+
+        ``who`` is the hash of name and address. ``is_user`` says whether a user has that name.
+        """
+        failures = self._wrong.pop(who, None) or self._unknown.pop(who, None)
+        count = failures.number + 1 if failures and now - failures.at < MEMORY_SECONDS else 1
         backoff = Backoff(PAUSE_SECONDS, PAUSE_MAX_SECONDS)
         pause = backoff.nth(count - FREE) if count >= FREE else 0.0
         table = self._wrong if is_user else self._unknown
@@ -95,13 +102,13 @@ class Guesses:
         return count
 
     def right(self, who: bytes, session: bytes) -> None:
-        """Record a successful login, and reset the failure count."""
+        """Reset the failure count of ``who``, and exempt the successful ``session`` from pauses."""
         self._wrong.pop(who, None)
         self._unknown.pop(who, None)
         self.prove(session)
 
     def prove(self, session: bytes) -> None:
-        """Record that a password has worked from an address."""
+        """Record that a password has worked from an address, which exempts it from pauses."""
         self._proven[session] = None
         self._proven.move_to_end(session)
         if len(self._proven) > REMEMBERED_MAX:

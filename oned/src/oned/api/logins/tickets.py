@@ -5,8 +5,8 @@ The signature covers the user's stored password and driver, and the login token 
 changing any of them invalidates the ticket. It also covers the user's stamp and the token's serial,
 so changing them back does not revive it. Unlike ``user:secret``, a ticket has no colon.
 
-The signature also says whether a code was given. Without one, a ticket is valid only while its user
-neither has nor needs a second factor.
+The signature also says whether a one-time code was given as a second factor. Without one, a ticket
+is valid only while its user neither has nor needs a second factor.
 """
 
 from __future__ import annotations
@@ -51,15 +51,19 @@ class Ticket(NamedTuple):
 
     @classmethod
     def parse(cls, text: str) -> Ticket | None:
-        found = _TICKET.fullmatch(text)
-        return cls(int(found[1]), found[2], int(found[3]), found[4]) if found else None
+        """Parse a ticket without checking its signature. Return None if it is malformed."""
+        match = _TICKET.fullmatch(text)
+        return cls(int(match[1]), match[2], int(match[3]), match[4]) if match else None
 
     def __str__(self) -> str:
         return PREFIX + ".".join(map(str, self))
 
 
 class Proof(StrEnum):
-    """How far a login has got. A ticket that waits for a code is no session."""
+    """The factors that a login has proven.
+
+    A ``PENDING`` ticket awaits a code, and is no session.
+    """
 
     FIRST_FACTOR = "console ticket"
     PENDING = "console challenge"
@@ -99,7 +103,11 @@ class Tickets:
         return ticket._replace(signature=_sign(cipher, ticket, holder))
 
     def check(self, text: str, reader: Reader, *, is_pending: bool = False) -> Holder | None:
-        """Return the holder of a ticket, or None if it is forged, expired or ended."""
+        """Return the holder of a ticket, or None if it is forged, expired or logged out.
+
+        The result is also None if the user is disabled, or the ticket lacks a required second
+        factor. With ``is_pending``, only a ticket that still awaits its one-time code is accepted.
+        """
         ticket = Ticket.parse(text)
         cipher = self._vault.cipher()
         now = self._sources.expiry_time()
@@ -110,29 +118,31 @@ class Tickets:
             return None
         tokens = [token for token in user.tokens if token.is_valid(now) and user.admits(token)]
         proofs = (Proof.PENDING,) if is_pending else (Proof.FIRST_FACTOR, Proof.CODE)
-        for holder in (Holder(user, token, it) for token in (None, *tokens) for it in proofs):
+        for holder in (Holder(user, token, proof) for token in (None, *tokens) for proof in proofs):
             if hmac.compare_digest(_sign(cipher, ticket, holder), ticket.signature):
                 lacks_code = holder.proof is Proof.FIRST_FACTOR
                 return None if lacks_code and second_factors.is_asked(reader, user) else holder
         return None
 
     def is_current(self, ticket: Ticket) -> bool:
-        """Whether a ticket has neither expired nor been ended on this server."""
+        """Return True unless a ticket is expired, dated in the future, or ended on this server."""
         now = self._sources.expiry_time()
         if is_future(int(ticket.login_id[:10]), now):  # it would outlast its lifetime
             return False
         return now < ticket.expires and ticket.login_id not in self._ended
 
     def end(self, ticket: Ticket) -> None:
-        """Refuse a ticket on this server at once. ``one.user.logout`` tells the others."""
+        """Revoke a ticket in this server's memory. ``one.user.logout`` does so for the others."""
         self._ended[ticket.login_id] = None
         if len(self._ended) > ENDED_MAX:
             self._ended.popitem(last=False)
 
 
 def _sign(cipher: AttributeCipher, ticket: Ticket, holder: Holder) -> str:
+    """Return the signature over a ticket's fields and its holder's credentials and proof."""
     user, token, proof = holder
     facts = (proof.value, *ticket[:3], user.name, user.driver, user.password)
     records = (user.stamp, token.serial if token else "")
     # Without records, the signature is that of earlier releases.
-    return cipher.sign(json.dumps([*facts, token and token.token, *records * any(records)]))
+    signed_records = records if any(records) else ()
+    return cipher.sign(json.dumps([*facts, token and token.token, *signed_records]))

@@ -37,7 +37,7 @@ _log = structlog.get_logger()
 
 
 class Answering:
-    """Ends calls.
+    """Builds error responses, and records the outcome of each call.
 
     Attributes:
         is_stopping: if set, cancelled calls still get an answer.
@@ -53,7 +53,10 @@ class Answering:
     def success(
         self, request: Request | SystemRequest, response: Response, started: float
     ) -> Response:
-        """Count a call that succeeded, or that the leader has answered."""
+        """Count a call as a success in the metrics, and return ``response`` unchanged.
+
+        A forwarded call counts as a success whatever the leader answered.
+        """
         self._metrics.call(request.name, "success", self._now() - started)
         return response
 
@@ -64,7 +67,10 @@ class Answering:
         started: float | None,
         caller: Caller | None = None,
     ) -> bytes:
-        """Return the response to an error, or raise it again if it gets none.
+        """Return the response to an error, and report it to the metrics and the audit trail.
+
+        The error is raised again if it is a cancellation outside shutdown, or if it is not a
+        ``Fault`` and there is no parsed ``Request``.
 
         Args:
             request: None if it could not be parsed.
@@ -91,6 +97,11 @@ class Answering:
         return response
 
     def _as_failure(self, error: BaseException, method: Method) -> Failure:
+        """Convert an exception into the failure for the client, and log it if it is unexpected.
+
+        A cancellation is raised again, except at shutdown, when the task is uncancelled so that it
+        can answer.
+        """
         match error:
             case Failure():
                 return error
@@ -111,6 +122,10 @@ class Answering:
                 return Failure(Code.INTERNAL, _UNEXPECTED, kind=kind)
 
     def _write(self, failure: Failure, request: Request) -> bytes:
+        """Encode a failure as a response, and log it if calls are logged.
+
+        Introspection methods get an XML-RPC fault, and all others OpenNebula's result array.
+        """
         name = request.method.name
         text = f"[{name}] {failure.text}"
         if self._logs_calls:
@@ -121,6 +136,7 @@ class Answering:
 
 
 def _arguments(request: Request) -> Sequence[object]:
+    """Return the request's parameters as the method's arguments, or () if they are invalid."""
     with suppress(Fault, Failure):  # the parameters themselves may be what was refused
         return request.method.bind(request.parameters)
     return ()

@@ -1,4 +1,7 @@
-"""Authenticates a guest and answers it. Any server reads; updates go to the leader."""
+"""Authenticates and answers the OneGate requests of guests, the systems inside VMs.
+
+Any server serves reads, and updates go to the leader. A guest acts as its VM's owner.
+"""
 
 from __future__ import annotations
 
@@ -44,6 +47,10 @@ class Routes:
         self._dispatcher = dispatcher
 
     async def answer(self, request: Request, work: Work, *, may_forward: bool) -> Reply:
+        """Catch up with the leader, and answer a guest's request. Expected errors become replies.
+
+        A follower sends an update to the leader if ``may_forward``, and otherwise replies 503.
+        """
         services = self._services
         if services.database.is_removed:
             return Reply(503, REMOVED)
@@ -63,6 +70,11 @@ class Routes:
             return Reply(503, failures.NO_DATABASE)
 
     async def _serve(self, request: Request, work: Work, *, may_forward: bool) -> Reply:
+        """Authenticate the guest, charge ``work`` to the VM's owner, and run the request.
+
+        Errors propagate. A forbidden request or a refused update is first recorded in the audit
+        trail.
+        """
         services = self._services
         vm, owner = self._authenticate(request, work.address)
         work.account = services.turns.account(owner.uid)
@@ -80,9 +92,13 @@ class Routes:
             raise
 
     async def _run(self, request: Request, vm: Vm, owner: Caller, *, may_forward: bool) -> Reply:
+        """Answer an authenticated GET, or apply or forward a PUT to the guest's own VM.
+
+        Raises ``Refusal`` for any other request. A follower that may not forward replies 503.
+        """
         if request.method == "GET":
-            found = msgspec.json.encode(await self._read(request, vm, owner))
-            return Reply(200, msgspec.json.format(found, indent=0).decode())
+            document = msgspec.json.encode(await self._read(request, vm, owner))
+            return Reply(200, msgspec.json.format(document, indent=0).decode())
         if request.method != "PUT" or request.path not in ("/vm", f"/vms/{vm.oid}"):
             raise Refusal(403, "A guest may only read and update its own VM")
         if self._services.database.leads():
@@ -93,10 +109,16 @@ class Routes:
         return Reply(503, failures.NO_LEADER)
 
     def _call(self, caller: Caller) -> Call:
+        """Create the context in which ``caller`` reads this server's current tables."""
         return self._services.call("onegate", caller, Current(self._services))
 
     def _authenticate(self, request: Request, address: str) -> tuple[Vm, Caller]:
-        """Return the guest's VM and its owner."""
+        """Verify the guest's token, and return its VM and the VM's owner.
+
+        Raises:
+            Refusal: the VM or the token is invalid, or the owner or the token's signer is disabled.
+                The failed login is audited.
+        """
         call = self._call(SERVER)
         vm = Vm.load(call.reader, int(request.vm)) if _ID.fullmatch(request.vm) else None
         token = gate_tokens.token(call, vm) if vm and vm.lifecycle_state.exists else ""
@@ -109,6 +131,7 @@ class Routes:
         raise Refusal(401, "Not authorized")
 
     async def _read(self, request: Request, vm: Vm, owner: Caller) -> Json:
+        """Return the JSON document at the request's path. Raise ``Refusal`` for an unknown path."""
         views = Views(self._services, self._registry, self._call(owner), vm)
         match request.path.split("/")[1:]:
             case []:
@@ -126,7 +149,11 @@ class Routes:
                 raise Refusal(400, "OneGate server doesn't support this feature")
 
     async def _update(self, request: Request, vm: Vm, owner: Caller) -> None:
-        """Run ``one.vm.update``, so that its checks, hooks and events apply."""
+        """Set (``type=1``) or delete (``type=2``) attributes in the VM's user template.
+
+        This runs ``one.vm.update``, so that its checks, hooks and events apply. Raises ``Refusal``
+        if the request is invalid or names a protected attribute.
+        """
         update = self._registry.get("one.vm.update")
         config = self._services.config
         data = request.parameters.get("data", "")
@@ -145,6 +172,7 @@ class Routes:
                 updates.check_names(config, [name], "deleted")
 
                 def handler(call: Call, *_: object) -> object:
+                    """Remove the attribute from the user template. Raise ``Failure`` if absent."""
                     rest = call.load(Vm, vm.oid).template.copy()
                     if name not in rest:
                         raise failures.internal_error("attribute not found")
@@ -162,6 +190,7 @@ class Routes:
         )
 
     async def _forward(self, request: Request, owner: Caller, address: str) -> Reply:
+        """Send a guest's update to the leader. Return its reply, or 503 if the call fails."""
         try:
             return await self._dispatcher.leader.call(
                 UPDATE_VM, request, uid=owner.uid, address=address

@@ -67,6 +67,7 @@ class OneGate:
             self._runner = None
 
     async def _handle(self, http: web.BaseRequest) -> web.Response:
+        """Read and answer a guest's HTTP request, protecting its connection from eviction."""
         request = _parse(http, await read_short(http, BODY_MAX))
         address = self._services.clients.address(http)
         assert self._listener is not None
@@ -78,13 +79,17 @@ class OneGate:
         return web.Response(status=reply.status, text=reply.text, content_type="application/json")
 
     async def _answer(self, request: Request, address: str, *, may_forward: bool) -> Reply:
+        """Run ``Routes.answer`` under the fair CPU scheduler, at first charged to ``address``."""
         turns = self._services.turns
         work = Work(turns.account(address), address=address)
         return await turns.run(work, self._routes.answer(request, work, may_forward=may_forward))
 
 
 def _parse(http: web.BaseRequest, body: str) -> Request:
-    """Take the attributes from the parameter ``data``, or else from the whole body."""
+    """Convert an HTTP request and its body into a OneGate ``Request``.
+
+    The attributes come from the form or query parameter ``data``, or else are the entire body.
+    """
     form = dict(parse_qsl(body)) if body.startswith(("data=", "type=")) else {}
     return Request(
         http.method,

@@ -16,8 +16,11 @@ _UNQUOTED = re.compile(r'\s*+(\w++)\s*+=\s*+([^"\[].*|)', re.ASCII)
 
 
 def parse(data: str) -> Template:
-    """Read a template. In plain ``NAME=value`` lines, values need no quotes."""
-    lines = [_UNQUOTED.fullmatch(it) for it in re.split(r"\n|\\n", data) if it.strip()]
+    """Parse a guest's attributes as a template. Raise ``Refusal`` if they are empty or invalid.
+
+    In plain ``NAME=value`` lines, values need no quotes.
+    """
+    lines = [_UNQUOTED.fullmatch(text) for text in re.split(r"\n|\\n", data) if text.strip()]
     if not lines:
         raise Refusal(400, "The request has no attributes: send NAME=value")
     try:
@@ -32,9 +35,15 @@ def parse(data: str) -> Template:
 
 
 def check_names(config: Config, names: Iterable[str], verb: str) -> None:
-    """Refuse attributes that the zone acts on, even if the VM's owner is an administrator."""
+    """Raise ``Refusal`` if an attribute is restricted, encrypted or interpreted by the zone.
+
+    This applies even if the VM's owner is an administrator. ``verb`` completes the message "cannot
+    be ...".
+    """
     lists = (config.restricted_attributes, config.encrypted_attributes)
-    guarded = {path.partition("/")[0] for each in lists for path in each.get("VM", ())}
+    guarded = {
+        path.partition("/")[0] for paths_by_kind in lists for path in paths_by_kind.get("VM", ())
+    }
     for name in names:
         if name in guarded or name in attributes.VM.fields or _RESERVED.fullmatch(name):
             raise Refusal(403, f"Attribute ({name}) cannot be {verb}")

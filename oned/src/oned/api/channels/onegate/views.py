@@ -42,7 +42,11 @@ class Views:
         self._source = source
 
     def vm(self, oid: int) -> Json:
-        """Its own VM, or another one of its virtual router."""
+        """Return a VM's document: its name, ID, state, user template and NICs.
+
+        Raises:
+            Refusal: the VM is neither the guest's own nor part of its virtual router.
+        """
         if oid != self._source.oid and str(oid) not in self.router()["VMS"]["ID"]:
             raise Refusal(400, f"The virtual router does not contain VM {oid}")
         vm = self._vm(oid)
@@ -54,6 +58,7 @@ class Views:
         return _only(vm, ("NAME", "ID", "STATE", "LCM_STATE", "USER_TEMPLATE", "TEMPLATE"))
 
     def router(self) -> Json:
+        """Return the document of the guest's virtual router. Raise ``Refusal`` if it has none."""
         oid = self._source.spec.get("VROUTER_ID")
         if not oid:
             raise Refusal(400, "This VM belongs to no virtual router, so it can read only itself")
@@ -63,9 +68,16 @@ class Views:
         return _only(router, ("NAME", "ID", "VMS", "TEMPLATE"))
 
     async def network(self, oid: int, *, extended: bool) -> Json:
-        """A network of its router, or one that a reservation relates to it."""
-        own = {int(it["NETWORK_ID"]) for it in self.router()["TEMPLATE"]["NIC"]}
-        if not any(self._with_parent(oid) & self._with_parent(each) for each in own):
+        """Return a network's document. With ``extended``, leases include details of their VMs.
+
+        Raises:
+            Refusal: the network is not one of the guest's router, nor a parent, child or sibling of
+                one by reservation.
+        """
+        router_networks = {int(nic["NETWORK_ID"]) for nic in self.router()["TEMPLATE"]["NIC"]}
+        if not any(
+            self._with_parent(oid) & self._with_parent(network_id) for network_id in router_networks
+        ):
             raise Refusal(400, f"Virtual Network {oid} cannot be retrieved from this router")
         network = await self._network(oid)
         _listed(network["VROUTERS"], "ID")
@@ -80,21 +92,28 @@ class Views:
         return _only(network, shown) | {"TEMPLATE": _only(network["TEMPLATE"], _OF_NETWORK)}
 
     def _with_parent(self, oid: int) -> set[int]:
+        """Return the network's ID, together with its parent's if it is a reservation."""
         parent = self._call.view(Network, oid).parent_id
         return {oid} if parent < 0 else {oid, parent}
 
     def _vm(self, oid: int) -> Json:
+        """Return the API's brief view of a VM as a dict. Raise ``Failure`` if it is not visible."""
         return _children(etree.fromstring(vms.brief(self._call, oid)))
 
     def _info(self, call: Call, noun: str, oid: int) -> str:
+        """Run the handler of ``one.<noun>.info`` for an object, and return the XML."""
         method = self._registry.get(f"one.{noun}.info")
         text: str = method.handler(call, *method.bind([oid]))
         return text
 
     async def _network(self, oid: int) -> Json:
-        """Read a network with pauses, since it may have 65,536 leases."""
+        """Return the result of ``one.vn.info`` as a dict, in which ranges and leases are lists.
+
+        Other calls run in between, since a network may have 65,536 leases.
+        """
 
         async def attempt(call: Call) -> str:
+            """Return the network's XML. ``slicing.read`` may call this repeatedly."""
             return self._info(call, "vn", oid)
 
         text = await slicing.read(self._services, self._call.method, self._call.caller, attempt)
@@ -116,10 +135,17 @@ class Views:
 
 
 def _lease_details(vm: Json, mac: str) -> Json:
-    """Describe a lease for the router's NAT and load balancer."""
+    """Return the extra fields of the VM's lease with this MAC, for NAT and load balancing.
+
+    They name the NIC and an alias's parent, and include a backend VM's ``ONEGATE_*`` attributes.
+    """
     spec = vm["TEMPLATE"]
-    nics = {it["NIC_ID"]: it for name in ("NIC", "NIC_ALIAS") for it in _listed(spec, name)}
-    nic: Json = next((it for it in nics.values() if it.get("MAC") == mac), {})
+    nics = {
+        interface["NIC_ID"]: interface
+        for name in ("NIC", "NIC_ALIAS")
+        for interface in _listed(spec, name)
+    }
+    nic: Json = next((candidate for candidate in nics.values() if candidate.get("MAC") == mac), {})
     details = {"NIC_NAME": nic.get("NAME")}
     if parent := nics.get(nic.get("PARENT_ID")):
         details["PARENT"] = nic.get("PARENT")
@@ -128,27 +154,35 @@ def _lease_details(vm: Json, mac: str) -> Json:
     if spec.get("CONTEXT", {}).get("BACKEND", "").upper() == "YES":
         details["BACKEND"] = "YES"
         details |= {
-            key: it for key, it in vm["USER_TEMPLATE"].items() if key.startswith("ONEGATE_")
+            key: value for key, value in vm["USER_TEMPLATE"].items() if key.startswith("ONEGATE_")
         }
     return details
 
 
 def _children(element: etree._Element, *, in_template: bool = False) -> Json:
-    """Convert XML as OpenNebula's Ruby binding does: a repeated element becomes a list."""
-    found: dict[str, list[Any]] = {}
+    """Convert an element's children into a dict, as OpenNebula's Ruby binding does.
+
+    A repeated element becomes a list. An empty one becomes "" inside a template, and {} elsewhere.
+    """
+    values_by_name: dict[str, list[Any]] = {}
     for child in element:
         name = str(child.tag)
         inner = _children(child, in_template=in_template or name.endswith("TEMPLATE"))
-        found.setdefault(name, []).append(inner or child.text or ("" if in_template else {}))
-    return {name: values if len(values) > 1 else values[0] for name, values in found.items()}
+        values_by_name.setdefault(name, []).append(
+            inner or child.text or ("" if in_template else {})
+        )
+    return {
+        name: values if len(values) > 1 else values[0] for name, values in values_by_name.items()
+    }
 
 
 def _listed(parent: Json, name: str) -> list[Any]:
-    """Turn a member into a list, in place, and return it."""
+    """Make ``parent[name]`` a list in place, and return it. A missing key becomes an empty list."""
     value = parent.get(name, [])
     parent[name] = values = value if isinstance(value, list) else [value]
     return values
 
 
 def _only(document: Json, names: Iterable[str]) -> Json:
+    """Return a copy of ``document`` with only the keys in ``names``."""
     return {name: document[name] for name in names if name in document}

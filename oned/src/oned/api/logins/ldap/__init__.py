@@ -1,1 +1,5 @@
-"""The LDAP client, and the cache of its results. ``oned.api.ldap_logins`` uses them."""
+"""Verifies passwords with LDAP, for ``oned.api.ldap_logins``.
+
+Start reading at ``client``, which queries the *directories*: each is a set of LDAP servers with the
+same content. ``cache`` holds *verdicts*, the records of logins that a directory has accepted.
+"""

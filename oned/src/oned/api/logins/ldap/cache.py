@@ -16,24 +16,29 @@ GRACE_SECONDS = 120.0
 
 
 class Verdict(NamedTuple):
+    """A cached successful LDAP login: the account, the expiry, and the user's stamp at the time."""
+
     name: str
     uid: int
     expires: float
     stamp: str = ""
 
     def is_for(self, user: User) -> bool:
-        """Whether it is about this account, whose logins have not been ended since."""
+        """Return True if this cached login is the user's, and their logins were not revoked
+        since.
+        """
         return (self.uid, self.stamp) == (user.oid, user.stamp)
 
 
 class Verdicts(OrderedDict[bytes, Verdict]):
     def add(self, key: bytes, verdict: Verdict) -> None:
+        """Cache an accepted login, and evict the oldest one if there are over ``VERDICTS_MAX``."""
         self[key] = verdict
         if len(self) > VERDICTS_MAX:
             self.popitem(last=False)
 
 
 def account_name(given: str) -> str:
-    """Return the one name for all spellings of a login; empty if no user can have it."""
+    """Return a login name in canonical form, lower-case and percent-encoded; "" if invalid."""
     name = quote(unquote(given).lower(), safe="@=,+").lower()
     return "" if names.check_name(name) else name

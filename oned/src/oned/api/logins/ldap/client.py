@@ -1,4 +1,8 @@
-"""Verifies a password with LDAP servers. It blocks, and is imported at its first use."""
+"""Verifies a password with LDAP servers.
+
+A *directory* is a set of replicated servers, which are tried in order. The functions block, and the
+module is imported at its first use.
+"""
 
 from __future__ import annotations
 
@@ -36,6 +40,7 @@ class _VerifiedTls(ldap3.Tls):  # type: ignore[misc]
         self._context = client_context(cafile=ca_file)
 
     def wrap_socket(self, connection: Any, do_handshake: bool = False) -> None:
+        """Replace the connection's socket with a TLS socket that verifies the server."""
         connection.socket = self._context.wrap_socket(
             connection.socket,
             server_hostname=connection.server.host,
@@ -70,7 +75,11 @@ def verify(path: Path, name: str, password: str) -> Entry | None:
 
 
 def unreachable(path: Path) -> list[str]:
-    """Return the servers of each directory of which none answers. Raises ``ConfigError``."""
+    """Probe the directories, and return each ``host:port`` of those where no server answers.
+
+    Raises:
+        ConfigError: the configuration file at ``path`` is invalid.
+    """
     directories = ldap.load(path)
     silent = {
         f"{server.host}:{server.port}"
@@ -82,7 +91,11 @@ def unreachable(path: Path) -> list[str]:
 
 
 def _answers(server: ldap.Server, folder: Path) -> bool:
-    """Bind anonymously, and accept a refusal. Repeating a wrong password could lock ``:user``."""
+    """Return True if the server answers an anonymous bind, and is not busy or unavailable.
+
+    A refusal counts as an answer. The configured ``:user`` is not used, because repeating a wrong
+    password could lock that account.
+    """
     try:
         with _connected(server, folder, is_anonymous=True) as link:
             link.bind()
@@ -92,6 +105,14 @@ def _answers(server: ldap.Server, folder: Path) -> bool:
 
 
 def _ask(server: ldap.Server, folder: Path, name: str, password: str) -> Entry | None:
+    """Find a user on one server and bind with the password. Return the entry; None if refused.
+
+    ``folder`` is the base for a relative CA file.
+
+    Raises:
+        ConnectionError: the search account's bind or a search fails, or the server is busy.
+        LDAPException: the connection fails.
+    """
     with _connected(server, folder) as link:
         if not link.bind():
             raise ConnectionError(f"the login of :user failed: {link.result['description']}")
@@ -135,14 +156,24 @@ def _connected(server: ldap.Server, folder: Path, *, is_anonymous: bool = False)
 
 
 def _find(link: Any, server: ldap.Server, name: str) -> Entry | None:
+    """Search for a user, and return their entry with its groups.
+
+    Returns None unless exactly one entry matches and it is in the required group, if there is one.
+    """
     wanted = {server.user_field, server.user_group_field, "memberOf"} - {"dn"}
-    found = _search(link, server.base, server.user_field, name, sorted(wanted))
+    matches = _search(link, server.base, server.user_field, name, sorted(wanted))
     # LDAP ignores extra spaces, which would give one person many accounts.
-    if len(found) != 1 or name.lower() not in map(str.lower, _values(found[0], server.user_field)):
+    if len(matches) != 1 or name.lower() not in map(
+        str.lower, _values(matches[0], server.user_field)
+    ):
         return None
-    (user,) = found
+    (user,) = matches
 
     def groups_below(base: str) -> frozenset[str]:
+        """Return the normalized DNs of the user's groups below ``base``.
+
+        With ``rfc2307bis``, return all of the user's ``memberOf`` values instead.
+        """
         if server.rfc2307bis:
             return frozenset(map(normalize, _values(user, "memberOf")))
         return frozenset(
@@ -160,15 +191,21 @@ def _find(link: Any, server: ldap.Server, name: str) -> Entry | None:
 
 
 def _search(link: Any, base: str, field: str, value: str, wanted: list[str]) -> list[Any]:
+    """Return the entries below ``base`` whose ``field`` matches, with the ``wanted`` attributes.
+
+    Raises:
+        ConnectionError: the search failed, or its result is incomplete.
+    """
     operator = ":=" if ":" in field else "="  # with a matching rule
     condition = f"({field}{operator}{escape_filter_chars(value)})"
     link.search(base, condition, attributes=wanted, size_limit=GROUPS_MAX)
     if link.result["result"]:  # a partial result would remove the user from groups
         raise ConnectionError(f"the search in {base} failed: {link.result['description']}")
-    return [each for each in link.response if each["type"] == "searchResEntry"]
+    return [result for result in link.response if result["type"] == "searchResEntry"]
 
 
 def _values(entry: Any, name: str) -> list[str]:
+    """Return the values of a search result's attribute as text. "dn" gives the entry's DN."""
     if name == "dn":
         return [entry["dn"]]
-    return [it.decode(errors="replace") for it in entry["raw_attributes"].get(name) or ()]
+    return [value.decode(errors="replace") for value in entry["raw_attributes"].get(name) or ()]

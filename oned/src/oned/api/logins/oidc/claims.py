@@ -1,4 +1,4 @@
-"""Checks ID tokens, and reads their claims."""
+"""Verifies OpenID Connect ID tokens, and reads their claims."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ ALGORITHMS = (
     *(f"{family}{bits}" for family in ("RS", "PS", "ES") for bits in (256, 384, 512)),
     *("EdDSA", "Ed25519"),
 )
-"""Only those with public keys: neither ``none``, nor one whose key a client knows."""
+"""The accepted signature algorithms: only asymmetric ones, so neither ``none`` nor HMAC."""
 
 LEEWAY_SECONDS = 60
 KEYS_MAX = 64
@@ -26,18 +26,19 @@ _MALFORMED = (JoseError, ValueError, TypeError, KeyError, AttributeError, Recurs
 
 
 class Rejected(Exception):
-    """The provider's answer proves nothing. The message quotes no part of it."""
+    """The provider's answer is not a valid login. The message quotes no part of the answer."""
 
 
 def verify(
     token: str, keys: list[Claims], settings: OidcSettings, nonce: str, now: int, *other_times: int
 ) -> Claims:
-    """Return the claims of an ID token that was made for this client and this attempt.
+    """Validate an ID token's signature, issuer, audience, nonce and expiry; return its claims.
 
-    While the date is in doubt, the token is judged by the given time that is nearest to its expiry.
+    ``other_times`` are alternatives to ``now`` while the zone's date is uncertain. The token is
+    judged by the time that is nearest to its expiry.
 
     Raises:
-        Rejected: it was not, or has expired.
+        Rejected: the token is invalid or has expired.
     """
     claims = _signed_claims(token, keys)
     client = settings.client_id
@@ -73,7 +74,11 @@ def verify(
 
 
 def _signed_claims(token: str, keys: list[Claims]) -> Claims:
-    """Try each key, since a provider need not name its keys, and may have some that we lack."""
+    """Return the token's claims if one of ``keys`` verifies it, or else raise ``Rejected``.
+
+    Each key is tried, since a provider need not name its keys, and may have some of unsupported
+    types.
+    """
     registry = jws.JWSRegistry(algorithms=ALGORITHMS, strict_check_header=False)
     for key in keys[:KEYS_MAX]:
         with suppress(*_MALFORMED):
@@ -82,22 +87,23 @@ def _signed_claims(token: str, keys: list[Claims]) -> Claims:
 
 
 def value_of(claims: Claims, name: str) -> Any:
-    """Return a claim, or None. Dots lead into objects, unless a claim has that very name."""
+    """Return a claim, or None. A dotted name is a path, unless a claim has exactly that name."""
     if name in claims:
         return claims[name]
-    found: Any = claims
+    value: Any = claims
     for step in name.split("."):
-        found = found.get(step) if isinstance(found, dict) else None
-    return found
+        value = value.get(step) if isinstance(value, dict) else None
+    return value
 
 
 def is_complete(claims: Claims, settings: OidcSettings) -> bool:
+    """Return True if the claims configured for the user's name and groups are present."""
     wanted = filter(None, (settings.user_claim, settings.groups_claim))
     return all(value_of(claims, name) is not None for name in wanted)
 
 
 def user_name(claims: Claims, settings: OidcSettings) -> str:
-    """Return the name for a new account, or "" if the provider vouches for none."""
+    """Return the name for a new account; "" if it is missing or an email marked as unverified."""
     name = value_of(claims, settings.user_claim)
     is_unverified = settings.user_claim == "email" and claims.get("email_verified") in (
         False,
@@ -107,10 +113,14 @@ def user_name(claims: Claims, settings: OidcSettings) -> str:
 
 
 def groups(claims: Claims, settings: OidcSettings) -> frozenset[str]:
-    """Return the claimed groups. Raises ``Rejected`` if the provider has left them out."""
-    found = value_of(claims, settings.groups_claim)
+    """Return the group names in the configured claim, or an empty set if there are none.
+
+    Raises:
+        Rejected: the provider says that it omitted the groups, as it does if there are too many.
+    """
+    claimed = value_of(claims, settings.groups_claim)
     elsewhere = claims.get("_claim_names")
-    if found is None and isinstance(elsewhere, dict) and settings.groups_claim in elsewhere:
+    if claimed is None and isinstance(elsewhere, dict) and settings.groups_claim in elsewhere:
         raise Rejected("the user has more groups than the provider puts into a token")
-    listed = found if isinstance(found, list) else [found]
-    return frozenset(it for it in listed if isinstance(it, str))
+    listed = claimed if isinstance(claimed, list) else [claimed]
+    return frozenset(group for group in listed if isinstance(group, str))

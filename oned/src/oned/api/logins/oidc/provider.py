@@ -1,4 +1,7 @@
-"""The requests to the provider. None is made before somebody logs in, and each has a deadline."""
+"""Sends the requests of the authorization code flow to an OpenID Connect provider.
+
+None is made before somebody logs in, and each has a timeout.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +33,7 @@ T = TypeVar("T")
 
 REQUEST_SECONDS = 8.0
 KEPT_SECONDS = 5.0
-"""How long the provider's description is used, or its failure. Visitors cannot make us flood it."""
+"""How long a discovery result or error is cached, so that visitors cannot flood the provider."""
 
 ANSWER_MAX = 1 << 20
 _SECRET_MAX = 4096
@@ -38,7 +41,7 @@ _DESCRIPTION = "/.well-known/openid-configuration"
 
 
 class Unavailable(Exception):
-    """The provider cannot be asked, or is not set up for us. The message has no secret."""
+    """The provider is unreachable or misconfigured. The message contains no secret."""
 
 
 class Challenge(NamedTuple):
@@ -75,12 +78,15 @@ class _Setup(NamedTuple):
 
 
 def error_code(given: object) -> str:
-    """Return an error code of OAuth. Any other text may be a secret, or a stranger's message."""
+    """Return ``given`` if it looks like an OAuth error code, and otherwise "unknown".
+
+    Any other text may be a secret or an attacker's message, and must not be shown.
+    """
     return given if isinstance(given, str) and re.fullmatch("[a-z_]{1,40}", given) else "unknown"
 
 
 class Provider:
-    """One for each server. Its methods raise ``Unavailable``."""
+    """One server's client of the identity provider. Its requests may raise ``Unavailable``."""
 
     def __init__(self, settings: OidcSettings, sources: Sources) -> None:
         self._settings = settings
@@ -91,13 +97,14 @@ class Provider:
         self._tasks = Supervisor()
 
     def stop(self) -> None:
+        """Cancel a running discovery, and close the HTTP session in the background."""
         if self._loading:
             self._loading.cancel()
         if self._http:
             self._tasks.spawn("provider disconnection", self._http.close())
 
     async def login_url(self, challenge: Challenge) -> str:
-        """Return the page of the provider to which the browser goes."""
+        """Return the provider's authorization URL for this login attempt, with a PKCE challenge."""
         digest = hashlib.sha256(challenge.verifier.encode()).digest()
         query = {
             "response_type": "code",
@@ -114,12 +121,19 @@ class Provider:
         )
 
     async def redeem(self, code: str, challenge: Challenge) -> Claims:
-        """Exchange a code for the user's verified claims. Raises ``Rejected`` too."""
+        """Exchange an authorization code for the user's verified claims.
+
+        If the ID token lacks the name or the groups, they are requested from the userinfo endpoint.
+
+        Raises:
+            Rejected: the code, the ID token or the userinfo is invalid.
+            Unavailable: a request to the provider failed.
+        """
         setup = await self._setup()
         settings = self._settings
         description = setup.description
         context = setup.context
-        # Fetched for each login, so that a new key counts at once, and a withdrawn one no longer.
+        # Fetched for each login, so that adding or withdrawing a key takes effect immediately.
         keys = await self._ask("keys", description.jwks_uri, _Keys, context)
         form = {
             "grant_type": "authorization_code",
@@ -133,16 +147,18 @@ class Provider:
         )
         now = int(self._sources.wall())
         times = self._sources.offsets().candidates(now)
-        found = await asyncio.to_thread(
+        token_claims = await asyncio.to_thread(
             claims.verify, tokens.id_token, keys.keys, settings, challenge.nonce, *times
         )
-        if claims.is_complete(found, settings) or not description.userinfo_endpoint:
-            return found
+        if claims.is_complete(token_claims, settings) or not description.userinfo_endpoint:
+            return token_claims
         bearer = {"Authorization": f"Bearer {tokens.access_token}"}
-        more = await self._ask("userinfo", description.userinfo_endpoint, Claims, context, bearer)
-        if more.get("sub") != found["sub"]:
+        userinfo = await self._ask(
+            "userinfo", description.userinfo_endpoint, Claims, context, bearer
+        )
+        if userinfo.get("sub") != token_claims["sub"]:
             raise Rejected("the userinfo is about another user")
-        return more | found
+        return userinfo | token_claims
 
     def _credentials(self, setup: _Setup) -> tuple[dict[str, str], dict[str, str]]:
         """Return the fields and the headers that identify this client."""
@@ -156,15 +172,22 @@ class Provider:
         return {}, {"Authorization": f"Basic {base64.b64encode(pair.encode()).decode()}"}
 
     async def _setup(self) -> _Setup:
+        """Return the discovery document, client secret and TLS context, or raise ``Unavailable``.
+
+        Concurrent callers share one load, whose result or error is cached for ``KEPT_SECONDS``.
+        """
         is_old = self._sources.now() - self._loaded_at >= KEPT_SECONDS
         if self._loading is None or (self._loading.done() and is_old):
             self._loading = self._tasks.awaited("provider discovery", self._kept(self._load()))
-        found = await asyncio.shield(self._loading)
-        if isinstance(found, Unavailable):
-            raise Unavailable(*found.args)
-        return found
+        outcome = await asyncio.shield(self._loading)
+        if isinstance(outcome, Unavailable):
+            raise Unavailable(*outcome.args)
+        return outcome
 
     async def _kept(self, loading: Awaitable[_Setup]) -> _Setup | Unavailable:
+        """Await ``loading``, record when it ended, and return its result or ``Unavailable``
+        error.
+        """
         try:
             return await loading
         except Unavailable as error:
@@ -173,17 +196,31 @@ class Provider:
             self._loaded_at = self._sources.now()
 
     async def _load(self) -> _Setup:
+        """Read the client secret and CA file, and fetch and validate the discovery document.
+
+        Raises:
+            Unavailable: any of this fails, the issuer differs, or an endpoint is insecure.
+        """
         issuer = self._settings.issuer
         secret, context = await asyncio.to_thread(read_files, self._settings)
         url = issuer.rstrip("/") + _DESCRIPTION
-        found = await self._ask("discovery", url, _Description, context)
-        if found.issuer != issuer:
-            raise Unavailable(f"the provider calls itself {found.issuer[:200]!r}: see OIDC/ISSUER")
-        endpoints = [found.authorization_endpoint, found.token_endpoint, found.jwks_uri]
-        for each in (*endpoints, found.userinfo_endpoint or issuer):
-            if not is_protected(each) or URL(each).scheme not in {"https", URL(issuer).scheme}:
+        description = await self._ask("discovery", url, _Description, context)
+        if description.issuer != issuer:
+            raise Unavailable(
+                f"the provider calls itself {description.issuer[:200]!r}: see OIDC/ISSUER"
+            )
+        endpoints = [
+            description.authorization_endpoint,
+            description.token_endpoint,
+            description.jwks_uri,
+        ]
+        for endpoint in (*endpoints, description.userinfo_endpoint or issuer):
+            if not is_protected(endpoint) or URL(endpoint).scheme not in {
+                "https",
+                URL(issuer).scheme,
+            }:
                 raise Unavailable("the provider names an endpoint without HTTPS")
-        return _Setup(found, secret, context)
+        return _Setup(description, secret, context)
 
     async def _ask(
         self,
@@ -195,6 +232,12 @@ class Provider:
         *,
         form: dict[str, str] | None = None,
     ) -> T:
+        """GET ``url``, or POST ``form`` to it, and return the JSON answer decoded as ``shape``.
+
+        Raises:
+            Rejected: the provider refuses the authorization code.
+            Unavailable: any other error. Its message begins with ``what``.
+        """
         # With one connector, all logins share a lookup of the name, which holds a thread.
         self._http = self._http or aiohttp.ClientSession(
             connector=aiohttp.TCPConnector(force_close=True),
@@ -243,6 +286,7 @@ def read_files(settings: OidcSettings) -> tuple[str, ssl.SSLContext]:
 
 
 def _error_in(body: bytes) -> str:
+    """Return the OAuth error code in a JSON response body, or "unknown"."""
     try:
         return error_code(msgspec.json.decode(body, type=dict[str, Any]).get("error"))
     except (ValueError, RecursionError):
