@@ -17,6 +17,10 @@ from oned.resources.hosts.model import NO_INVENTORY, Host
 from oned.resources.settings.dedication_settings import FIELDS, Settings
 from oned.template import Template
 
+_CACHED_HOSTS = 2048
+"""A list reads every host, so a cache that is too small never hits."""
+_CACHED_BODY_MAX = 8192
+"""The characters of the longest body that is cached."""
 _FREE = -1
 _ISOLATED = -2
 _SETTING = BodyPath(Host.KIND, f"TEMPLATE/{'|'.join(FIELDS)}")
@@ -63,21 +67,38 @@ class _Filler:
 
     def fill(self, body: str, stored: str, bookings: Sequence[BookingRow]) -> str:
         """Return a host's XML with its inventory (``stored``, as JSON) and bookings inserted."""
-        (cluster,) = _CLUSTER.read(body)
-        if _SETTING.first(body):
+        scan = _scan_cached if len(body) <= _CACHED_BODY_MAX else _scan
+        cluster, has_settings, start = scan(body)
+        if start < 0:
+            return body
+        if has_settings:
             settings = self._settings(xml.Body(body).template(), cluster)
         elif (known := self._of_clusters.get(cluster)) is not None:
             settings = known
         else:
             settings = self._of_clusters[cluster] = self._settings(Template(), cluster)
-        return _SHARE.substitute(body, NO_INVENTORY, _render(stored, settings, *bookings)) or body
+        rendered = _render(stored, settings, *bookings)
+        return f"{body[:start]}{rendered}{body[start + len(NO_INVENTORY) :]}"
 
     def _settings(self, own: Template, cluster: int) -> Settings:
         """Return the PCI and pinning settings from a host's ``own`` template and its cluster's."""
         return Settings.read(own, self._call.view(Cluster, cluster).template)
 
 
-@lru_cache(maxsize=2048)  # A list reads every host, so a cache that is too small never hits.
+def _scan(body: str) -> tuple[int, bool, int]:
+    """Return a host's cluster ID, whether it has PCI or pinning settings, and an offset.
+
+    The offset is that of the empty inventory in ``body``, or -1 if there is none.
+    """
+    (cluster,) = _CLUSTER.read(body)
+    marked = _SHARE.substitute(body, NO_INVENTORY, "\0") or ""  # XML cannot contain a NUL.
+    return cluster, _SETTING.first(body) is not None, marked.find("\0")
+
+
+_scan_cached = lru_cache(maxsize=_CACHED_HOSTS)(_scan)
+
+
+@lru_cache(maxsize=_CACHED_HOSTS)
 def _render(stored: str, settings: Settings, *bookings: BookingRow) -> str:
     """Render PCI_DEVICES and NUMA_NODES from an inventory in JSON and the VMs' bookings."""
     host = Occupancy(stored, settings, bookings)
