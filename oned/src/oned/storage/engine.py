@@ -19,6 +19,7 @@ from typing import Any, Protocol
 
 from oned.errors import DatabaseDamaged, DatabaseFailed, DatabaseFull, StorageError
 from oned.storage import tables
+from oned.storage.read_back import ReadBackPool
 
 STATEMENT_CACHE = 512
 """Prepared statements cached per connection. There are few, and they repeat."""
@@ -175,6 +176,7 @@ class SQLiteEngine:
         self._lock = self._wal = self._data = -1
         self._refreshed = 0
         self._connections: list[sqlite3.Connection] = []
+        self._read_backs = ReadBackPool(path)
 
     def open(self) -> sqlite3.Connection:
         """Lock and check the file, create missing tables, and return the writer's connection.
@@ -283,7 +285,7 @@ class SQLiteEngine:
         Texts are returned as bytes, because they may be corrupt. The caller must close it soon:
         while it is open, the write-ahead log cannot restart.
         """
-        connection = sqlite3.connect(self.path, isolation_level=None, check_same_thread=False)
+        connection = self._read_backs.connect()
         try:
             connection.text_factory = bytes
             connection.execute("BEGIN")
@@ -341,6 +343,7 @@ class SQLiteEngine:
     def close(self) -> None:
         """Close all connections and files. Idempotent."""
         guard = self._take_shared_lock() if self.doubtful and self._connections else -1
+        self._read_backs.close()
         while self._connections:
             self._connections.pop().close()
         if guard >= 0:
