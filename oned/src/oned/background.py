@@ -99,14 +99,24 @@ class Supervisor:
         """Start a task that calls ``work``, and again after each failure, until it returns."""
         _ = self._start(name, self._restart_until_done(name, work, fields), key, None)
 
-    def repeat(self, name: str, work: Callable[[], Awaitable[object]], seconds: float) -> None:
-        """Start a task that calls ``work`` now, and again ``seconds`` after each return."""
+    def repeat(
+        self,
+        name: str,
+        work: Callable[[], Awaitable[object]],
+        seconds: float,
+        *,
+        aligned: bool = False,
+    ) -> None:
+        """Start a task that calls ``work`` now, and again ``seconds`` after each return.
+
+        If ``aligned``, the pause varies to share a wake-up with other loops: see ``until_tick``.
+        """
 
         async def loop() -> None:
             """Call ``work`` forever, with a pause after each call."""
             while True:
                 await work()
-                await asyncio.sleep(seconds)
+                await asyncio.sleep(until_tick(seconds) if aligned else seconds)
 
         self.keep(name, loop)
 
@@ -228,6 +238,17 @@ class Supervisor:
             pause = _BACKOFF.after(pause if now - failed_at < _RECENT_SECONDS else 0.0)
             failed_at = now
             await asyncio.sleep(pause)
+
+
+def until_tick(seconds: float) -> float:
+    """Return how long a loop that polls every ``seconds`` should sleep now.
+
+    The pause ends at a multiple of ``seconds`` on the event loop's clock, and lasts 0.5 to 1.5
+    times ``seconds``. So all such loops share their wake-ups, which cost more than most polls.
+    """
+    if not seconds:
+        return 0.0
+    return 1.5 * seconds - (asyncio.get_running_loop().time() + seconds / 2) % seconds
 
 
 def failing() -> list[str]:

@@ -91,7 +91,7 @@ class Auditor:
             ("store audit notes", self.store_notes, STORE_SECONDS),
             ("trim the audit trail", self.trim, TRIM_SECONDS),
         ):
-            self._tasks.repeat(name, partial(_tolerate_outage, work), seconds)
+            self._tasks.repeat(name, partial(_tolerate_outage, work), seconds, aligned=True)
 
     async def stop(self) -> None:
         """Stop, after a short attempt to finish the work."""

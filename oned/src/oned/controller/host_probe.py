@@ -11,6 +11,7 @@ from functools import partial
 import structlog
 
 from oned.agent.protocol import Token
+from oned.background import until_tick
 from oned.controller.drivers.interface import (
     Connection,
     LoginDriver,
@@ -172,7 +173,7 @@ class HostProbe(Probe[HostFacts]):
                 seen = versions
                 if self._hosts:  # also in a standby, so that taking over does not wait for it
                     await self._driver.prepare()
-            await asyncio.sleep(max(LOOK_SECONDS, count / ROWS_PER_SECOND))
+            await asyncio.sleep(max(until_tick(LOOK_SECONDS), count / ROWS_PER_SECOND))
 
     async def _read_hosts(self) -> int:
         database = self._services.database
@@ -211,7 +212,7 @@ class HostProbe(Probe[HostFacts]):
             if hosts and settings != (settings := await self._driver.settings_version()):
                 self._logins.outdate(self._now(), self._reach.asked)
                 self._has_work.set()
-            await asyncio.sleep(LOOK_SECONDS)
+            await asyncio.sleep(until_tick(LOOK_SECONDS))
 
     async def _try_hosts(self) -> None:
         while True:

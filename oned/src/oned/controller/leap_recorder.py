@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 
+from oned.background import until_tick
 from oned.model import leaps, standby
 from oned.model.tables.levels import Level
 from oned.transactions.changes import Changes
@@ -16,7 +17,7 @@ async def run(changes: Changes) -> None:
     services = changes.services
     stored: object = ()  # A new leader checks once.
     while True:
-        await asyncio.sleep(INTERVAL_SECONDS)
+        await asyncio.sleep(until_tick(INTERVAL_SECONDS))
         leap = services.sources.offsets().leap
         if leap == stored or services.level < Level.SHARED_FAULTS or services.zone_disabled:
             continue

@@ -14,7 +14,7 @@ from typing import Annotated, Protocol, TypeAlias
 import msgspec
 import structlog
 
-from oned.background import Supervisor
+from oned.background import Supervisor, until_tick
 from oned.errors import StorageError
 from oned.model.samples import QUEUE_MAX, Sample
 from oned.model.tables import zone_history
@@ -156,7 +156,7 @@ class SampleRelay:
         while not self._stopped.is_set():
             await self._try_tick()
             with suppress(TimeoutError):
-                async with asyncio.timeout(TICK_SECONDS):
+                async with asyncio.timeout(until_tick(TICK_SECONDS)):
                     await self._stopped.wait()
 
     def _send_batch(self) -> None:

@@ -39,6 +39,9 @@ SYNC_SECONDS = 0.05
 SHARED_SECONDS = 0.5
 """If no server syncs faster than this, the zone reports that its disks are slow."""
 
+PAUSE_SECONDS = 1.5
+"""The pause after a quick sync."""
+
 SYNCS = 4
 HANG_SECONDS = 3.0
 """A sync that has not ended by then counts by itself."""
@@ -109,13 +112,17 @@ class DiskProbe(Probe[float]):
     def begin(self) -> None:
         self._began = self._now()
 
+    def cancel(self) -> None:
+        """Undo ``begin`` without recording a duration, because nothing was synced."""
+        self._began = None
+
     def end(self) -> float:
         """Record the end of a sync, and return the pause: a slow one is repeated soon."""
         began = self._began
         self._began = None
         assert began is not None
         self._seconds.append(seconds := self._now() - began)
-        return 0.2 if seconds >= SYNC_SECONDS else 1.5
+        return 0.2 if seconds >= SYNC_SECONDS else PAUSE_SECONDS
 
     def facts(self) -> float | None:
         # The current sync counts at once, or a peer would take a shared fault for its own.

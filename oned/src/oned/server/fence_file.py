@@ -12,6 +12,8 @@ from typing import TYPE_CHECKING, Any
 
 import structlog
 
+from oned.background import until_tick
+
 if TYPE_CHECKING:
     from collections.abc import Mapping
     from pathlib import Path
@@ -53,7 +55,7 @@ class FenceFile:
     async def wait(self, *, up: bool) -> None:
         """Wait until the server is fenced (``up``), or no longer fenced."""
         while self.is_up() != up:  # noqa: ASYNC110 - a file, not an event of this process
-            await asyncio.sleep(LOOK_SECONDS)
+            await asyncio.sleep(until_tick(LOOK_SECONDS))
 
 
 def fenced_report(report: Mapping[str, Any]) -> dict[str, Any]:

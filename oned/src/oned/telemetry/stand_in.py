@@ -17,6 +17,7 @@ from contextlib import suppress
 from dataclasses import asdict
 from typing import Any
 
+from oned.background import until_tick
 from oned.errors import StorageError
 from oned.fitness.impairments import DATABASE
 from oned.fitness.problems import concern_of
@@ -85,7 +86,7 @@ class StandIn:
         if self._stopped.is_set():
             return
         self._beat_at = time.monotonic()
-        asyncio.get_running_loop().call_later(BEAT_SECONDS, self._beat)
+        asyncio.get_running_loop().call_later(until_tick(BEAT_SECONDS), self._beat)
         if self._beat_at >= self._next_copy:
             self._next_copy = self._beat_at + STATUS_SECONDS
             with suppress(StorageError):  # the store has reported it
@@ -95,8 +96,12 @@ class StandIn:
         is_late = time.monotonic() - self._beat_at >= BLOCKED_SECONDS
         return is_late and self._disk_wait() >= BEAT_SECONDS
 
+    def _pause(self) -> float:
+        """Return how long the thread may sleep: until the loop could count as blocked."""
+        return max(self._beat_at + BLOCKED_SECONDS - time.monotonic(), POLL_SECONDS)
+
     def _watch(self) -> None:
-        while not self._stopped.wait(POLL_SECONDS if self._is_blocked() else BEAT_SECONDS):
+        while not self._stopped.wait(self._pause()):
             if self._is_blocked():
                 systemd.notify("WATCHDOG=1")
                 for listening in self._sockets:

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
+from functools import cache
 from typing import Any
 
 import msgspec
@@ -29,6 +30,8 @@ _ALWAYS_CREDIBLE = {
     problems.WRITES_STALLED.name,
 }
 """These are found without opening a file or a socket."""
+
+_decoder: Callable[[Any], msgspec.msgpack.Decoder[Any]] = cache(msgspec.msgpack.Decoder)
 
 _log = structlog.get_logger()
 
@@ -65,10 +68,12 @@ class Assessment:
         found = list(known)
         self.facts = {}
         for probe in self.probes:
-            with self._guarded(probe):
+            try:
                 if (facts := probe.facts()) is not None:
                     self._share(probe, msgspec.msgpack.encode(facts))
                 found += probe.judge(_decoded(probe, peers))
+            except Exception as error:  # noqa: BLE001 (one probe must not stop the others)
+                self._log_failure(probe, error)
         found = self._credible(found)
         self._since = {it.name: self._since.get(it.name, now) for it in found}
         lasting = [
@@ -111,9 +116,10 @@ class Assessment:
 
     def hear(self, peer: str, report: FitnessReport) -> None:
         for probe in self.probes:
-            with self._guarded(probe):
-                for facts in _decoded(probe, {peer: report}).values() if probe.is_prompt else ():
-                    probe.hear(peer, facts)
+            if probe.is_prompt:
+                with self._guarded(probe):
+                    for facts in _decoded(probe, {peer: report}).values():
+                        probe.hear(peer, facts)
 
     def _share(self, probe: Probe[Any], data: bytes) -> None:
         if len(data) > FACTS_BYTES:
@@ -131,12 +137,16 @@ class Assessment:
     def _guarded(self, probe: Probe[Any]) -> Iterator[None]:
         try:
             yield
-        except StorageError:
-            pass  # the store has reported it, and it is an impairment of its own
         except Exception as error:  # noqa: BLE001 (one probe must not stop the others)
-            if self._errors.get(probe.name) != type(error).__name__:
-                self._errors[probe.name] = type(error).__name__
-                _log.exception("a probe has failed", probe=probe.name)
+            self._log_failure(probe, error)
+
+    def _log_failure(self, probe: Probe[Any], error: Exception) -> None:
+        """Log the exception that is being handled, unless the probe's last had the same type."""
+        if isinstance(error, StorageError):
+            return  # the store has reported it, and it is an impairment of its own
+        if self._errors.get(probe.name) != type(error).__name__:
+            self._errors[probe.name] = type(error).__name__
+            _log.exception("a probe has failed", probe=probe.name)
 
 
 def _decoded(probe: Probe[Any], peers: Mapping[str, FitnessReport]) -> dict[str, Any]:
@@ -145,5 +155,5 @@ def _decoded(probe: Probe[Any], peers: Mapping[str, FitnessReport]) -> dict[str,
     for name, report in peers.items():
         if probe.shares is not None and probe.name in report.facts:
             with suppress(msgspec.DecodeError):
-                decoded[name] = msgspec.msgpack.decode(report.facts[probe.name], type=probe.shares)
+                decoded[name] = _decoder(probe.shares).decode(report.facts[probe.name])
     return decoded

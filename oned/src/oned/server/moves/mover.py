@@ -9,6 +9,7 @@ from functools import partial
 
 import structlog
 
+from oned.background import until_tick
 from oned.config import Environment
 from oned.errors import OnedError
 from oned.fitness.impairments import Finding, listed
@@ -63,7 +64,7 @@ class Mover(Probe[None]):
     async def run(self) -> None:
         finished: tuple[Move, ...] = ()
         while True:
-            await asyncio.sleep(INTERVAL_SECONDS)
+            await asyncio.sleep(until_tick(INTERVAL_SECONDS))
             with suppress(OnedError, OSError):  # The moves stay; 'oned check' names the fault.
                 moves = await self._file.result(partial(self._reload, finished))
                 if moves is not None and moves != self._moves:

@@ -54,6 +54,8 @@ class Address(Repeated[Facts]):
     ) -> None:
         super().__init__(leads, now)
         self._hooks = hooks
+        if hooks.addresses is None:
+            self.pause_seconds = WITNESS_SECONDS  # There is no leader hook to rehearse.
         self._doubt = ""
         self._doubted_at = 0.0
         self._asked: set[str] = set()

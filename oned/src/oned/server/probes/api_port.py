@@ -11,6 +11,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from urllib.parse import urlsplit
 
+from oned.background import until_tick
 from oned.fitness.impairments import API_PORT, Finding, listed
 from oned.fitness.probe import Probe
 from oned.net.resolver import SERVERS
@@ -68,10 +69,15 @@ class ApiPort(Probe[Facts]):
 
     async def run(self) -> None:
         while True:
-            wanted = {self._server, *self._peers} if self._peers else set()
+            wanted = set(self._peers)
+            # Its own port only shows that this server can connect at all, as any open port does.
+            if wanted and wanted.isdisjoint(self.facts().open):
+                wanted.add(self._server)
             members = [it for it in self._configuration().members if it.name in wanted]
             attempts = map(self._is_open, members)
-            *results, _ = await asyncio.gather(*attempts, asyncio.sleep(INTERVAL_SECONDS))
+            *results, _ = await asyncio.gather(
+                *attempts, asyncio.sleep(until_tick(INTERVAL_SECONDS))
+            )
             self._failures = {
                 member.name: 0 if is_open else self._failures.get(member.name, 0) + 1
                 for member, is_open in zip(members, results, strict=True)

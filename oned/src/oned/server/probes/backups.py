@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 from pathlib import Path
 
+from oned.background import until_tick
 from oned.fitness.impairments import Finding
 from oned.fitness.probe import Probe
 from oned.fitness.problems import BACKUP
@@ -49,7 +50,7 @@ class Backups(Probe[None]):
     async def run(self) -> None:
         while True:
             await self.step()
-            await asyncio.sleep(PAUSE_SECONDS)
+            await asyncio.sleep(until_tick(PAUSE_SECONDS))
 
     async def step(self) -> None:
         """Read both reports. One that cannot be read now keeps its last value."""

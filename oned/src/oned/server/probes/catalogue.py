@@ -39,15 +39,23 @@ def build(
     def is_readable() -> bool:
         return node.database == "ok"
 
+    def has_peers() -> bool:
+        return not config.federation.solo and len(node.core.configuration.members) > 1
+
     scripts = environment.var / "remotes" / "hooks"
     cleartext = Cleartext(node.sources.now)
     api.on_cleartext = cleartext.note
     name = environment.server_name
     network = Network(name, hooks, lambda: roles_of(node, name))
     return [
-        machine.Cpu(),
+        machine.Cpu(has_peers),
         Descriptors(),
-        machine.Disk(node.store.path, is_readable),
+        machine.Disk(
+            node.store.path,
+            is_readable,
+            has_peers=has_peers,
+            last_index=lambda: node.core.log.last_index,
+        ),
         Address(hooks, leads),
         ApiPort(environment.server_name, node.configuration),
         *([network] if config.raft.floating_ip_check else []),

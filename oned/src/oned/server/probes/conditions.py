@@ -12,6 +12,9 @@ from oned.model import activation
 from oned.model.zones import Zone
 from oned.transactions.services import TransactionServices
 
+_QUIET_SECONDS = 5.0
+"""How often the status is examined while it shows no problem and Raft's state does not change."""
+
 
 class Conditions(Probe[None]):
     """Runs ``oned.fitness.conditions``.
@@ -33,12 +36,29 @@ class Conditions(Probe[None]):
         self._services = services
         self._report = report
         self._is_readable = is_readable
+        self._quiet_state: object = None
+        self._quiet_until = 0.0
 
     def judge(self, _peers: Mapping[str, None]) -> Iterator[Finding]:
         if troubles := self._services.database.troubles():
             yield problems.TROUBLE.found("; ".join(troubles))
         if not self._services.audit.is_enabled:
             yield problems.AUDIT_OFF.found("has its audit trail disabled")
+        now = self._services.sources.now()
+        state = self._services.database.status()
+        if state == self._quiet_state and now < self._quiet_until:
+            return
+        self._quiet_state = None
+        is_quiet = True
+        for finding in self._of_status():
+            is_quiet = False
+            yield finding
+        if is_quiet:
+            self._quiet_state = state
+            self._quiet_until = now + _QUIET_SECONDS
+
+    def _of_status(self) -> Iterator[Finding]:
+        """Build ``/status``, and yield the problems in it and in the zone's tables."""
         status = self._report()
         yield from conditions.of_status(status)
         if self._is_readable():

@@ -5,9 +5,12 @@ from __future__ import annotations
 import asyncio
 import os
 import threading
+import weakref
 from collections.abc import Callable
-from concurrent.futures import Future
+from contextlib import suppress
+from functools import partial
 from pathlib import Path
+from queue import SimpleQueue
 from typing import Generic, TypeVar
 
 from oned.net import descriptors
@@ -22,13 +25,18 @@ class Background(Generic[T]):
 
     def __init__(self) -> None:
         self._job: asyncio.Future[T] | None = None
+        self._queue: SimpleQueue[Callable[[], None] | None] | None = None
 
     async def result(self, work: Callable[[], T]) -> T | None:
         """Return what ``work`` returns, or None while it or an earlier job hangs."""
+        if self._queue is None:
+            queue: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
+            threading.Thread(target=_run_jobs, args=(queue,), name="probe", daemon=True).start()
+            weakref.finalize(self, queue.put, None)
+            self._queue = queue
         if self._job is None:
-            done: Future[T] = Future()
-            threading.Thread(target=_do, args=(work, done), name="probe", daemon=True).start()
-            self._job = asyncio.wrap_future(done)
+            self._job = asyncio.get_running_loop().create_future()
+            self._queue.put(partial(_complete, self._job, work))
         job = self._job
         await asyncio.wait([job], timeout=HANG_SECONDS)
         if not job.done():
@@ -37,11 +45,21 @@ class Background(Generic[T]):
         return job.result()
 
 
-def _do(work: Callable[[], T], done: Future[T]) -> None:
+def _run_jobs(queue: SimpleQueue[Callable[[], None] | None]) -> None:
+    """Call each function from the queue, until it delivers None."""
+    while job := queue.get():
+        job()
+        del job  # It may refer to the ``Background``, whose collection ends this thread.
+
+
+def _complete(future: asyncio.Future[T], work: Callable[[], T]) -> None:
+    """Call ``work`` in this thread, and pass its result or exception to ``future`` on its loop."""
     try:
-        done.set_result(work())
+        finish = partial(future.set_result, work())
     except Exception as error:  # noqa: BLE001 (the root of a thread)
-        done.set_exception(error)
+        finish = partial(future.set_exception, error)
+    with suppress(RuntimeError):  # The loop has closed meanwhile.
+        future.get_loop().call_soon_threadsafe(finish)
 
 
 class Watched(Generic[T]):

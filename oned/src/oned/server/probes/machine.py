@@ -15,6 +15,7 @@ from pathlib import Path
 
 from oned.fitness import pace
 from oned.fitness.impairments import DATABASE, DISK_SPACE, Finding
+from oned.fitness.reports import INTERVAL_SECONDS
 
 FREE_SHARE = 0.1
 FREE_BYTES = 4 << 30
@@ -26,6 +27,12 @@ SYNC_FILE = ".sync-probe"
 DISK_ERRORS = (errno.EIO, errno.ENOSPC, errno.EDQUOT, errno.EROFS)
 FAILURES = 2
 """After this many such errors in a row, the database's next write is expected to fail too."""
+
+_IDLE_SYNC_SECONDS = 30.0
+"""How often an idle server without peers syncs a disk that shows no sign of a fault."""
+
+_OVERDUE_SECONDS = 1.25 * INTERVAL_SECONDS
+"""If ``judge`` has not been called for this long, the disk may be blocking the event loop."""
 
 _DELETED = (
     "Restart this server while the others run: it gets a snapshot. A solo server loses its data"
@@ -44,10 +51,21 @@ async def _in_thread(name: str, work: Callable[[threading.Event], None]) -> None
 
 
 class Cpu(pace.CpuProbe):
-    def __init__(self) -> None:
+    """Measures how late timers wake a thread. It starts once there is a peer to compare with."""
+
+    def __init__(self, has_peers: Callable[[], bool] = lambda: True) -> None:
         super().__init__(time.monotonic)
+        self._has_peers = has_peers
+        self._is_needed = asyncio.Event()
+
+    def judge(self, peers: Mapping[str, float]) -> Iterator[Finding]:
+        if self._has_peers():
+            self._is_needed.set()
+            yield from super().judge(peers)
 
     async def run(self) -> None:
+        if not self._has_peers():
+            await self._is_needed.wait()
         await _in_thread("cpu-probe", self._measure)
 
     def _measure(self, stop: threading.Event) -> None:
@@ -65,9 +83,19 @@ class Disk(pace.DiskProbe):
 
     Args:
         is_working: whether the database has noticed no fault itself, which an idle one cannot.
+        has_peers: whether other servers compare their disks with this one.
+        last_index: returns the log's last index. While it is constant and there are no peers, most
+            syncs are skipped.
     """
 
-    def __init__(self, database: Path, is_working: Callable[[], bool] = lambda: True) -> None:
+    def __init__(
+        self,
+        database: Path,
+        is_working: Callable[[], bool] = lambda: True,
+        *,
+        has_peers: Callable[[], bool] = lambda: True,
+        last_index: Callable[[], int] = lambda: 0,
+    ) -> None:
         super().__init__(time.monotonic)
         self._database = database
         self._directory = database.parent
@@ -77,8 +105,14 @@ class Disk(pace.DiskProbe):
         self._is_working = is_working
         self._failures = 0
         self._error = ""
+        self._has_peers = has_peers
+        self._last_index = last_index
+        self._index = self._synced_index = 0
+        self._alone_until = self._sync_due_at = 0.0
 
     def judge(self, peers: Mapping[str, float]) -> Iterator[Finding]:
+        self._index = self._last_index()
+        self._alone_until = 0.0 if self._has_peers() else self._now() + _OVERDUE_SECONDS
         yield from super().judge(peers)
         if self._is_deleted:
             found = DATABASE.found(
@@ -96,17 +130,34 @@ class Disk(pace.DiskProbe):
     def _measure(self, stop: threading.Event) -> None:
         pause = 0.0
         while not stop.wait(pause):
-            self.begin()
-            try:
-                self._shortage = shortage(os.statvfs(self._directory))
-                self._sync()
-                self._failures = 0
-            except OSError as error:
-                self._error = error.strerror or ""
-                self._failures = self._failures + 1 if error.errno in DISK_ERRORS else 0
-            pause = self.end()
+            pause = self._check_disk()
             with suppress(OSError):
                 self._look_for_database()
+
+    def _check_disk(self) -> float:
+        """Read the free space, and time a sync if one is due. Return the seconds to pause."""
+        self.begin()
+        try:
+            disk = os.statvfs(self._directory)
+            self._shortage = shortage(disk)
+            if self._may_skip_sync() and not disk.f_flag & os.ST_RDONLY:
+                self.cancel()
+                return pace.PAUSE_SECONDS
+            self._synced_index = self._index
+            self._sync_due_at = self._now() + _IDLE_SYNC_SECONDS
+            self._sync()
+            self._failures = 0
+        except OSError as error:
+            self._error = error.strerror or ""
+            self._failures = self._failures + 1 if error.errno in DISK_ERRORS else 0
+        return self.end()
+
+    def _may_skip_sync(self) -> bool:
+        """Return True if this server is alone and idle, and its disk was healthy a moment ago."""
+        was_slow = bool(self._seconds) and self._seconds[-1] >= pace.SYNC_SECONDS
+        if was_slow or self._failures or self._shortage or self._index != self._synced_index:
+            return False
+        return self._now() < min(self._alone_until, self._sync_due_at)
 
     def _look_for_database(self) -> None:
         """Another file under its name is no fault if the server has opened that one."""

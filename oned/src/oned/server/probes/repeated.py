@@ -14,6 +14,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import TypeVar
 
+from oned.background import until_tick
 from oned.fitness.impairments import Finding, Impairment, Severity
 from oned.fitness.probe import Probe
 
@@ -61,7 +62,7 @@ class Repeated(Probe[F]):
             self._sooner.clear()
             await self.step()
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(self.pause_seconds):
+                async with asyncio.timeout(until_tick(self.pause_seconds)):
                     await self._sooner.wait()
 
     async def step(self) -> None:

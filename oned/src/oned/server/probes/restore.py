@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Iterator, Mapping
 
+from oned.background import until_tick
 from oned.fitness import problems
 from oned.fitness.impairments import NAMES_SHOWN, Finding
 from oned.fitness.probe import Probe
@@ -29,7 +30,7 @@ class Restore(Probe[None]):
         while True:
             if (reader := self._reader()) is not None:
                 self._findings = list(find(reader))
-            await asyncio.sleep(PAUSE_SECONDS)
+            await asyncio.sleep(until_tick(PAUSE_SECONDS))
 
     def judge(self, peers: Mapping[str, None]) -> Iterator[Finding]:  # noqa: ARG002
         yield from self._findings

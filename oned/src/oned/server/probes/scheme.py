@@ -9,6 +9,7 @@ from urllib.parse import urlsplit
 
 import structlog
 
+from oned.background import until_tick
 from oned.config import Config
 from oned.errors import OnedError
 from oned.fitness.impairments import Finding
@@ -67,7 +68,7 @@ class Scheme(Probe[str]):
     async def run(self) -> None:
         while True:
             with suppress(TimeoutError):
-                async with asyncio.timeout(INTERVAL_SECONDS):
+                async with asyncio.timeout(until_tick(INTERVAL_SECONDS)):
                     await self._is_due.wait()
             self._is_due.clear()
             url = urlsplit(self._endpoint())

@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
+from oned.background import until_tick
 from oned.fitness.impairments import Finding
 from oned.fitness.probe import Probe
 from oned.fitness.problems import UNSEALED
@@ -28,7 +29,7 @@ class Sealing(Probe[None]):
     async def run(self) -> None:
         while True:
             self._seals = await self._background.result(self._keyring.seals)
-            await asyncio.sleep(PAUSE_SECONDS)
+            await asyncio.sleep(until_tick(PAUSE_SECONDS))
 
     def judge(self, peers: Mapping[str, None]) -> Iterator[Finding]:  # noqa: ARG002
         if self._seals is False:
