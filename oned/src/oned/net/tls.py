@@ -22,7 +22,7 @@ from typing import IO, Any
 import structlog
 from cryptography import x509
 
-from oned.background import Supervisor
+from oned.background import Supervisor, until_tick
 from oned.errors import PeerError
 from oned.net import pki
 from oned.net.pki.files import key_pem
@@ -207,7 +207,7 @@ class Certificates:
     async def _watch(self) -> None:
         loop = asyncio.get_running_loop()
         while True:
-            await asyncio.sleep(RELOAD_SECONDS)
+            await asyncio.sleep(until_tick(RELOAD_SECONDS))
             # Use a thread, because the disk may hang.
             await loop.run_in_executor(None, self.look)
             self._close_revoked()

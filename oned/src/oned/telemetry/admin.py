@@ -192,6 +192,7 @@ class AdminServer:
         return web.json_response(dict(self._status()))
 
     async def _get_metrics(self, _request: web.Request) -> web.Response:
+        self._lag_monitor.note_scrape()
         self._metrics.observe_status(self._status())
         body, content_type = self._metrics.exposition()
         return web.Response(body=body, headers={"Content-Type": content_type})

@@ -6,19 +6,40 @@ import asyncio
 import time
 from collections.abc import Callable
 
+from oned.background import until_tick
+
 INTERVAL_SECONDS = 0.1
+_UNWATCHED_INTERVAL_SECONDS = 0.5
+_WATCHED_SECONDS = 600.0
 
 
 class LagMonitor:
-    """Measures ten times a second, and calls ``late`` with the lag in seconds."""
+    """Sets timers, and calls ``late`` with the lag of each in seconds.
+
+    It measures ten times a second for ten minutes after each scrape. Otherwise it measures twice a
+    second, when the server wakes anyway.
+    """
 
     def __init__(self, late: Callable[[float], object]) -> None:
         self._late = late
         self._timer: asyncio.TimerHandle | None = None
+        self._watched_until = 0.0
 
     def start(self) -> None:
-        due = time.monotonic() + INTERVAL_SECONDS
-        self._timer = asyncio.get_running_loop().call_later(INTERVAL_SECONDS, self._beat, due)
+        """Set the timer for the next measurement."""
+        now = time.monotonic()
+        is_watched = now < self._watched_until
+        pause = INTERVAL_SECONDS if is_watched else until_tick(_UNWATCHED_INTERVAL_SECONDS)
+        self._timer = asyncio.get_running_loop().call_later(pause, self._beat, now + pause)
+
+    def note_scrape(self) -> None:
+        """Measure at the full rate from now on, because the metrics are being read."""
+        now = time.monotonic()
+        was_watched = now < self._watched_until
+        self._watched_until = now + _WATCHED_SECONDS
+        if self._timer is not None and not was_watched:
+            self._timer.cancel()
+            self.start()
 
     def _beat(self, due: float) -> None:
         self._late(max(0.0, time.monotonic() - due))
@@ -27,3 +48,4 @@ class LagMonitor:
     def stop(self) -> None:
         if self._timer is not None:
             self._timer.cancel()
+            self._timer = None

@@ -15,7 +15,7 @@ import structlog
 from oned.api.channels import zmtp
 from oned.api.channels.event_budget import Budget, without
 from oned.api.logins.throttle import network_of
-from oned.background import Supervisor
+from oned.background import Supervisor, until_tick
 from oned.config.publisher import Options
 from oned.model.tables.row_changes import RowChange
 from oned.resources.hooks import call_events, state_events
@@ -113,7 +113,7 @@ class Publisher:
             log = _log.info if self._options == Options() else _log.warning
             log("waiting for the event port", port=self._options.port, reason=port)
             while isinstance(port := await self._bind(), str):  # noqa: ASYNC110
-                await asyncio.sleep(REBIND_SECONDS)
+                await asyncio.sleep(until_tick(REBIND_SECONDS))
         try:
             await self._send_all()
         finally:
