@@ -1,17 +1,24 @@
 """The leader's background loops: sending orders, monitoring hosts and datastores, placing VMs.
 
-All their state is in the tables, so the next leader continues from there. They decide nothing
-themselves: decisions are functions of ``oned.resources``, and take the same path as API calls.
+All their lasting state is in the tables, so the next leader continues from there. They change the
+tables only through *decisions*: functions, mostly of ``oned.resources``, that ``Changes.decide``
+runs as a transaction, in the same way as an API call.
 
-``controller`` starts the loops as ``tasks`` in each term. ``sample_relay`` and ``host_probe``
-run on every server.
+An *order* is one stored action for a host, such as a boot. It is *open* until its result is
+committed. A *query* is a request to a host that is not stored. A *term* is one server's period as
+the Raft leader. A method named ``follow...`` or ``..._changed`` tells a loop about a changed row.
 
-- orders: ``sender``, ``recorder``, ``slots``, ``links``, ``pace``, ``drivers``
-- hosts: ``monitor``, ``host_fencing``, ``evacuator``, ``firewalls``, ``zombies``
+Begin with ``controller``, which starts the loops as ``tasks`` in each term. ``sample_relay`` and
+``host_probe`` run on every server.
+
+- orders: ``sender``, ``recorder``, ``slots``, ``links``, ``pace``, ``drivers``, ``group_locks``
+- hosts: ``monitor``, ``checker``, ``examination``, ``host_fencing``, ``evacuator``, ``firewalls``,
+  ``journal_cleaner``
 - placement: ``scheduler``, ``rescheduler``, ``planner``
 - queued work: ``backups``, ``scheduled_actions``, ``guest_commands``, ``network_updater``,
   ``hook_runner``, ``records``
-- the zone: ``activator``, ``data_migrations``, ``retention``, ``markets``, ``metrics``
+- after an import or a restore: ``activator``, ``comparer``, ``backup_survey``
+- the zone: ``data_migrations``, ``retention``, ``leap_recorder``, ``markets``, ``metrics``
 """
 
 from oned.controller.controller import FOLLOWED, Controller

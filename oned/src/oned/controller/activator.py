@@ -1,6 +1,11 @@
-"""The leader's part in activating a zone.
+"""Activates an imported or copied zone, and detects that another zone has taken over its hosts.
 
-See ``resources.zone.activation`` for an import, and ``resources.zone.restores.copies`` for a copy.
+An inactive zone sends no orders to hosts. A *copy* was started from the data of another zone, its
+*original*, and must stay inactive while that one is alive. A *survey* inspects machines with shell
+scripts, without installing the agent.
+
+The decisions are in ``resources.zone.activation`` for an import, and in
+``resources.zone.restores.copies`` for a copy.
 """
 
 from __future__ import annotations
@@ -27,30 +32,37 @@ Probe: TypeAlias = Callable[[str], Awaitable[original.Answer | None]]
 """Asks the server at an XML-RPC URL for its history. Returns None if no server answers."""
 
 SURVEY_SECONDS = 25
-"""Shorter than the timeout of the command line. It grows with TIMEOUTS/SSH."""
+"""The timeout of a survey's script, shorter than the command line's. It grows with TIMEOUTS/SSH."""
 
 CONFIRM_SECONDS = 5.0
-"""Between two requests to the zone that a host says has taken over."""
+"""The pause between two requests to a zone that, according to a host, has taken over."""
 
 _log = structlog.get_logger()
 
 
 async def no_shell(host: str, _script: str) -> str:
+    """Raise ``Unreachable``. This is the ``Shell`` of a server without an SSH driver."""
     raise Unreachable(f"this server has no SSH driver to reach {host}")
 
 
 async def no_probe(_endpoint: str) -> None:
-    return None
+    """Return None, as if no server had answered. This is the default ``Probe``."""
+    return
 
 
 async def survey(shell: Shell, query: Query, probe: Probe = no_probe, factor: float = 1) -> Result:
-    """Run a survey's ``scripts`` on all machines at once, and probe its ``endpoints``."""
-    asked = cast("dict[str, Any]", query)
-    endpoints = asked.get("endpoints", ())
+    """Run the query's ``scripts`` on their machines and probe its ``endpoints``, concurrently.
+
+    The result's details have ``outputs`` and ``errors`` by machine, and the answers of ``servers``
+    by URL. ``factor`` multiplies the scripts' timeout.
+    """
+    arguments = cast("dict[str, Any]", query)
+    endpoints = arguments.get("endpoints", ())
     outputs: dict[str, str] = {}
     errors: dict[str, str] = {}
 
     async def ask(host: str, script: str) -> None:
+        """Run one script, and add its output to ``outputs``, or its failure to ``errors``."""
         try:
             async with asyncio.timeout(SURVEY_SECONDS * factor):
                 outputs[host] = await shell(host, script)
@@ -59,16 +71,16 @@ async def survey(shell: Shell, query: Query, probe: Probe = no_probe, factor: fl
 
     answers, _ = await asyncio.gather(
         asyncio.gather(*map(probe, endpoints)),
-        asyncio.gather(*(ask(*each) for each in asked["scripts"].items())),
+        asyncio.gather(*(ask(*each) for each in arguments["scripts"].items())),
     )
-    servers = {url: it for url, it in zip(endpoints, answers, strict=True) if it}
+    servers = {url: answer for url, answer in zip(endpoints, answers, strict=True) if answer}
     return Result(
         outcome="done", details={"outputs": outputs, "errors": errors, "servers": servers}
     )
 
 
 async def settle_copy(changes: Changes) -> None:
-    """Decide whether a copy becomes active, and log why it does not."""
+    """Store an undecided copy as active or inactive. If the zone is inactive, log why."""
     if changes.services.phase is Phase.ASKING:
         await changes.decide(copies.settle)
     if advice := activation.advice(changes.services.database.reader):
@@ -76,7 +88,10 @@ async def settle_copy(changes: Changes) -> None:
 
 
 async def confirm_takeover(changes: Changes) -> None:
-    """Ask the successor that a host has named, for as long as its word stands."""
+    """Poll the zone that a host reports as our successor, for as long as the report is stored.
+
+    If that zone turns out to be active, this one is made inactive.
+    """
     database = changes.services.database
     if advice := takeover.advice(database.reader):
         _log.error("a host says that another zone has taken over", advice=advice)
@@ -86,10 +101,10 @@ async def confirm_takeover(changes: Changes) -> None:
 
 
 class AskingFirst:
-    """A ``Driver`` for a copied zone, which first asks each host whether the original controls it.
+    """A ``Driver`` wrapper that keeps a copied zone off the hosts that its original controls.
 
-    Otherwise the copy would take over a host that merely answered the survey late. In any zone, it
-    also notes a host's word that a restored zone or a standby has taken its place.
+    Otherwise the copy would take over a host that merely answered the survey late. In any zone, the
+    wrapper also stores a host's report that a restored zone or a standby has taken over.
     """
 
     def __init__(self, driver: Driver, shell: Shell, changes: Changes) -> None:
@@ -98,16 +113,22 @@ class AskingFirst:
         self._changes = changes
 
     async def prepare(self) -> None:
+        """Let the wrapped driver load what its connections need."""
         await self._driver.prepare()
 
     async def connect(self, host: str, token: Token) -> Connection:
+        """Connect to a host. A copy first checks, once, that no other leader is connected to it.
+
+        If the host rejects the token and names a successor zone, that report is stored before
+        ``TokenRejected`` is raised. If it accepts the token, its earlier report is deleted.
+        """
         if self._changes.read(copies.is_unasked, host):
             await self._ask(host)
         try:
             connection = await self._driver.connect(host, token)
         except TokenRejected as error:
-            _, found, successor = str(error).partition(SUCCEEDED)
-            if found:
+            _, marker, successor = str(error).partition(SUCCEEDED)
+            if marker:
                 await self._changes.decide(takeovers.note_refusal, host, successor)
             raise
         try:
@@ -119,6 +140,12 @@ class AskingFirst:
         return connection
 
     async def _ask(self, host: str) -> None:
+        """Check whether another leader is connected to a host, and store the answer.
+
+        Raises:
+            Unreachable: the host gave no answer, or it has another leader. In the second case the
+                zone is made inactive.
+        """
         factor = self._changes.services.config.timeouts.factor("ssh")
         try:
             async with asyncio.timeout(SURVEY_SECONDS * factor):
@@ -133,7 +160,11 @@ class AskingFirst:
 
 
 async def run(changes: Changes) -> None:
-    """Commit batches until the zone is active. The next leader continues after the last one."""
+    """Adopt an imported zone's images and VMs in batches, until the zone is active.
+
+    An unexpected error halves the batch, and an object that fails alone is skipped. The next leader
+    continues after the last committed batch.
+    """
     limit = batches.OBJECTS
     while changes.services.phase is Phase.ACTIVATING:
         try:

@@ -1,4 +1,8 @@
-"""Surveys the backup datastores after a new history. The next leader repeats an open survey."""
+"""Compares the backups in each backup datastore with the zone's images, after a restore or rebuild.
+
+That comparison is a *survey*. It is *open* until every directory of the datastore has been
+compared. The next leader repeats an open survey.
+"""
 
 from __future__ import annotations
 
@@ -28,9 +32,12 @@ from oned.transactions.changes import Changes
 
 RETRY_SECONDS = (1.0, 30.0)
 QUERY_SECONDS = 120
-"""Restic loads a repository's index for each file that it reads."""
+"""The timeout of a query. It is long because restic loads its index for each file that it reads."""
 DIRECTORIES_AT_ONCE = 4
-"""Each may need a login to the backup server, and sshd drops more than ten at once."""
+"""How many directories are compared concurrently.
+
+Each may need a login to the backup server, and sshd drops more than ten concurrent ones.
+"""
 PAGES_MAX = 1000
 
 T = TypeVar("T")
@@ -38,7 +45,7 @@ Ask = Callable[[Target, SurveyBackups], Awaitable[Result]]
 
 
 class BackupSurveys:
-    """Runs a task for each datastore that is awaited. ``attempted`` is called after each try."""
+    """Runs a task for each open survey. ``attempted`` is called after each attempt."""
 
     def __init__(
         self, changes: Changes, links: Links, tasks: Tasks, attempted: Callable[[], None]
@@ -55,9 +62,11 @@ class BackupSurveys:
             self._tasks.start(key, partial(self._run, oid))
 
     def _is_open(self, oid: int) -> bool:
+        """Return True if the datastore ``oid`` has an unfinished survey."""
         return unverified.load(self._changes.services.database.reader, oid) is not None
 
     async def _run(self, oid: int) -> None:
+        """Survey the datastore ``oid``, and retry with backoff until the survey is complete."""
         for turn, pause in zip(count(), Backoff(*RETRY_SECONDS), strict=False):
             await Survey(self._changes, self._ask, oid, turn).run()
             self._attempted()
@@ -66,6 +75,7 @@ class BackupSurveys:
             await asyncio.sleep(pause)
 
     async def _ask(self, target: Target, query: SurveyBackups) -> Result:
+        """Send a query to a host and return its result. Raise ``Unreachable`` if none arrives."""
         try:
             async with asyncio.timeout(QUERY_SECONDS), self._links.to(target) as connection:
                 return await connection.ask(query)
@@ -86,7 +96,10 @@ class Survey:
         self._is_silent = False
 
     async def run(self) -> None:
-        """Compare all directories that answer, and record whether any is left."""
+        """Compare the remaining directories.
+
+        Then end the survey, or store its error and what is left.
+        """
         try:
             self._waiting = await self._directories()
         except (Failure, Unreachable) as error:
@@ -100,7 +113,10 @@ class Survey:
         await self._changes.decide(comparison.conclude, self._oid, message, left)
 
     async def _directories(self) -> list[Directory]:
-        """List the directories that exist or should, and are not compared yet."""
+        """Return the uncompared directories that exist in the datastore or that an image refers to.
+
+        Raises ``Failure`` if the datastore is empty although the zone lists backups in it.
+        """
         present = set(filter(comparison.DIRECTORY.fullmatch, await self._list("directories", "")))
         images = defaultdict[str, list[int]](list)
         for oid in self._changes.read(lambda call: sorted(call.view(Datastore, self._oid).images)):
@@ -114,6 +130,10 @@ class Survey:
         return [Directory(self._oid, name, tuple(images[name])) for name in sorted(names)]
 
     async def _work(self) -> None:
+        """Take directories from the queue and compare them, collecting errors in ``_errors``.
+
+        All workers stop early if the host is unreachable or too many directories have failed.
+        """
         while self._waiting and not self._is_silent:
             directory = self._waiting.pop()
             try:
@@ -124,6 +144,7 @@ class Survey:
                 self._is_silent |= len(self._errors) > comparison.LEFT_MAX
 
     async def _compare(self, directory: Directory) -> None:
+        """List a directory's backups, and store how they differ from the zone's images."""
         known = self._changes.read(comparison.known_sources, directory)
         labels = await self._list("labels", directory.name)
         later = []
@@ -137,6 +158,11 @@ class Survey:
     async def _list(
         self, about: Literal["directories", "labels"], directory: str
     ) -> dict[str, str]:
+        """Fetch all pages of a listing, and return their merged entries.
+
+        For ``directories``, the keys are the datastore's directories. For ``labels``, the result
+        maps the source of each backup in ``directory`` to its label.
+        """
         entries: dict[str, str] = {}
         after = ""
         for _ in range(PAGES_MAX):
@@ -154,7 +180,15 @@ class Survey:
         name: str,
         answer: type[T],
     ) -> T:
+        """Send a survey query to a host of the datastore, and return its details as type
+        ``answer``.
+
+        ``name`` is the backup's source, or for a listing the last key of the previous page. Raises
+        ``Failure`` if the host reports an error or the answer is invalid.
+        """
+
         def build_query(call: Call) -> tuple[Target, SurveyBackups]:
+            """Return the host to ask and the query, which includes the repository's credentials."""
             datastore = call.view(Datastore, self._oid)
             target = datastores.target(call, datastore, self._turn)
             place = repositories.with_password(call, repositories.repository(datastore, directory))
@@ -169,4 +203,5 @@ class Survey:
 
 
 def _text(error: Failure | Unreachable) -> str:
+    """Return an error's message, or "no answer" for an ``Unreachable`` without one."""
     return error.text if isinstance(error, Failure) else str(error) or "no answer"

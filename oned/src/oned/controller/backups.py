@@ -15,6 +15,8 @@ PAUSE_SECONDS = 0.25
 
 
 class BackupQueue:
+    """Starts queued backups, and moves VMs into and out of backup jobs, during one term."""
+
     def __init__(self, changes: Changes) -> None:
         self._changes = changes
         self._services = changes.services
@@ -24,17 +26,22 @@ class BackupQueue:
         self._has_moves = asyncio.Event()
 
     def rows_changed(self) -> None:
+        """Wake ``run`` to check the queue of backups again."""
         self._has_changed.set()
 
     def moves_changed(self) -> None:
+        """Wake ``move_vms``, because the queue of VMs that join or leave a backup job has
+        changed.
+        """
         self._has_moves.set()
 
     def zone_changed(self) -> None:
-        """Wake up, because a VM, a backup job or a host's fence has changed."""
+        """Wake ``run`` if backups are queued. A VM, a backup job or a host's fence has changed."""
         if not self._is_empty:
             self._has_changed.set()
 
     async def move_vms(self) -> None:
+        """Apply the queued moves of VMs into and out of backup jobs in batches, until cancelled."""
         while True:
             self._has_moves.clear()
             if not moves.MOVES.find(self._services.database.reader, limit=1):
@@ -45,6 +52,10 @@ class BackupQueue:
                 await self._changes.decide(moves.advance)
 
     async def run(self) -> None:
+        """Start each queued backup when it is its turn, until cancelled.
+
+        A disabled zone starts none.
+        """
         while True:
             self._has_changed.clear()
             self._is_empty = not BACKUPS.find(self._services.database.reader, limit=1)

@@ -1,7 +1,9 @@
-"""Checks hosts: when an administrator asks, and when the zone's demands on a host have changed.
+"""Checks the setup of hosts: on request, and when the zone's requirements for a host have changed.
 
-Each stored result names the demands that it is about. So a new leader repeats only the checks that
-are missing, and a zone at rest checks nothing.
+A *plan* lists what to verify on one host, such as its networks and datastores. *Findings* are the
+problems that a check has found. They are stored with the plan's *basis*, which identifies the
+requirements that were checked. So a new leader runs only the missing checks, and an unchanged zone
+runs none.
 """
 
 from __future__ import annotations
@@ -41,14 +43,17 @@ _DATASTORES = Datastore.KIND.table
 TABLES = (_NETWORKS, _DATASTORES, Cluster.KIND.table)
 
 CHECK_SECONDS = 85
-"""Shorter than a follower waits for a forwarded call. It grows with TIMEOUTS."""
+"""The timeout of a requested check, shorter than that of a forwarded call.
+
+It grows with TIMEOUTS.
+"""
 SETTLE_SECONDS = 5.0
 """Changes that come within this time cause one check."""
 RECHECK_SECONDS = (30, 120, 480, 1920)
 """The pauses after which a host with findings is checked again. Then it is left alone."""
 CONCURRENT_MAX = 4
 PAUSE_SECONDS = 2.0
-"""After each automatic check, so that at most two begin in a second."""
+"""The pause after each automatic check, so that at most two begin in a second."""
 
 
 class Checker:
@@ -84,7 +89,10 @@ class Checker:
         self._slots = asyncio.Semaphore(CONCURRENT_MAX)
 
     def load(self) -> None:
-        """Start. Call this once it has followed all hosts."""
+        """Queue all networks and datastores for the planner, and allow checks to begin.
+
+        Call this after ``follow_host`` was called for every host.
+        """
         for table in (_NETWORKS, _DATASTORES):
             rows = self._changes.services.database.reader.rows(f"SELECT oid FROM {table}")  # noqa: S608
             self._unread.update((table, int(oid or 0)) for (oid,) in rows)
@@ -97,6 +105,11 @@ class Checker:
         self._has_changes.set()
 
     def follow_host(self, oid: int, host: Host | None) -> None:
+        """Pass a changed host to the planner, and wake the automatic checks if one may be due.
+
+        ``host`` is None if it was deleted. The automatic check of a host that the planner no longer
+        includes is cancelled.
+        """
         former = self._states.pop(oid, None)
         if host:
             self._states[oid] = host.state
@@ -111,6 +124,9 @@ class Checker:
             self._tasks.cancel(("check", oid))
 
     def row_changed(self, change: RowChange) -> None:
+        """Mark a changed network, datastore or cluster for rereading, and wake the automatic
+        checks.
+        """
         if change.table == Cluster.KIND.table:
             self._planner.forget_clusters()
         else:
@@ -118,10 +134,14 @@ class Checker:
         self._has_changes.set()
 
     async def answer(self, request: Request) -> Result:
-        """Carry out a requested check, in a task that ends with the term."""
+        """Run a requested check, and return a result whose details are its ``Outcome``.
+
+        The result is ``failed`` after a timeout or an error, or if the term ends first.
+        """
         result = Result(outcome="failed", message="The leader changed during the check")
 
         async def check() -> None:
+            """Run the check with a timeout, and write its outcome or error into ``result``."""
             try:
                 async with asyncio.timeout(self._seconds):
                     result["details"] = {**await self._check_now(request)}
@@ -135,9 +155,16 @@ class Checker:
         return result
 
     def _shown_time(self) -> int:
+        """Return the time of day, in Unix seconds, with which hosts' clocks are compared."""
         return int(self._changes.services.sources.shown_time())
 
     async def _check_now(self, request: Request) -> Outcome:
+        """Check the requested host, after testing a new login and fetching a new report.
+
+        A registered host's findings are stored, its automatic rechecks are restarted, and the
+        outcome lists only what was skipped. A negative ID means a storage host, whose findings are
+        returned instead.
+        """
         oid = request["id"]
         await self._is_loaded.wait()
         await self._read_rows()
@@ -159,9 +186,12 @@ class Checker:
         return Outcome(errors=[], warnings=[], skipped=skipped)
 
     async def _try_login(self, oid: int) -> tuple[list[str], bool]:
-        """Return why a new login fails, or else whether it would have further groups.
+        """Test a new login to a host that is reporting.
 
-        The connection is replaced only then: a host that accepts no new one could be fenced.
+        Returns:
+            A list with the login's error, if any, and whether a new login has Unix groups that the
+            current connection lacks. Only then should that connection be replaced: a host that
+            accepts no new one could be fenced.
         """
         if oid not in self._reports or (host := self._planner.hosts.get(oid)) is None:
             return [], False
@@ -172,6 +202,11 @@ class Checker:
             return [f"A new connection fails, as that of the next leader will: {error}"], False
 
     async def _check_storage_host(self, name: str) -> Outcome:
+        """Check a machine that a datastore names, and return the findings without storing them.
+
+        Its connection is replaced if a new login has more Unix groups. Raises ``OnedError`` if no
+        datastore names the machine.
+        """
         if (plan := self._planner.plan_storage_host(name)) is None:
             raise OnedError(f"HOST named {name} not found, nor does a datastore name it.")
         examination = Examination(self._ask, self._shown_time, plan)
@@ -185,6 +220,7 @@ class Checker:
         return Outcome(errors=[], warnings=examination.findings, skipped=examination.skipped)
 
     async def _run(self) -> None:
+        """Start the automatic checks that are due after each burst of changes, until cancelled."""
         while True:
             await self._has_changes.wait()
             await asyncio.sleep(SETTLE_SECONDS)
@@ -198,6 +234,9 @@ class Checker:
                     await asyncio.sleep(0)
 
     def _begin_if_due(self, oid: int) -> None:
+        """Start to check a host if its plan has changed, or it has just been enabled or has
+        recovered.
+        """
         plan = self._changes.read(self._planner.plan, oid)
         if plan is None or plan.host is None or not plan.host.has_reported:
             return
@@ -208,6 +247,10 @@ class Checker:
             self._tasks.start(("check", oid), partial(self._recheck, oid, (0, *RECHECK_SECONDS)))
 
     async def _recheck(self, oid: int, pauses: Sequence[float]) -> None:
+        """Check a host after each of ``pauses``, until its current plan has no findings.
+
+        A pause of 0 forces a check. An attempt is skipped while the host is down.
+        """
         for pause in pauses:
             stored = self._changes.read(findings.load, oid)
             if pause and not stored.lines and stored.basis == self._begun.get(oid):
@@ -220,9 +263,10 @@ class Checker:
                     await asyncio.sleep(PAUSE_SECONDS)
 
     async def _check(self, oid: int, on_request: list[str] | None) -> list[str]:
-        """Check a host of the zone, store the findings, and return what was skipped.
+        """Check a registered host, store the findings, and return a line for each skipped test.
 
-        ``on_request`` has the first findings of a requested check, and is None for another.
+        ``on_request`` is None for an automatic check. For a requested one, it has the findings so
+        far. Raises ``Unreachable`` if the host does not answer or is gone.
         """
         async with self._locks.setdefault(oid, asyncio.Lock()):
             if (plan := self._changes.read(self._planner.plan, oid)) is None:
@@ -237,6 +281,11 @@ class Checker:
     def _prepare(
         self, call: Call, oid: int, plan: Plan, on_request: list[str] | None
     ) -> Examination:
+        """Build the ``Examination`` that runs a host's plan with those other hosts that are up.
+
+        ``on_request`` is None for an automatic check. A requested one starts with these findings,
+        and also tests the fence device.
+        """
         peers = [it.name for it in plan.peers if not self._is_down(call, it.oid)]
         is_idle = not call.load(Host, oid).vms
         examination = Examination(self._ask, self._shown_time, plan, peers, is_idle)
@@ -250,23 +299,38 @@ class Checker:
         return examination
 
     def _record(self, call: Call, oid: int, done: Examination, is_requested: bool) -> None:
+        """Store a finished check's findings, or raise ``Unreachable`` if the host no longer
+        reports.
+
+        An automatic check keeps the findings that only a requested one can produce, unless the
+        fence device has changed.
+        """
         if oid not in self._reports or done.plan.host is None:
             raise Unreachable(f"Host [{oid}] has stopped reporting during the check")
         before = findings.load(call, oid)
         device = done.plan.host.device
         kept = before.on_request if before.device == device and not is_requested else ()
-        found = Findings(done.plan.basis, tuple(done.findings), device, (*kept, *done.on_request))
-        findings.record(call, oid, found, self._reports[oid][1]["warnings"])
+        new_findings = Findings(
+            done.plan.basis, tuple(done.findings), device, (*kept, *done.on_request)
+        )
+        findings.record(call, oid, new_findings, self._reports[oid][1]["warnings"])
 
     def _is_down(self, call: Call, oid: int) -> bool:
-        """Just after a failover, a host that works has not reported yet."""
+        """Return True if a host has no current report, and is deleted or has an ERROR.
+
+        A missing report is not enough: just after a failover, a working host has not reported yet.
+        """
         if oid in self._reports:
             return False
         return (host := Host.load(call.reader, oid)) is None or bool(host.template.get("ERROR"))
 
     async def _read_rows(self) -> None:
+        """Load the networks and datastores that have changed, and pass their needs to the
+        planner.
+        """
         while self._unread:
-            (table, oid), reader = self._unread.pop(), self._changes.services.database.reader
+            table, oid = self._unread.pop()
+            reader = self._changes.services.database.reader
             if table == _NETWORKS:
                 self._planner.put_network(oid, needs.of_network(Network.load(reader, oid)))
             else:

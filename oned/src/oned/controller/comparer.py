@@ -1,4 +1,9 @@
-"""Surveys the hosts of a restored zone, until each is compared and no VM differs.
+"""Compares a restored zone's database with the VMs that really exist on its hosts.
+
+A *source* is a host or a shared datastore, and is *awaited* until it has been compared. A *survey*
+lists its domains and VM directories, and a *sighting* is what that shows of one VM. A VM *differs*
+if its sightings contradict the database. Surveys are repeated until each source is compared and no
+VM differs.
 
 All progress is in the database, so a new leader continues with the sources that are left.
 """
@@ -57,7 +62,7 @@ MOUNTS_MAX = 64
 """The most shared datastores that one host can add to those that the zone knows."""
 
 EAGER_READERS = 3
-"""So many hosts try to read a shared datastore before their own VMs are judged without it."""
+"""How many hosts try to read a shared datastore before their own VMs are compared without it."""
 
 _log = structlog.get_logger()
 
@@ -66,12 +71,16 @@ async def wait_until(condition: Callable[[], bool]) -> None:
     """Return when a condition holds, or after ``WAIT_SECONDS``."""
     with suppress(TimeoutError):
         async with asyncio.timeout(WAIT_SECONDS):
-            while not condition():  # noqa: ASYNC110  # it follows from rows
+            while not condition():  # noqa: ASYNC110  # noqa: ASYNC110 # no event signals it
                 await asyncio.sleep(POLL_SECONDS)
 
 
 async def wait_for_rest(changes: Changes) -> Result:
-    """Answer ``comparison.AWAIT_QUERY``."""
+    """Wait until the comparison has ended or only failing sources are left, and return ``done``.
+
+    This answers ``comparison.AWAIT_QUERY``. The result is the same after a timeout of
+    ``WAIT_SECONDS``.
+    """
     await wait_until(lambda: comparison.is_at_rest(changes.services.database.reader))
     return Result(outcome="done")
 
@@ -96,7 +105,7 @@ class Comparer:
         self._has_news = True
         self._wake = asyncio.Event()
         self._deciding = asyncio.Lock()
-        """The decisions share rows, so they would only make each other start again."""
+        """Serializes the decisions. They share rows, so concurrent ones would only conflict."""
         self._reading = defaultdict[str, asyncio.Lock](asyncio.Lock)
         self._attempts = Counter[str]()
         self._listed: dict[str, list[int]] = {}
@@ -107,10 +116,14 @@ class Comparer:
         return self._changes.services.database.reader
 
     def load(self) -> None:
+        """Start the comparison's main task, if the zone was ever restored."""
         if self._is_restored:
             self._tasks.start("comparison", self._run)
 
     def row_changed(self, change: RowChange) -> None:
+        """Wake the main task if a changed row affects the comparison, and flag what it must
+        redo.
+        """
         if not self._is_restored:
             return
         if change.table == Network.KIND.table:
@@ -124,7 +137,7 @@ class Comparer:
         self._wake.set()
 
     def _is_ended_vm(self, change: RowChange) -> bool:
-        """Whether a VM that was listed as ended is now terminated in the database too."""
+        """Return True if the change stores a VM as DONE that the comparison lists as ended."""
         if (
             change.table != Vm.KIND.table
             or (change.after or {}).get("state") != State.DONE.value[0]
@@ -133,6 +146,11 @@ class Comparer:
         return comparison.standing(self._reader, int(change.key or 0)) is Standing.ENDED
 
     async def _run(self) -> None:
+        """Drive the comparison after each relevant change, until cancelled.
+
+        It updates the list of sources, starts a survey task for each, holds the addresses of
+        differing VMs in changed networks, and concludes when no source is awaited.
+        """
         self._has_other_zone = self._has_other_networks = self._has_news = True
         await self._index()
         while True:
@@ -157,6 +175,10 @@ class Comparer:
             await asyncio.sleep(POLL_SECONDS)
 
     async def _conclude(self) -> None:
+        """If no source is awaited, store the final result for each VM and close the comparison.
+
+        It stays open if further changes have arrived meanwhile.
+        """
         if not comparison.awaited(self._reader):
             await self._in_batches(progress.conclude, self._changes.read(progress.unsettled))
             async with self._deciding:
@@ -168,13 +190,14 @@ class Comparer:
     async def _in_batches(
         self, decision: Callable[[Call, Iterable[int]], None], oids: list[int]
     ) -> None:
+        """Run ``decision`` on the VM IDs, in one transaction for each batch."""
         for start in range(0, len(oids), progress.BATCH):
             async with self._deciding:
                 await self._changes.decide(decision, oids[start : start + progress.BATCH])
             await pause()
 
     async def _pursue(self, name: str) -> None:
-        """Ask a source until it is compared or deleted."""
+        """Survey a source until it is compared or deleted. Store errors, and retry with backoff."""
         pauses = iter(Backoff(*RETRY_SECONDS))
         for turn in count():
             if (source := comparison.source(self._reader, name)) is None:
@@ -194,12 +217,19 @@ class Comparer:
                 await asyncio.sleep(next(pauses))
 
     def _choose_host(self, source: Source, turn: int) -> str:
+        """Return the host through which to read a source, rotating with the attempt number
+        ``turn``.
+        """
         assert self._sites is not None
         hosts = self._sites.readers.get(source.name) or [source.mounted_on or source.name]
         return hosts[turn % len(hosts)]
 
     async def _compare(self, name: str, host: str) -> None:
-        """Survey a source through a host, and judge its VMs. Raises ``Unreachable``."""
+        """Survey the source ``name`` through a host, store its VMs' results, and mark it compared.
+
+        Raises ``Unreachable`` if there is no complete answer. The VM directories in a partial
+        answer are still compared.
+        """
         async with self._reading[name]:
             if (source := comparison.source(self._reader, name)) is None:
                 return
@@ -207,7 +237,7 @@ class Comparer:
             by_vm, mounts, error = await self._survey(source, host)
             if not source.is_shared:
                 await self._read_shared(host, mounts)
-            if not error:  # Only a whole answer shows what is absent.
+            if not error:  # Only a complete answer shows what is absent.
                 expected = self._changes.read(progress.residents, source)
                 for oid in (*expected, *self._listed.get(name, ())):
                     by_vm.setdefault(oid, Sighting(source))
@@ -223,7 +253,11 @@ class Comparer:
             raise Unreachable(error)
 
     async def _read_shared(self, host: str, mounts: list[str]) -> None:
-        """Compare a host's shared datastores first, because they have the records of its guests."""
+        """Add ``mounts`` to the sources, and compare the shared datastores that a host can read.
+
+        They come before the host, because they have the records of its guests. After
+        ``EAGER_READERS`` attempts at a datastore, this only waits for a survey in progress.
+        """
         assert self._sites is not None
         if mounts:
             async with self._deciding:
@@ -241,7 +275,12 @@ class Comparer:
     async def _survey(
         self, source: Source, host: str
     ) -> tuple[dict[int, Sighting], list[str], str]:
-        """Return the sightings by VM, unknown shared datastores, and what could not be read."""
+        """Fetch all pages of a source's survey from a host, or raise ``Unreachable``.
+
+        Returns:
+            The sightings by VM ID, the paths of mounted shared datastores that the zone does not
+            know, and the first read error or "".
+        """
         assert self._sites is not None
         config = self._changes.services.config
         query = self._sites.query(source, str(config.datastore_location))
@@ -266,6 +305,7 @@ class Comparer:
         raise Unreachable(f"the answer of {host} has more than {PAGES_MAX} pages")
 
     async def _index(self) -> None:
+        """Rebuild ``_listed``, which maps each source to the differing VMs to look for there."""
         listed = defaultdict[str, list[int]](list)
         for oid in differences.ids(self._reader):
             for name in sorted(self._changes.read(progress.places_to_watch, oid)):
@@ -274,7 +314,10 @@ class Comparer:
         self._listed = listed
 
     async def _watch_differences(self) -> None:
-        """Keep differences true: a guest may stop or be removed, and a record become readable."""
+        """Survey the differing VMs again with backoff and update their results, until none differs.
+
+        A guest may stop or be removed, and a record may become readable.
+        """
         for turn, seconds in enumerate(Backoff(*REFRESH_SECONDS)):
             if not differences.ids(self._reader):
                 return
@@ -287,6 +330,9 @@ class Comparer:
             await self._conclude()
 
     async def _refresh(self, source: Source, host: str, oids: list[int]) -> None:
+        """Survey a source again, and update the results of the VMs ``oids`` if it was fully
+        read.
+        """
         by_vm, _, error = await self._survey(source, host)
         if not error:
             for batch in progress.batches(
@@ -298,7 +344,11 @@ class Comparer:
 
 
 def _site(change: RowChange, *, before: bool = False) -> object:
-    """Return what ``Sites`` takes from a changed row; None for rows of other tables."""
+    """Return those fields of a changed host or datastore that determine the list of sources.
+
+    They come from the new row, or with ``before`` from the old one. The result is None if that row
+    is missing or belongs to another table.
+    """
     row = change.before if before else change.after
     if row and change.table == Host.KIND.table:
         host = outlines.parse(str(row["body"]))

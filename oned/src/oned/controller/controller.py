@@ -190,6 +190,7 @@ class _Leadership:
         self._data_migrator.resume()
 
     def changed(self, change: RowChange) -> None:  # noqa: C901, PLR0912  # one for each table
+        """Pass a row change to the loops that depend on its table."""
         after = change.after or {}
         if change.table in checker.TABLES:
             self.checker.row_changed(change)
@@ -238,20 +239,32 @@ class _Leadership:
             self._follow(change.table, change.key, str(after.get("body", "")))
 
     def _wake_queues(self) -> None:
+        """Make the scheduler and the backup queue retry their waiting VMs."""
         self._scheduler.zone_changed()
         self._backups.zone_changed()
 
     def role_changed(self) -> None:
-        """Only the master of a federation lists the marketplaces of the driver ``one``."""
+        """Reload the marketplaces to monitor, after the zone's federation membership has changed.
+
+        Only the master of a federation lists the marketplaces of the driver ``one``.
+        """
         self._markets.load()
 
     def _follow_fence(self, body: str, *, exists: bool) -> None:
+        """Pass a host's fencing row to the sender and the fencer, and wake the backup queue.
+
+        ``exists`` is False if the row was deleted; ``body`` is then its last content.
+        """
         fence = fences.parse(body)
         self._backups.zone_changed()
         self.sender.follow_fence(fence.hostname, fence.phase if exists else None)
         self.host_fencer.follow_fence(fence.host_id, fence if exists else None)
 
     def _follow(self, table: str, key: Value, body: str) -> None:
+        """Parse an order, host or datastore, pass it to its loops, and wake the scheduler.
+
+        An empty ``body`` means that the row was deleted.
+        """
         if table == orders.TABLE:
             self.sender.follow(str(key), OpenOrder.parse(body) if body else None)
         elif table == _HOSTS:
@@ -317,10 +330,15 @@ class Controller:
         self._tasks.start("begin", self._begin)
 
     def following(self, _term: Term) -> None:
+        """Stop the loops, because this server does not lead."""
         self._end()
 
     def changed(self, changes: Sequence[RowChange]) -> None:
-        """Handle the row changes of applied entries."""
+        """Pass the row changes of applied log entries to the loops.
+
+        On the leader, this also stops the loops if the zone has become inactive, and tries to start
+        them if they are not running.
+        """
         self._due_records.follow(changes)
         if self._leadership is not None and self._services.phase is not Phase.ACTIVE:
             assert self._term is not None
@@ -342,10 +360,11 @@ class Controller:
 
     def ages(self) -> list[int]:
         """Return the age of each open order, in seconds."""
-        found = self._leadership.sender.open.values() if self._leadership else ()
-        return [max(self._services.now() - row.since, 0) for row in found]
+        open_orders = self._leadership.sender.open.values() if self._leadership else ()
+        return [max(self._services.now() - row.since, 0) for row in open_orders]
 
     def fencing(self) -> Summary:
+        """Return the figures of host fencing for metrics; all zero unless the loops are running."""
         return self._leadership.host_fencer.summary() if self._leadership else Summary()
 
     async def close(self) -> None:
@@ -354,6 +373,11 @@ class Controller:
         await self._tasks.ended()
 
     async def _begin(self) -> None:
+        """Create and start the loops of this term, if the zone is active and its level supports
+        VMs.
+
+        An inactive zone runs only its data migrations, and its activation once that has begun.
+        """
         reader = self._services.database.reader
         if self._term is None or levels.of(reader) < Level.VMS:
             return
@@ -380,10 +404,14 @@ class Controller:
         self._confirm_takeover()
 
     def _confirm_takeover(self) -> None:
+        """If a host has reported that another zone took over, start a task that verifies this."""
         if takeover.is_reported(self._services.database.reader):
             self._tasks.start("takeover", partial(activator.confirm_takeover, self._changes))
 
     def _end(self) -> None:
+        """Close the connections to hosts, cancel all tasks, and discard the term's in-memory
+        state.
+        """
         if self._leadership is not None:
             self._leadership.links.close()
         self._tasks.cancel_all()
@@ -395,6 +423,11 @@ class Controller:
         self._services.observed.end_term()
 
     async def _ask(self, target: Target, query: Query, uid: int) -> Result:
+        """Answer a query that an API call of the user ``uid`` needs, usually by asking ``target``.
+
+        Activation surveys and waits for a restore's comparison are handled here. Host checks and
+        all other queries raise ``NotLeader`` unless the loops are running.
+        """
         if query["query"] == SURVEY:
             factor = self._services.config.timeouts.factor("ssh")
             return await activator.survey(self._shell, query, self._probe, factor)

@@ -1,4 +1,7 @@
-"""Runs data migrations on the leader: see ``oned.model.calls.data_migrations``."""
+"""Runs data migrations, which convert stored rows to a new zone level, on the leader.
+
+See ``oned.model.calls.data_migrations``.
+"""
 
 from __future__ import annotations
 
@@ -39,6 +42,7 @@ class DataMigrator:
                 self._tasks.start(task, partial(self._run, name))
 
     async def _run(self, name: str) -> None:
+        """Commit batches of a data migration until it is done, alternating with the others."""
         migration = DATA_MIGRATIONS[name]
         while not self._changes.read(migration.is_done):
             async with self._turn:
@@ -50,6 +54,7 @@ class DataMigrator:
         limit = 2 * BATCH_ROWS
 
         def migrate(call: Call) -> None:
+            """Convert one batch of rows, half as many with each retry of the transaction."""
             # Each conflict halves the batch, so that busy rows cannot starve it.
             nonlocal limit
             limit = max(limit // 2, 1)

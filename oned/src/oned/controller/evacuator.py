@@ -23,7 +23,11 @@ class Evacuator:
         self._offers = offers
 
     async def run(self, host_id: int) -> int:
-        """Make one pass over a host's VMs. Return how many should restart elsewhere but cannot."""
+        """Try once to restart each VM of a fenced host elsewhere, and return how many are stranded.
+
+        A stranded VM should move but cannot; a refusal is written to its SCHED_MESSAGE. Running VMs
+        that stay on the host become UNKNOWN.
+        """
         stranded = 0
         for oid in self._changes.read(evacuation.largest_first, host_id):
             try:
@@ -43,6 +47,10 @@ class Evacuator:
         return stranded
 
     async def _move(self, oid: int) -> None:
+        """Take a VM's next recovery step, and move it to a new host if its HA_POLICY asks for that.
+
+        Raises ``Failure`` if it should move but cannot.
+        """
         await self._changes.decide(evacuation.settle, oid)
         if self._changes.read(evacuation.is_due, oid):
             screening = self._changes.read(rescheduling.screen, oid, self._offers)

@@ -1,4 +1,8 @@
-"""Carries out the plan of one check: asks the host, then its peers, and compares their answers."""
+"""Runs one check of a host's setup: queries the host, then its peers, and compares their answers.
+
+*Peers* are other hosts of its cluster, which test migration, shared storage and its fence device.
+*Subjects* are the things that one query asks a host to test. *Findings* are the problems found.
+"""
 
 from __future__ import annotations
 
@@ -41,24 +45,34 @@ class Examination:
     skipped: list[str] = field(default_factory=list)
 
     async def run(self) -> None:
-        """Raise ``Unreachable`` if the host does not answer."""
+        """Query the host and its peers, and append to ``findings``, ``on_request`` and ``skipped``.
+
+        Raises ``Unreachable`` if the host itself does not answer.
+        """
         plan = self.plan
         subjects = self.plan.subjects.copy()
-        down = [it.name for it in plan.peers if it.name not in self.peers]
+        down = [peer.name for peer in plan.peers if peer.name not in self.peers]
         logins = subjects.get("logins", {})
-        subjects["logins"] = {host: it for host, it in logins.items() if host not in down}
+        subjects["logins"] = {
+            host: consequence for host, consequence in logins.items() if host not in down
+        }
         if self.peers:
             # libvirt takes the first free port, and a migration would fail if we took it first.
             subjects["listen"] = "all" if self.is_idle else "last"
-        asked = self.now()
+        asked_at = self.now()
         own = await self.ask(plan.name, subjects)
-        self.findings += [*comparison.clock(own, asked, self.now()), *comparison.fencing(plan)]
+        self.findings += [*comparison.clock(own, asked_at, self.now()), *comparison.fencing(plan)]
         self.skipped += [*own["skipped"], *plan.skipped]
-        self.skipped += [f"the way to {it}, which the zone cannot reach" for it in down]
+        self.skipped += [f"the way to {name}, which the zone cannot reach" for name in down]
         await asyncio.gather(self._compare(own), self._ask_device())
         self.findings += own["findings"]  # Last, because tenants can add networks.
 
     async def _compare(self, own: Checked) -> None:
+        """Have the peers test migration to the host and their shared storage, and add the findings.
+
+        ``own`` is the host's first answer. A second query closes the ports that it opened for the
+        test.
+        """
         if not self.peers:
             return
         name = self.plan.name
@@ -67,15 +81,19 @@ class Examination:
             logins={name: "VMs cannot migrate"},
             stamps=self.plan.subjects["stamps"],
         )
-        answers = await asyncio.gather(*(self._ask_peer(it, visit) for it in self.peers))
-        peers = {peer: it for peer, it in zip(self.peers, answers, strict=True) if it}
+        answers = await asyncio.gather(*(self._ask_peer(peer, visit) for peer in self.peers))
+        peers = {peer: answer for peer, answer in zip(self.peers, answers, strict=True) if answer}
         differing = comparison.differing(own, peers)
-        again = [it for it in visit["stamps"] if it["directory"] in differing]
+        again = [stamp for stamp in visit["stamps"] if stamp["directory"] in differing]
         later = await self.ask(name, Subjects(close=True, stamps=again))
         self.findings += comparison.sharing(own, peers, later["stamps"])
         self.findings += comparison.migration(name, own, peers)
 
     async def _ask_device(self) -> None:
+        """Query the host's fence device, if one is set, through the first peer that answers.
+
+        Findings are added to ``on_request``. If no peer answers, the test is added to ``skipped``.
+        """
         if self.device is None or self.plan.host is None:
             return
         for peer in self.peers:
@@ -85,6 +103,10 @@ class Examination:
         self.skipped.append("its fence device, because no other host of its cluster answers")
 
     async def _ask_peer(self, peer: str, subjects: Subjects) -> Checked | None:
+        """Return a peer's answer.
+
+        If it is unreachable, note that in ``skipped`` and return None.
+        """
         try:
             return await self.ask(peer, subjects)
         except Unreachable as error:
@@ -93,7 +115,10 @@ class Examination:
 
 
 async def ask(links: Links, factor: float, host: str, subjects: Subjects) -> Checked:
-    """Return a host's validated answer, or raise ``Unreachable``."""
+    """Have a host test ``subjects``, and return its validated answer or raise ``Unreachable``.
+
+    ``factor`` multiplies the timeouts.
+    """
     query = Check(query="check", **subjects)
     result = await links.ask(Target(SSH, host), query, SERVER.uid, factor)
     if result["outcome"] != "done":
