@@ -1,4 +1,9 @@
-"""Reconciles the rule set of each host that has filtered NICs."""
+"""Keeps the firewall rules of each host in line with the security groups of its VMs.
+
+A *rule set* has all rules of one host. A *round* sends it, and then *confirms* it: stores which
+groups and ports (filtered NICs) the host has loaded. A *generation* identifies one version of a
+group's rules.
+"""
 
 from __future__ import annotations
 
@@ -34,10 +39,10 @@ from oned.transactions.changes import Changes
 from oned.transactions.fair_scheduling import pause
 
 CHECK_SECONDS = 30.0
-"""Between checks that a host still has its rules."""
+"""The interval between checks that a host still has its rules."""
 RETRY_SECONDS = 5.0
 PAUSE_SECONDS = 0.2
-"""After each round, so that a burst of changes is sent together."""
+"""The pause after each round, so that a burst of changes is sent together."""
 ANSWER_SECONDS = 130.0
 PORTS_PER_ENTRY = 64
 GROUPS_PER_ENTRY = 256
@@ -90,14 +95,19 @@ class Firewalls:
         self._compiled: WeakValueDictionary[Key, Group | Addresses] = WeakValueDictionary()
 
     async def load(self) -> None:
-        """Start to reconcile the hosts, one at a time. Orders get their rules before that, too."""
+        """Start the reconciliation task of each host that has none yet, yielding after each.
+
+        ``precede_order`` does not have to wait for this.
+        """
         for host_id in sorted(self._unstarted):
             if host_id in self._unstarted:
                 self._start(host_id)
                 await pause()
 
     def follow(self, change: RowChange) -> None:
-        """Handle a change to a row of ``TABLES``."""
+        """Mark the rule sets that a changed row of ``TABLES`` affects as outdated, so they are
+        resent.
+        """
         before = change.before or {}
         after = change.after or {}
         if after and before.get("body") == after.get("body"):
@@ -113,24 +123,35 @@ class Firewalls:
                 self._outdate(host_id)
 
     async def precede_order(self, host_id: int, connection: Connection, *, again: bool) -> None:
-        """Give a host its current rules. If it cannot load them, it starts no filtered guest."""
+        """Send a host its current rule set, if it has one, before an order is sent to it.
+
+        A rule set that this connection has already carried is resent only with ``again``. A host
+        that cannot load its rules starts no filtered guest.
+        """
         if firewall := self._hosts.get(host_id):
             if again:
                 firewall.sent_over = None
             await self._send(host_id, firewall, connection)
 
     def _start(self, host_id: int) -> None:
+        """Start the task that keeps a host's rule set current."""
         self._unstarted.discard(host_id)
         self._hosts.setdefault(host_id, _Firewall())
         self._tasks.start(("firewall", host_id), partial(self._reconcile, host_id))
 
     def _outdate(self, host_id: int) -> None:
+        """Mark a host's rule set as outdated, and wake or start its task."""
         if host_id not in self._hosts or host_id in self._unstarted:
             self._start(host_id)
         self._hosts[host_id].is_outdated = True
         self._hosts[host_id].changed.set()
 
     async def _send(self, host_id: int, firewall: _Firewall, connection: Connection) -> Wanted:
+        """Rebuild a host's rule set if it is outdated, send it, and return it.
+
+        It is sent only once on each connection. The host's error, or "", is kept in
+        ``firewall.error``.
+        """
         async with firewall.lock:
             if firewall.is_outdated or (wanted := firewall.wanted) is None:
                 firewall.wanted = None
@@ -151,8 +172,13 @@ class Firewalls:
             return wanted
 
     async def _build(self, host_id: int, firewall: _Firewall) -> Wanted:
-        """Compile only what has changed. A change during the pauses causes another build."""
-        call = self._changes.read(lambda it: it)
+        """Build and return a host's rule set, yielding to the event loop between slices of the
+        work.
+
+        It replaces ``firewall.compiler`` and ``firewall.left_out``. Unchanged groups and networks
+        come from a cache. A change during the build causes another build.
+        """
+        call = self._changes.read(lambda current_call: current_call)
         former = firewall.compiler
         firewall.compiler = Compiler(call, self._compiled)
         firewall.left_out = set()
@@ -164,6 +190,7 @@ class Firewalls:
         return paced.result
 
     async def _reconcile(self, host_id: int) -> None:
+        """Run a round after each change and periodically, until the host has no filtered NICs."""
         firewall = self._hosts[host_id]
         while True:
             firewall.changed.clear()
@@ -209,6 +236,9 @@ class Firewalls:
         return bool(ruleset["ports"] or firewall.left_out)
 
     async def _confirm_ports(self, loaded: list[Ports]) -> None:
+        """Store that the host has loaded these ports, and update VMs whose NICs closed or
+        reopened.
+        """
         for row in self._changes.read(closed_nics.changing, loaded):
             await self._changes.decide(closed_nics.confirm, row)
         if others := [row for row in loaded if row.is_confirmed != WITHHELD]:
@@ -217,6 +247,9 @@ class Firewalls:
             await pause()
 
     async def _confirm_groups(self, host_id: int, generations: dict[int, str]) -> None:
+        """Store the generation of each group that a host has loaded, and clear its firewall
+        error.
+        """
         loaded = self._changes.read(enforcement.unconfirmed_groups, host_id, generations)
         for start in range(0, len(loaded) or 1, GROUPS_PER_ENTRY):
             batch = loaded[start : start + GROUPS_PER_ENTRY]

@@ -1,4 +1,9 @@
-"""Grants the lock of each volume group to one order at a time, in the order of their requests."""
+"""Grants the lock of each shared LVM volume group to one order at a time, first come first served.
+
+An order (an action that runs on a host) requests the lock in a line of its progress output, with a
+*ticket* that identifies the request. The leader stores the *holder*, and polls its host until the
+ticket is no longer in use.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +30,10 @@ _SLOWDOWN = 1.2
 
 @dataclass(slots=True)
 class _Waiter:
-    """``ticket`` is empty while there is nothing to grant."""
+    """An order that waits for a group's lock.
+
+    ``ticket`` is empty while there is nothing to grant.
+    """
 
     group: str
     host: str
@@ -45,11 +53,15 @@ class GroupLocks:
         """The groups that have a task, each with the text that says whom it waits for."""
 
     def load(self) -> None:
+        """Start a task for each volume group that has a stored lock."""
         for row in LOCKS.find(self._changes.services.database.reader):
             self._start(row.name)
 
     def follow(self, order_id: str, host: str, progress: Progress) -> None:
-        """Handle an order's new line of progress, which may ask for a lock."""
+        """Drop an order's former lock request, and queue the one in its new progress line, if any.
+
+        Such a line in ``progress.output`` is replaced by a message for users.
+        """
         self.forget(order_id)
         if request := Request.parse(progress.output):
             self._waiters[order_id] = _Waiter(request.group, host, request.ticket, progress)
@@ -61,26 +73,39 @@ class GroupLocks:
         self._waiters.pop(order_id, None)
 
     def explain(self, result: Result) -> Result:
-        """Add whom an order has waited for in vain."""
+        """Return an order's result.
+
+        If its message is a lock request, name the lock's holder instead.
+        """
         request = Request.parse(result.get("message", ""))
         return {**result, "message": self._describe(request.group)} if request else result
 
     def _describe(self, group: str) -> str:
+        """Return the progress message of an order that waits for this group's lock."""
         return WAITING + group + self._reasons.get(group, "")
 
     def _start(self, group: str) -> None:
+        """Start the task that grants a group's lock, unless it is running."""
         if group not in self._reasons:
             self._reasons[group] = ""
             self._tasks.start(("volume group", group), partial(self._serve, group))
 
     async def _serve(self, group: str) -> None:
+        """Grant a group's lock to each waiting order in turn.
+
+        Return when it is free and none waits.
+
+        An order whose host does not answer moves to the end of the queue.
+        """
         while True:
             await self._wait_until_free(group)
-            queue = [(key, it) for key, it in self._waiters.items() if it.group == group]
-            if not any(it.ticket for _, it in queue):
+            queue = [
+                (key, queued) for key, queued in self._waiters.items() if queued.group == group
+            ]
+            if not any(queued.ticket for _, queued in queue):
                 del self._reasons[group]
                 return
-            key, waiter = next((key, it) for key, it in queue if it.ticket)
+            key, waiter = next((key, queued) for key, queued in queue if queued.ticket)
             # Ask first: a grant to a host that has just failed would block all others.
             holder = Holder(waiter.host, waiter.ticket)
             is_in_use = await self._is_in_use(group, holder, is_granted=False)
@@ -95,6 +120,10 @@ class GroupLocks:
                 waiter.ticket = ""
 
     async def _wait_until_free(self, group: str) -> None:
+        """Poll the holders of a group's lock and release those that are done, until none is left.
+
+        The poll also tells a holder that it was granted the lock.
+        """
         pauses = iter(Backoff(*POLL_SECONDS, _SLOWDOWN))
         finished: list[Holder] = []
         silent: list[Holder] = []
@@ -105,16 +134,22 @@ class GroupLocks:
             if not holders:
                 return
             answers = await asyncio.gather(
-                *(self._is_in_use(group, it, is_granted=bool(it.ticket)) for it in holders)
+                *(
+                    self._is_in_use(group, holder, is_granted=bool(holder.ticket))
+                    for holder in holders
+                )
             )
-            found = dict(zip(holders, answers, strict=True))
-            finished = [it for it in holders if found[it] is False]
-            silent = [it for it in holders if found[it] is None]
+            in_use = dict(zip(holders, answers, strict=True))
+            finished = [holder for holder in holders if in_use[holder] is False]
+            silent = [holder for holder in holders if in_use[holder] is None]
             if not finished:
                 await asyncio.sleep(next(pauses))
 
     async def _is_in_use(self, group: str, holder: Holder, *, is_granted: bool) -> bool | None:
-        """Ask a host about a ticket. None if it gives no answer."""
+        """Ask a host whether it still needs the lock for a ticket. Return None without an answer.
+
+        With ``is_granted``, the query also tells the host that the ticket has the lock.
+        """
         query = Inquiry(
             query="group-lock", group=group, ticket=holder.ticket, is_granted=is_granted
         )
@@ -123,6 +158,9 @@ class GroupLocks:
         return answer if isinstance(answer, bool) else None
 
     def _show(self, group: str, reason: str) -> None:
+        """Remember why a group's lock is unavailable, and show that in each waiting order's
+        progress.
+        """
         self._reasons[group] = reason
         for waiter in self._waiters.values():
             if waiter.group == group:
@@ -130,6 +168,10 @@ class GroupLocks:
 
 
 def _reason(holders: list[Holder], silent: list[Holder]) -> str:
+    """Return the clause of a waiting message that names a holder, or "" if there is none.
+
+    A holder that does not answer (``silent``) is preferred, and gets advice on how to fence it.
+    """
     if not holders:
         return ""
     holder = next((it for it in holders if it in silent), holders[0])

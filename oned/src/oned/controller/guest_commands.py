@@ -26,6 +26,7 @@ class GuestCommands:
         self._database = changes.services.database
 
     def load(self) -> None:
+        """Start polling for each command that is stored as running."""
         for command in RUNNING.find(self._database.reader):
             self.follow(command.vm)
 
@@ -34,6 +35,7 @@ class GuestCommands:
         self._tasks.start(("command", oid), partial(self._collect, oid))
 
     async def _collect(self, oid: int) -> None:
+        """Poll with backoff until the command of the VM ``oid`` has ended, and store its result."""
         pauses = iter(Backoff(*POLL_SECONDS))
         while command := RUNNING.get(self._database.reader, oid):
             poll = self._changes.read(guest_commands.next_poll, command)

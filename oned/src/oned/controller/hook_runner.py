@@ -30,6 +30,7 @@ _log = structlog.get_logger()
 
 
 async def no_commands(command: Invocation, _target: Target | None) -> Outcome:
+    """Return a "not run" outcome. This is the ``Execute`` of a server that runs no hooks."""
     return not_run(command.program, "This server runs no commands")
 
 
@@ -46,11 +47,15 @@ class HookRunner:
         self._unrecorded: dict[int, Outcome] = {}
 
     def load(self) -> None:
+        """Read the size of each hook's queue, and start a task for each hook that has jobs."""
         for hook, size in self._database.reader.rows(_BACKLOGS):
             self._backlog[int(hook or 0)] = int(size or 0)
             self._wake(int(hook or 0))
 
     def row_changed(self, change: RowChange) -> None:
+        """Update a hook's queue size for an added or deleted job, and start its task for a new
+        one.
+        """
         if row := change.after or change.before:
             hook = int(row["hook"] or 0)
             size = int(row["size"] or 0)
@@ -60,15 +65,19 @@ class HookRunner:
                 self._backlog[hook] += size if change.after else -size
 
     def _wake(self, hook: int) -> None:
+        """Start the task that runs a hook's jobs, unless it is running."""
         if hook not in self._busy:
             self._busy.add(hook)
             self._tasks.start(("hook", hook), partial(self._drain, hook))
 
     async def _drain(self, oid: int) -> None:
+        """Run the jobs of the hook ``oid`` until none is left, or discard them if it was
+        deleted.
+        """
         await asyncio.sleep(HEAD_START_SECONDS)
-        while found := QUEUE.find(self._database.reader, limit=1, hook=oid):
+        while jobs := QUEUE.find(self._database.reader, limit=1, hook=oid):
             if hook := Hook.load(self._database.reader, oid):
-                await self._finish(hook, found[0])
+                await self._finish(hook, jobs[0])
             else:
                 batch = [int(key or 0) for (key,) in self._database.reader.rows(_BATCH, (oid,))]
                 await self._changes.decide(queue.discard, batch)
@@ -76,6 +85,11 @@ class HookRunner:
         del self._backlog[oid]
 
     async def _finish(self, hook: Hook, queued: Queued) -> None:
+        """Run a job, store its outcome in the hook's log, and remove it from the queue.
+
+        If storing fails, the outcome stays in memory, so that a retry does not run the command
+        again.
+        """
         if queued.oid not in self._unrecorded:  # A refused write must not repeat the command.
             await self._database.wait_until_mirrored()  # The command may query MySQL.
             self._unrecorded[queued.oid] = await self._run(hook, queued)
@@ -84,6 +98,9 @@ class HookRunner:
             _log.warning("a hook's command failed: see 'onehook log'", hook=hook.oid, code=code)
 
     async def _run(self, hook: Hook, queued: Queued) -> Outcome:
+        """Execute a job's command here or on its host, and return the outcome or why it was not
+        run.
+        """
         job = Job.parse(queued.body)
         refuse = partial(not_run, hook.template.get("COMMAND"))
         if job.is_oversized:

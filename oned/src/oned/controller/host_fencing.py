@@ -1,4 +1,10 @@
-"""Fences silent hosts, has their VMs restarted, and readmits them. Idle while all hosts answer."""
+"""Fences hosts that have stopped answering, has their VMs restarted, and readmits the hosts.
+
+To *fence* a host is to power it off or cut it off from storage, by an order that another host runs.
+A *silent* host is one that the leader cannot connect to. The other servers are asked to try it
+first. An *objection* is a reason not to fence it yet, for example that one of them reaches it.
+Nothing runs while all hosts answer.
+"""
 
 from __future__ import annotations
 
@@ -41,12 +47,16 @@ class Summary(NamedTuple):
 
 
 class _Member(NamedTuple):
+    """The cluster and driver of a host that is not offline."""
+
     cluster: int
     driver: str
 
 
 class _Orders(NamedTuple):
-    """The orders against a host: whether one is open, how many have failed, and when the last."""
+    """The orders that fence a host: whether one is open, their failures, and the last one's
+    time.
+    """
 
     is_open: bool = False
     failures: int = 0
@@ -56,8 +66,8 @@ class _Orders(NamedTuple):
 class HostFencer:
     """Fences hosts during one term.
 
-    It waits for ``is_loaded``, which means that it knows all hosts. Without a ``probe`` it asks
-    no other server.
+    It fences none until the caller sets ``is_loaded``, after passing all hosts to ``follow_host``.
+    Without a ``probe`` it asks no other server.
     """
 
     def __init__(
@@ -77,12 +87,16 @@ class HostFencer:
         self._phases: dict[int, Phase] = {}
         self._stranded: dict[int, int] = {}
         self._names: dict[int, str] = {}
-        """Of the real hosts, about which other servers can be asked."""
+        """The names of the real hosts, about which other servers can be asked."""
         self._orders: dict[int, _Orders] = {}
         self._asking: dict[int, str] = {}
-        """The hosts about which they are being asked, with the last objection in the log."""
+        """The hosts about which other servers are being asked, with the last logged objection."""
 
     def follow_host(self, oid: int, host: Host | None) -> None:
+        """Update the cached name, cluster and driver of a changed host; None if it was deleted.
+
+        A deleted or offline host no longer counts as silent.
+        """
         name = host.name if host and host.target and host.target.driver == SSH else None
         if name != self._names.get(oid):
             self._stop_asking(oid)
@@ -100,6 +114,10 @@ class HostFencer:
             self._silence.end(oid)
 
     def follow_fence(self, oid: int, fence: Fence | None) -> None:
+        """Cache a host's changed fencing state, and restart its task if the phase is new.
+
+        ``fence`` is None if the host is no longer fenced.
+        """
         if fence is None:
             self._phases.pop(oid, None)
             self._orders.pop(oid, None)
@@ -117,19 +135,27 @@ class HostFencer:
             self._check_now(oid)
 
     def note_answer(self, oid: int) -> None:
+        """Record that a host has answered. If it was silent, review its fencing immediately."""
         was_silent = oid in self._silence.since
         self._silence.end(oid)
         if was_silent:
             self._check_now(oid)
 
     def note_silence(self, oid: int, *, is_confirmed: bool) -> None:
-        """Record a broken connection. A failed attempt to reconnect confirms the silence."""
+        """Record that a host does not answer, and start the task that may fence it.
+
+        ``is_confirmed`` means that reconnecting has failed too. Further calls then change nothing.
+        """
         if oid not in self._silence.confirmed:
             self._silence.note(oid, self._now(), is_confirmed=is_confirmed)
             self._check_now(oid)
 
     async def wait_until_allowed(self, row: OpenOrder) -> None:
-        """Hold back an order that fences a host, which may be a former leader's or a repetition."""
+        """Wait until an order that fences a host may be sent. Return immediately for other orders.
+
+        All hosts must be loaded, no takeover by another zone reported, and no objection left. This
+        is checked at each sending, because the order may be a former leader's, or a retry.
+        """
         if row.order["work"]["action"] in (POWER_OFF, BLOCK):
             database = self._changes.services.database
             while (  # noqa: ASYNC110
@@ -140,6 +166,9 @@ class HostFencer:
                 await asyncio.sleep(PAUSE_SECONDS[0])
 
     def summary(self) -> Summary:
+        """Return the fencing phases, and the counts of silent hosts, suspended clusters and
+        stuck VMs.
+        """
         return Summary(
             tuple(self._phases.values()),
             len(self._silence.since.keys() - self._phases.keys()),
@@ -148,15 +177,21 @@ class HostFencer:
         )
 
     def _check_now(self, oid: int) -> None:
+        """Start or restart the task that fences a host, so that it reviews the host immediately."""
         self._tasks.start(("fence", oid), partial(self._watch, oid))
 
     async def _watch(self, oid: int) -> None:
+        """Advance a host's fencing whenever that is allowed, and restart its VMs once it is fenced.
+
+        Returns when the host is neither silent nor in any phase of fencing.
+        """
         pauses = iter(Backoff(*PAUSE_SECONDS, _SLOWDOWN))
         while oid in self._silence.since or oid in self._phases:
             is_active = self.is_loaded and not self._changes.services.zone_disabled
             is_overdue = is_active and self._may_fence(oid)
             objection = self._objection(oid)
-            # A host that is not being asked about must not become worth fencing in the decision.
+            # The decision must not start to fence a host that the other servers were not asked
+            # about.
             is_asked = oid in self._asking or not self._probe or oid not in self._names
             is_off = self._phases.get(oid) is Phase.FENCED
             may_fence = is_overdue and not objection and (is_asked or is_off)
@@ -178,9 +213,12 @@ class HostFencer:
         self._stop_asking(oid)
 
     def _objection(self, oid: int) -> Objection | None:
-        """Ask the other servers about a host that is to be fenced, as soon as it is silent.
+        """Ask the other servers about a host that is to be fenced, and return the current
+        objection.
 
-        Their attempts must be later than its silence, and than the last failure of a fence agent.
+        Returns None if fencing may proceed, or if there is no need to ask; then the question is
+        withdrawn. Their logins count only if they are later than the start of the silence, and than
+        the last failure of a fence agent.
         """
         if self._probe is None or oid not in self._names:
             return None
@@ -189,14 +227,17 @@ class HostFencer:
             self._stop_asking(oid)
             return None
         since = max(self._silence.since.get(oid, -math.inf), orders.failed_at)
-        found = self._probe.objection(self._names[oid], since)
+        objection = self._probe.objection(self._names[oid], since)
         logged = self._asking.setdefault(oid, "")
-        if found and found.is_alive and found.text != logged:
-            self._asking[oid] = found.text
-            _log.warning("a silent host is not fenced", host=oid, reason=found.text)
-        return found
+        if objection and objection.is_alive and objection.text != logged:
+            self._asking[oid] = objection.text
+            _log.warning("a silent host is not fenced", host=oid, reason=objection.text)
+        return objection
 
     def _is_due(self, oid: int) -> bool:
+        """Return True if a host is silent and should be fenced, ignoring the delay and
+        objections.
+        """
         return (
             oid in self._silence.since
             and oid in self._members
@@ -206,10 +247,15 @@ class HostFencer:
         )
 
     def _stop_asking(self, oid: int) -> None:
+        """Withdraw the question to the other servers about a host, if there is one."""
         if self._asking.pop(oid, None) is not None and self._probe:
             self._probe.withdraw(self._names[oid])
 
     def _may_fence(self, oid: int) -> bool:
+        """Return True if a host has been silent long enough, and its cluster allows fencing.
+
+        It first updates whether fencing is suspended in the cluster because most hosts are silent.
+        """
         if oid not in self._members:
             return False
         cluster = self._members[oid].cluster
@@ -217,16 +263,24 @@ class HostFencer:
         if now >= self._next_review.get(cluster, now):
             self._next_review[cluster] = now + PAUSE_SECONDS[0]
             isolated = (Phase.FENCED, Phase.BLOCKLISTED)
-            members = [it for it in self._clusters[cluster] if self._phases.get(it) not in isolated]
+            members = [
+                host_id
+                for host_id in self._clusters[cluster]
+                if self._phases.get(host_id) not in isolated
+            ]
             self._silence.review(cluster, members, now)
         return self._silence.may_fence(oid, cluster, now)
 
     def _peers(self, oid: int) -> list[int]:
-        """List the hosts that can carry out an order against this one."""
+        """Return the hosts that can fence this one: reporting, unfenced, of its cluster and
+        driver.
+        """
         if (member := self._members.get(oid)) is None:
             return []
         return [
-            it
-            for it in sorted(self._clusters[member.cluster] - {oid})
-            if it in self._reports and it not in self._phases and self._members[it] == member
+            peer_id
+            for peer_id in sorted(self._clusters[member.cluster] - {oid})
+            if peer_id in self._reports
+            and peer_id not in self._phases
+            and self._members[peer_id] == member
         ]

@@ -1,4 +1,10 @@
-"""Logs in to hosts on every server, so that the servers can compare which ones they reach."""
+"""Tests SSH logins to hosts on every server, so that the servers can compare which ones they reach.
+
+The results keep the leader from fencing a host that only it cannot reach, and show which server is
+fit to lead. *Peers* are the other servers, and *facts* are what each sends them: its results,
+questions and answers. A *session* is a login that is kept open to notice a failure quickly.
+``oned.fitness.hosts`` schedules the logins and evaluates them.
+"""
 
 from __future__ import annotations
 
@@ -36,13 +42,16 @@ from oned.resources.hosts.model import OFFLINE, Host
 from oned.transactions.services import TransactionServices
 
 CONNECT_SECONDS = 1.2
-"""For TCP to connect, which allows for one lost packet. The rest of a login has its usual time."""
+"""The TCP connect timeout, which allows for one lost packet.
+
+The login's own timeout is as usual.
+"""
 SPACING_SECONDS = 0.025
-"""Between the starts of any two logins."""
+"""The minimum time between the starts of any two logins."""
 SHARE_SECONDS = 0.1
-"""Between two messages to the peers that do not wait for the next report."""
+"""The minimum time between two messages that are sent to the peers ahead of the periodic report."""
 LOOK_SECONDS = 1.0
-"""Between two looks at the tables and the SSH files."""
+"""The polling interval for the tables and the SSH files."""
 ROWS_PER_SECOND = 50
 """The average rate at which tables that keep changing are read again."""
 _ROWS_AT_ONCE = 25
@@ -56,11 +65,11 @@ _log = structlog.get_logger()
 class HostProbe(Probe[HostFacts]):
     """Runs ``oned.fitness.hosts``. It contacts no host in an inactive zone, or without a peer.
 
-    It is also the leader's ``Driver``, and so learns at once of trouble with its connections.
+    It is also the leader's ``Driver``, so it sees failures of those connections immediately.
 
     Args:
         server: this server's name.
-        peers: returns the connected members whose release can be asked.
+        peers: returns the connected members whose release answers questions about hosts.
     """
 
     name = "hosts"
@@ -95,15 +104,21 @@ class HostProbe(Probe[HostFacts]):
     # --- as a probe --------------------------------------------------------------------
 
     def facts(self) -> HostFacts:
+        """Return the facts to send to the peers, and remember them as the last ones sent."""
         self._shared = self._reach.facts(self._now())
         return self._shared
 
     def hear(self, peer: str, facts: HostFacts) -> None:
+        """Record a peer's facts, and wake the login loop if they have questions or answers."""
         self._reach.hear(peer, facts, self._now())
         if facts.questions or facts.answers:
             self._has_work.set()
 
     def judge(self, peers: Mapping[str, HostFacts]) -> Iterable[Finding]:
+        """Return the problems with this server's access to hosts, and forget absent peers.
+
+        It logs a warning when a peer newly reaches a host that this server does not.
+        """
         self._reach.keep(peers)
         before = self._lost
         self._lost = self._reach.lost(self._now())
@@ -114,6 +129,7 @@ class HostProbe(Probe[HostFacts]):
         return self._reach.findings(self._now())
 
     async def run(self) -> None:
+        """Run the probe's loops until cancelled, and then close its sessions."""
         self._tasks.start("hosts to probe", self._follow_tables)
         self._tasks.start("probe of hosts", self._try_hosts)
         self._tasks.start("news of hosts", self._share_news)
@@ -128,9 +144,13 @@ class HostProbe(Probe[HostFacts]):
     # --- for the leader ----------------------------------------------------------------
 
     async def prepare(self) -> None:
+        """Let the wrapped driver load what its connections need."""
         await self._driver.prepare()
 
     async def connect(self, host: str, token: Token) -> Connection:
+        """Open the leader's connection to a host, and report failures and recoveries to the
+        probe.
+        """
         began = self._now()
         try:
             connection = await self._driver.connect(host, token, partial(self._suspect, host))
@@ -148,7 +168,11 @@ class HostProbe(Probe[HostFacts]):
         return connection
 
     def objection(self, host: str, since: float) -> Objection | None:
-        """Ask the other servers about a host, until ``withdraw``. None allows fencing it."""
+        """Return why a host must not be fenced yet, or None if it may be.
+
+        The other servers are asked to log in to it until ``withdraw`` is called. Only their
+        attempts after ``since`` count.
+        """
         peers = self._peers()
         if peers and host in self._offline:
             return Objection("it is offline")
@@ -156,13 +180,17 @@ class HostProbe(Probe[HostFacts]):
         return self._reach.objection(host, since, peers, self._now())
 
     def withdraw(self, host: str | None = None) -> None:
-        """Stop asking about a host, or about all."""
+        """Stop asking the other servers about a host, or with None about all hosts."""
         self._reach.withdraw(host)
 
     # --- its loops ---------------------------------------------------------------------
 
     async def _follow_tables(self) -> None:
-        """Read the hosts to try. Followers cannot rely on row changes, which snapshots skip."""
+        """Reload the hosts to probe whenever hosts or datastores have changed, until cancelled.
+
+        It polls, because a follower gets no row changes for a Raft snapshot. It also prepares the
+        driver once there are hosts.
+        """
         database = self._services.database
         seen = None
         while True:
@@ -176,6 +204,10 @@ class HostProbe(Probe[HostFacts]):
             await asyncio.sleep(max(until_tick(LOOK_SECONDS), count / ROWS_PER_SECOND))
 
     async def _read_hosts(self) -> int:
+        """Reload the names of the machines to probe and of offline hosts.
+
+        Return the rows' count.
+        """
         database = self._services.database
         count = 0
         names: set[str] = set()
@@ -198,15 +230,20 @@ class HostProbe(Probe[HostFacts]):
         return count
 
     async def _follow_settings(self) -> None:
-        """Start and stop trying hosts, and try them again when the SSH files change."""
+        """Keep the login schedule's list of hosts current, and retry them when the SSH files
+        change.
+
+        The list is empty while the zone is inactive or this server has no peer. Runs until
+        cancelled.
+        """
         followed: list[str] | None = None
         settings: Hashable = None
         while True:
             hosts = self._hosts if self._services.phase is Phase.ACTIVE and self._peers() else []
             if hosts != followed:
                 self._logins.follow(followed := hosts)
-                self._errors = {it: self._errors[it] for it in hosts if it in self._errors}
-                for host in [it for it in self._sessions if it not in self._logins.trails]:
+                self._errors = {name: self._errors[name] for name in hosts if name in self._errors}
+                for host in [name for name in self._sessions if name not in self._logins.trails]:
                     self._end_session(host)
                 self._has_work.set()
             if hosts and settings != (settings := await self._driver.settings_version()):
@@ -215,6 +252,7 @@ class HostProbe(Probe[HostFacts]):
             await asyncio.sleep(until_tick(LOOK_SECONDS))
 
     async def _try_hosts(self) -> None:
+        """Start a test login to each host when it is due, until cancelled."""
         while True:
             self._has_work.clear()
             if host := self._logins.take(self._now(), self._reach.asked):
@@ -230,6 +268,7 @@ class HostProbe(Probe[HostFacts]):
             await asyncio.sleep(SPACING_SECONDS)
 
     async def _share_news(self) -> None:
+        """Send the facts to the peers as soon as they change, until cancelled."""
         while True:
             await self._has_news.wait()
             self._has_news.clear()
@@ -239,6 +278,10 @@ class HostProbe(Probe[HostFacts]):
                 await asyncio.sleep(SHARE_SECONDS)
 
     async def _try(self, host: str) -> None:
+        """Log in to a host once and record the outcome.
+
+        Keep the login open if a session is wanted.
+        """
         began = self._now()
         trail = self._logins.trails.get(host)
         if trail is None:
@@ -265,6 +308,7 @@ class HostProbe(Probe[HostFacts]):
             session.close()
 
     async def _hold(self, host: str, session: Session) -> None:
+        """Wait until a session breaks, then drop it and schedule a new test of its host."""
         await session.wait_closed()
         self._suspect(host)
         self._end_session(host)
@@ -276,25 +320,35 @@ class HostProbe(Probe[HostFacts]):
             self._tasks.cancel(("session", host))
 
     def _record(self, host: str, began: float, error: Unreachable | None) -> None:
+        """Record the outcome of a login that started at ``began``.
+
+        ``error`` is None for a success.
+        """
         outcome = _OUTCOMES.get(type(error), Outcome.BROKEN_OFF) if error else Outcome.REACHED
         self._reach.record(host, outcome, began, self._now())
         self._errors[host] = str(error or "")
         self._follow_outcome(host)
 
     def _note_hanging(self, host: str, began: float) -> None:
+        """Record that the login that started at ``began`` is taking too long."""
         self._logins.note_hanging(host, began, self._now())
         self._follow_outcome(host)
 
     def _follow_outcome(self, host: str) -> None:
+        """Close the host's session if its logins now fail, and wake the login and sharing loops."""
         if host in self._logins.failing:
             self._end_session(host)
         self._has_work.set()
         self._has_news.set()
 
     def _suspect(self, host: str) -> None:
+        """Tell the login schedule that a connection to a host is in trouble, and wake the login
+        loop.
+        """
         self._logins.suspect(host, self._now())
         self._has_work.set()
 
     def _hurry(self, host: str) -> None:
+        """Move a host's next test login forward, and wake the login loop."""
         self._logins.hurry(host, self._now())
         self._has_work.set()

@@ -1,4 +1,7 @@
-"""Lets the hosts delete the journals of VMs and images that have ended."""
+"""Lets the hosts delete the journals of terminated VMs and deleted images.
+
+A *journal* is a host's record of the orders that it has run for one object.
+"""
 
 from __future__ import annotations
 
@@ -16,16 +19,18 @@ from oned.model.tables.orders import SSH, OpenOrder, Target
 from oned.resources.zone import journals
 from oned.transactions.changes import Changes
 
-SETTLING_SECONDS, PAUSE_SECONDS = 3600, 23 * 3600
-"""Before and after each round. Orders may be applied out of the order of their numbers, so a
-number counts as closed only long after it was given."""
+SETTLING_SECONDS = 3600
+"""The wait before each round. Orders may be applied out of sequence, so a sequence number counts
+as closed only long after it was assigned."""
+PAUSE_SECONDS = 23 * 3600
+"""The pause after each round."""
 PAGES_MAX = 4096
 
 _log = structlog.get_logger()
 
 
 async def run(changes: Changes, links: Links, open_orders: Mapping[str, OpenOrder]) -> None:
-    """Visit the connected hosts once a day, one after another."""
+    """Clean up the journals on each connected SSH host once a day, until cancelled."""
     while True:
         through = counters.last_oid(changes.services.database.reader, orders.TABLE)
         await asyncio.sleep(SETTLING_SECONDS)
@@ -38,6 +43,10 @@ async def run(changes: Changes, links: Links, open_orders: Mapping[str, OpenOrde
 
 
 async def _clean(changes: Changes, links: Links, target: Target, closed: Closed) -> None:
+    """Page through a host's journals, and tell it which of them belong to objects that are gone.
+
+    ``closed`` tells the host which orders have ended. A failure is only logged.
+    """
     names: list[str] = []
     for _ in range(PAGES_MAX):
         query = ForgetJournals(

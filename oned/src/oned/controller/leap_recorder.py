@@ -1,4 +1,4 @@
-"""Stores the last leap of the zone's time, which the servers otherwise know only in memory."""
+"""Stores the last leap (a sudden jump) of the zone's time, which is otherwise only in memory."""
 
 from __future__ import annotations
 

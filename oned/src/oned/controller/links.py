@@ -1,4 +1,8 @@
-"""One connection to each host, shared by its orders, queries and reports."""
+"""Keeps the leader's one connection to each host, shared by its orders, queries and reports.
+
+A *link* is one attempt to connect, and the connection that results. A *target* is a host's name and
+its driver.
+"""
 
 from __future__ import annotations
 
@@ -30,8 +34,11 @@ REFUSED_SECONDS = 11.0
 machine may be known by two names: as a host and in a BRIDGE_LIST."""
 
 BACKGROUND_SECONDS = 0.022
-"""Between a new leader's first logins to hosts for which nothing waits. It is as long as reaching
-1,250 hosts in 30 seconds allows, so that clients keep as much of the event loop as possible."""
+"""The interval between a new leader's first logins to hosts that have no urgent work.
+
+It is as long as reaching 1,250 hosts in 30 seconds allows, so that clients keep as much of the
+event loop as possible.
+"""
 DUMMY_SECONDS = 0.003
 """The same for dummy hosts, which need no login, but would all report in the same instant."""
 
@@ -59,6 +66,7 @@ class _Link:
     tried: asyncio.Event = field(default_factory=asyncio.Event)
 
     def close(self) -> None:
+        """Wake the tasks that wait for this link, and close its connection if it has one."""
         self.tried.set()
         if self.connection is not None:
             self.connection.close()
@@ -114,9 +122,11 @@ class Links:
             link.users -= 1
 
     async def ask(self, target: Target, query: Query, uid: int, factor: float = 1) -> Result:
-        """Run a user's query on a host. The outcome is ``failed`` if there is no answer.
+        """Run a query on a host within the concurrency limit of user ``uid``, and return its
+        result.
 
-        ``factor`` stretches the time limits.
+        The outcome is ``failed`` if there is no answer, or too many queries wait. ``factor``
+        multiplies the timeouts.
         """
         pool = target, query["query"]  # Slow URLs must not delay measurements.
         if self._queries.waiting(pool, uid) < QUEUED_PER_USER:
@@ -135,6 +145,9 @@ class Links:
         )
 
     async def _answer(self, target: Target, query: Query, seconds: float) -> Result:
+        """Return a host's result for a query, or a ``failed`` one if none arrives in
+        ``seconds``.
+        """
         try:
             # A user's slow URL is no reason to drop the connection: the timeout is outside.
             async with asyncio.timeout(seconds), self.to(target) as connection:
@@ -143,10 +156,11 @@ class Links:
             return Result(outcome="failed", message=str(error) or f"no answer from {target.host}")
 
     def connected(self) -> list[Target]:
+        """Return the targets that have an open connection."""
         return [target for target, link in self._links.items() if link.connection]
 
     def last_failure(self, target: Target) -> type[Unreachable] | None:
-        """How the last attempt to connect failed; None if it succeeded."""
+        """Return the exception class of the last attempt to connect, or None unless that failed."""
         return self._failures.get(target)
 
     async def try_login(self, target: Target) -> None:
@@ -159,18 +173,25 @@ class Links:
             self._drop(target, link)
 
     def close(self) -> None:
+        """Close all connections, cancel the attempts to connect, and set ``is_closed``."""
         self.is_closed = True
         for target, link in list(self._links.items()):
             self._drop(target, link)
 
     def _open(self, target: Target, link: _Link, *, can_wait: bool) -> None:
+        """Start or restart the task that connects a link.
+
+        It skips the login queue unless ``can_wait``.
+        """
         if link.is_queued and not can_wait:
             link.is_queued = False
             self._queues[target.driver].take()  # or urgent logins would come on top of the rest
         self._tasks.start(("connection", target), partial(self._keep, target, link))
 
     async def _keep(self, target: Target, link: _Link) -> None:
-        """Connect, and close the connection when it is idle."""
+        """Connect a link after the login queue and backoff, and drop it on failure or once it is
+        idle.
+        """
         if link.is_queued:
             await self._queues[target.driver].wait()
             link.is_queued = False
@@ -197,6 +218,7 @@ class Links:
         self._drop(target, link)
 
     def _drop(self, target: Target, link: _Link) -> None:
+        """Close and forget a link and cancel its task, unless it was already dropped."""
         if self._links.get(target) is link:
             del self._links[target]
             self._tasks.cancel(("connection", target))

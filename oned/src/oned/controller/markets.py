@@ -1,4 +1,7 @@
-"""Lists and measures the enabled marketplaces. Nothing else contacts one from a server."""
+"""Polls the enabled marketplaces for their apps or their free space.
+
+A *round* is one such poll. Nothing else contacts a marketplace from a server.
+"""
 
 from __future__ import annotations
 
@@ -57,11 +60,16 @@ class Markets:
         self._watched: dict[int, monitoring.Settings] = {}
 
     def load(self) -> None:
+        """Start or stop polling each stored marketplace, according to its current settings."""
         for (oid,) in self._changes.services.database.reader.rows(f"SELECT oid FROM {_MARKETS}"):  # noqa: S608
             self._follow(int(oid or 0))
 
     def row_changed(self, change: RowChange) -> None:
-        """Measure a marketplace again when it has gained or lost a file."""
+        """Apply a marketplace's changed settings, or poll it again when one of its LOCKED apps
+        changes.
+
+        In the second case, it may have gained or lost a file.
+        """
         if change.table == _MARKETS:
             self._follow(int(change.key or 0))
         elif change.before:
@@ -70,7 +78,9 @@ class Markets:
                 self._start(app.market_id)
 
     def _follow(self, oid: int) -> None:
-        """Handle a changed or deleted marketplace. New settings trigger a round immediately."""
+        """Restart the polling of a marketplace with new settings, or stop it if no longer
+        needed.
+        """
         settings = monitoring.settings(self._load(oid))
         if settings is None:
             self._watched.pop(oid, None)
@@ -80,15 +90,20 @@ class Markets:
             self._start(oid)
 
     def _start(self, oid: int) -> None:
+        """Start or restart the task that polls a marketplace, beginning with an immediate round."""
         self._tasks.start(("marketplace", oid), partial(self._watch, oid))
 
     def _load(self, oid: int) -> Marketplace | None:
-        """Return a marketplace, unless it is gone or another zone does its work."""
+        """Return a marketplace, or None if it is deleted or another zone is responsible for it."""
         services = self._changes.services
         market = Marketplace.load(services.database.reader, oid)
         return market if market and federation.is_served(services.membership, market) else None
 
     async def _watch(self, oid: int) -> None:
+        """Poll a marketplace and store its apps, space or error, for as long as it is enabled.
+
+        A slave zone reports the result to its federation's master instead.
+        """
         missing: Counter[int] = Counter()
         while (market := self._load(oid)) and market.is_enabled:
             pause: float = self._changes.services.config.monitoring_interval_market_seconds
@@ -112,6 +127,10 @@ class Markets:
             await asyncio.sleep(pause)
 
     async def _tell_master(self, oid: int, space: Space | None, problem: str) -> bool:
+        """Report a marketplace's space and error to the federation's master.
+
+        Return True on success.
+        """
         arguments = [oid, msgspec.json.encode(space).decode() if space else "", problem]
         try:
             await self._changes.carry_out(monitoring.REPORT, arguments, SERVER, lambda: SERVER)
@@ -122,6 +141,11 @@ class Markets:
     async def _mirror(
         self, market: Marketplace, listed: listing.Listing, missing: Counter[int]
     ) -> list[str]:
+        """Add, update and delete a marketplace's apps to match its site's listing.
+
+        Returns a line for each skipped app. ``missing`` is updated in place: it counts the
+        consecutive listings that lack each app, which is deleted at ``MISSING_ROUNDS``.
+        """
         stored: dict[int, str] = {}
         for oids in _batches(list(market.marketplaceapps)):
             stored |= self._changes.read(monitoring.import_ids, oids)
@@ -142,6 +166,10 @@ class Markets:
         return skipped
 
     async def _measure_directory(self, market: Marketplace) -> Space | None:
+        """Return the space of PUBLIC_DIR on the first host of BRIDGE_LIST, or None without a host.
+
+        Raises ``FetchError`` if the host cannot measure it.
+        """
         if not (host := attributes.bridge(market)):
             return None
         query = Measure(query="measure", directory=market.template.get("PUBLIC_DIR"))
@@ -151,6 +179,7 @@ class Markets:
         return result["space"]
 
     async def _measure_bucket(self, market: Marketplace) -> Space:
+        """Return an S3 marketplace's space by adding up its objects, or raise ``FetchError``."""
         try:
             bucket = self._changes.read(keys.opened, attributes.bucket(market.template))
         except Failure as failure:
@@ -163,7 +192,7 @@ class Markets:
             page = await fetch(url, listing.BYTES_MAX, REQUEST_SECONDS, explain=s3.error_code)
             if b"<ListBucketResult" not in page:
                 raise FetchError("ENDPOINT does not answer like S3")
-            used += sum(int(it[:18]) for it in s3.values(page, "Size") if it.isdecimal())
+            used += sum(int(size[:18]) for size in s3.values(page, "Size") if size.isdecimal())
             if not (tokens := s3.values(page, "NextContinuationToken")) or not tokens[0]:
                 return monitoring.bucket_space(market, min(megabytes(used), 10**15))
             query["continuation-token"] = tokens[0]
@@ -171,10 +200,12 @@ class Markets:
 
 
 async def _list(market: Marketplace) -> listing.Listing:
+    """Download and parse the list of appliances on a marketplace's site."""
     site = attributes.site(market)
     content = await fetch(f"{site}/appliance", listing.BYTES_MAX, REQUEST_SECONDS)
     return await asyncio.to_thread(listing.parse, content, site)
 
 
 def _batches(items: Sequence[T]) -> Iterator[Sequence[T]]:
+    """Split ``items`` into consecutive slices of at most ``_BATCH``."""
     return (items[start : start + _BATCH] for start in range(0, len(items), _BATCH))

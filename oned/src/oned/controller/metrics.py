@@ -24,7 +24,12 @@ class Metrics:
         hook_backlogs: Callable[[], Iterable[int]] = tuple,
         is_disabled: Callable[[], bool] = bool,
     ) -> None:
+        """Register the gauges in ``registry``. Each scrape gets their values from the callbacks."""
+
         def disabled() -> float:
+            """Return 1 if the zone is disabled, 0 if not, and NaN if the database cannot be
+            read.
+            """
             try:
                 return is_disabled()
             except OnedError:  # The other metrics must still tell that the database has failed.
@@ -73,6 +78,7 @@ class Metrics:
         )
 
         def count(phase: Phase) -> int:
+            """Return the number of hosts in this phase of fencing."""
             return fencing().phases.count(phase)
 
         for phase in Phase:
