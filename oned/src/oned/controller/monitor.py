@@ -1,4 +1,9 @@
-"""Listens to the reports of hosts, and measures datastores. Only changes reach the log."""
+"""Receives the monitoring reports of hosts, and measures the space of datastores.
+
+Reports are kept in memory, and only changes are written to the database. A *lost* host is one that
+cannot be reached. A *halted* guest is one that its hypervisor has stopped, for example after an I/O
+error.
+"""
 
 from __future__ import annotations
 
@@ -40,7 +45,7 @@ SETTLE_SECONDS = 3.0
 _GATHER_SECONDS = 0.5
 
 UNMEASURED_SECONDS = 10.0
-"""Between attempts to measure a datastore that could not be measured."""
+"""The retry interval for a datastore that could not be measured."""
 
 SYSTEM_SECONDS = 30.0
 """The longest pause for a shared system datastore, whose volumes grow without any call."""
@@ -48,7 +53,7 @@ SYSTEM_SECONDS = 30.0
 
 @dataclass(slots=True)
 class _Watched:
-    """One version of a host's row, and the facts of the last report that it is known to show."""
+    """One version of a host's row. ``shown`` is the last report's content that it reflects."""
 
     host: Host
     shown: object = None
@@ -77,14 +82,17 @@ class Monitor:
         self._closed: list[tuple[int, int | None]] = []
         """The host and VM of each closed order that the next ``_settle`` takes."""
         self._settling: dict[int | None, object] = {}
-        """The VMs whose orders have just closed, each with the list that has its latest one."""
-        """VMs whose last order may be newer than their host's report."""
+        """VMs whose last order may be newer than their host's report, each with the ``_closed``
+        list that has that order."""
         self._refreshing: dict[int, asyncio.Event] = {}
         self._losing = asyncio.Lock()
         """Held to mark the VMs of a lost host, so that many lost hosts do not delay the others."""
 
     def follow_host(self, oid: int, host: Host | None) -> None:
-        """Handle a changed or deleted host. A host in INIT is asked for a report immediately."""
+        """Cache a changed host (None if deleted), and start or stop monitoring it as needed.
+
+        A host in INIT, or with a new name or driver, is asked for a report immediately.
+        """
         former = self._watched[oid].host if oid in self._watched else None
         is_same = host and former and (former.name, former.vm_mad) == (host.name, host.vm_mad)
         if host and is_same and host.state not in (INIT, OFFLINE):
@@ -97,13 +105,17 @@ class Monitor:
             for task in ("host", "lost"):
                 self._tasks.cancel((task, oid))
         if host and host.state != OFFLINE:
-            self._watched[oid], self._ids[host.name] = _Watched(host), oid
+            self._watched[oid] = _Watched(host)
+            self._ids[host.name] = oid
             self._tasks.start(("host", oid), partial(self._watch, host))
         else:
             self._end_refresh(oid)
 
     async def refresh(self, oid: int, *, reconnects: bool) -> None:
-        """Wait until a new report of a host is stored, or the reason why there is none."""
+        """Ask a monitored host for a new report, and wait until that or an error is stored.
+
+        With ``reconnects``, its connection is replaced first.
+        """
         host = self._changes.read(lambda call: Host.load(call.reader, oid))
         if host and oid in self._watched:
             if reconnects and host.target:
@@ -112,13 +124,14 @@ class Monitor:
             await self._refreshing.setdefault(oid, asyncio.Event()).wait()
 
     def _end_refresh(self, oid: int) -> None:
+        """Wake the callers of ``refresh`` that wait for this host."""
         if waiting := self._refreshing.pop(oid, None):
             waiting.set()
 
     def follow_datastore(self, oid: int, datastore: Datastore | None) -> None:
-        """Handle a changed or deleted datastore.
+        """Measure a datastore if it is new or its settings have changed.
 
-        It is measured again if its settings have changed.
+        Measuring stops if it is deleted (None), is read-only, or has no space of its own.
         """
         if datastore is None or datastore.read_only or not datastore.has_own_space:
             self._measured.pop(oid, None)
@@ -134,7 +147,10 @@ class Monitor:
             self._tasks.start(("datastore", oid), partial(self._measure, oid))
 
     def order_closed(self, row: OpenOrder) -> None:
-        """Check the host's last report again, since it was ignored for a VM with an open order."""
+        """Schedule a comparison of a host's VMs with its report, after one of its orders has ended.
+
+        Reports are ignored for a VM while it has an open order.
+        """
         if (oid := self._ids.get(row.target.host)) is not None:
             vm_id = row.oid if row.kind == Vm.KIND.root else None
             self._settling[vm_id] = self._closed
@@ -143,6 +159,11 @@ class Monitor:
             self._closed.append((oid, vm_id))
 
     async def _watch(self, host: Host) -> None:
+        """Process a host's reports until cancelled, and reconnect after each failure.
+
+        A failure is passed to the fencer, and marks the host as lost unless it soon reports again.
+        With an unsupported VM_MAD, this only stores that error.
+        """
         oid = host.oid
         target = host.target
         if target is None:
@@ -163,9 +184,14 @@ class Monitor:
                     self._tasks.start(("lost", oid), partial(self._lose, oid, str(error), wait))
 
     async def _listen(self, host: Host, target: Target) -> None:
+        """Process each report on one connection, until that fails with ``Unreachable``.
+
+        This handles a reboot, caches the report, publishes its samples, stores what has changed
+        about the host, and compares its VMs' states with the report.
+        """
         interval = self._config.monitoring_interval_host_seconds
         timeouts = self._config.timeouts
-        late = LATE_SECONDS * max(timeouts.factor(it) for it in ("ssh", "libvirt", "mount"))
+        late = LATE_SECONDS * max(timeouts.factor(name) for name in ("ssh", "libvirt", "mount"))
         async with self._links.to(target, can_wait=True) as connection:
             self._host_fencer.note_answer(host.oid)
             stream = connection.reports(
@@ -186,8 +212,8 @@ class Monitor:
                 self._reports[host.oid] = self._changes.services.now(), report
                 current = self._watched[host.oid].host
                 self._samples.publish(self._changes.read(sampling.take, current, report))
-                if is_new and (found := report.get("inventory")):
-                    await self._changes.decide(inventory.record, host.oid, found)
+                if is_new and (hardware := report.get("inventory")):
+                    await self._changes.decide(inventory.record, host.oid, hardware)
                 await self._record(self._watched[host.oid], report)
                 self._end_refresh(host.oid)
                 if is_new and (addresses := report.get("addresses")):
@@ -204,7 +230,10 @@ class Monitor:
             watched.shown = facts  # If the row has changed meanwhile, it has a new ``_Watched``.
 
     async def _notice_reboot(self, oid: int, report: Report) -> None:
-        """Start the guests of a host that has rebooted, before they are found powered off."""
+        """If a report shows a new boot ID, autostart the host's guests and store that ID.
+
+        This must happen before monitoring finds them powered off.
+        """
         if "boot_id" not in report or report["domains"] is None:
             return
         if (vms := self._changes.read(autostart.candidates, oid, report["boot_id"])) is not None:
@@ -222,6 +251,7 @@ class Monitor:
             await self._changes.decide(autostart.record, oid, report["boot_id"])
 
     async def _lose(self, oid: int, reason: str, after_seconds: float) -> None:
+        """After a delay, store that a host is unreachable, and mark its running VMs as UNKNOWN."""
         await asyncio.sleep(after_seconds)
         await self._changes.decide(reports.record_error, oid, reason)
         self._end_refresh(oid)
@@ -230,13 +260,22 @@ class Monitor:
                 await self._changes.decide(monitoring.compare, vm_id, oid, None)
 
     async def _compare(self, oid: int) -> None:
+        """Order an inspection of each VM whose state disagrees with the last report of host
+        ``oid``.
+
+        It also updates the ERROR of halted VMs. Without a report, it does nothing.
+        """
         if oid in self._reports:
-            (_, report), vms = self._reports[oid], self._watched[oid].host.vms
+            _, report = self._reports[oid]
+            vms = self._watched[oid].host.vms
             for vm_id in self._changes.read(monitoring.differing, vms, report):
                 await self._changes.decide(monitoring.compare, vm_id, oid, report)
             await self._compare_halts(oid, report)
 
     async def _compare_halts(self, oid: int, report: Report) -> None:
+        """Add or remove the halt message in the ERROR of each VM of host ``oid``, to match a
+        report.
+        """
         if "halted" not in report or (not report["halted"] and oid in self._without_halts):
             return
         suspects = self._changes.read(halts.suspects, oid, report)
@@ -249,6 +288,9 @@ class Monitor:
                 self._without_halts.discard(oid)
 
     def _compare_halt(self, call: Call, vm_id: int, oid: int, report: Report) -> None:
+        """Update one VM's halt message from the report of host ``oid``, unless its order just
+        ended.
+        """
         # Checked in the decision, which may have waited for the end of the order.
         if vm_id not in self._settling:
             halts.compare(call, vm_id, oid, report)
@@ -268,6 +310,10 @@ class Monitor:
             self._tasks.start(("compare", oid, object()), partial(self._compare, oid))
 
     async def _measure(self, oid: int) -> None:
+        """Measure a datastore periodically and store the result, for as long as it exists.
+
+        After a failure, the next of its hosts is asked.
+        """
         while datastore := self._changes.read(lambda call: Datastore.load(call.reader, oid)):
             pause = UNMEASURED_SECONDS
             if target := self._changes.read(datastores.target, datastore, self._turns[oid]):

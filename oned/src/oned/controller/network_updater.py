@@ -1,4 +1,8 @@
-"""Updates the VMs of changed networks. The work is in tables, so the next leader continues it."""
+"""Applies the changes of virtual networks to the VMs that use them.
+
+A *sweep* goes through a changed network's VMs and gives each a *mark*: a row with the status of its
+update. Both are in tables, so the next leader continues the work.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +20,10 @@ from oned.transactions.changes import Changes
 
 TABLES = (MARKS.name, SWEEPS.name)
 WINDOW = 16
-"""With this many updates open, only one more starts per pause. It must, as hosts may be dead."""
+"""With this many updates open, only one more starts per pause.
+
+It is no hard limit, because updates on dead hosts would block all others.
+"""
 PAUSE_SECONDS = 1
 
 _log = structlog.get_logger()
@@ -34,20 +41,31 @@ class NetworkUpdater:
         self._has_room = asyncio.Event()
 
     def row_changed(self, change: RowChange) -> None:
+        """Wake the loop after a sweep or a mark has changed, and cache a mark's new status."""
         self._has_work.set()
         if change.table == MARKS.name and (row := change.after or change.before):
             status = str(row["status"]) if change.after else ""
             self._follow(int(row["network_id"] or 0), int(row["vm_id"] or 0), status)
 
     def vm_changed(self, oid: int) -> None:
+        """Queue a VM for an update attempt in each network that has marked it."""
         for network in self._marked.get(oid, ()):
             self._due[network, oid] = None
             self._has_work.set()
 
     def _follow(self, network: int, vm: int, status: str) -> None:
+        """Cache the status of a VM's mark ("" if deleted), and queue the VM for its remaining
+        marks.
+        """
         networks = self._marked.setdefault(vm, set())
-        (networks.add if status else networks.discard)(network)
-        (self._open.add if status == UPDATING else self._open.discard)((network, vm))
+        if status:
+            networks.add(network)
+        else:
+            networks.discard(network)
+        if status == UPDATING:
+            self._open.add((network, vm))
+        else:
+            self._open.discard((network, vm))
         if not networks:
             del self._marked[vm]
         if len(self._open) < WINDOW:
@@ -55,6 +73,9 @@ class NetworkUpdater:
         self.vm_changed(vm)
 
     async def run(self) -> None:
+        """Load the marks, then advance sweeps and start the updates of queued VMs, until
+        cancelled.
+        """
         for mark in MARKS.find(self._services.database.reader):
             self._follow(*mark)
         while True:
@@ -71,6 +92,10 @@ class NetworkUpdater:
             await asyncio.sleep(0)
 
     async def _visit(self, network: int, vm: int) -> None:
+        """Dequeue a VM, and start its update if its state allows. After an error, queue it again.
+
+        With ``WINDOW`` updates open, this first waits up to ``PAUSE_SECONDS`` for one to end.
+        """
         if len(self._open) >= WINDOW and (network, vm) not in self._open:
             self._has_room.clear()
             with suppress(TimeoutError):

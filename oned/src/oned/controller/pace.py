@@ -1,4 +1,4 @@
-"""Spreads work that would otherwise begin all at once."""
+"""A rate limiter that spaces out work which would otherwise all begin at the same moment."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import asyncio
 import math
 
 BURST = 4
-"""Callers that pass at once after a quiet time, or after the event loop was late."""
+"""How many callers pass without delay after an idle time, or after the event loop was late."""
 
 
 class Pace:
@@ -22,12 +22,16 @@ class Pace:
         self._turn = asyncio.Lock()
 
     async def wait(self) -> None:
+        """Wait until the rate limit lets this caller proceed."""
         async with self._turn:
             if (early := self.take()) > self._seconds / 2:
                 await asyncio.sleep(early)
 
     def take(self) -> float:
-        """Use up the next turn, which delays the queue. Returns the seconds until it is due."""
+        """Reserve the next time slot without waiting, and return the seconds until it begins.
+
+        The result is negative if it has begun. Later callers are delayed by one slot.
+        """
         now = asyncio.get_running_loop().time()
         self._last = max(self._last, now - BURST * self._seconds) + self._seconds
         return self._last - now

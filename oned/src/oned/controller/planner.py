@@ -1,4 +1,7 @@
-"""Computes and applies cluster plans. It keeps no state, so the next leader simply continues."""
+"""Computes and applies cluster plans: lists of live migrations that balance or pack a cluster.
+
+All progress is in the database, so the next leader simply continues.
+"""
 
 from __future__ import annotations
 
@@ -31,18 +34,26 @@ class Planner:
         self._is_loaded = False
 
     def load(self) -> None:
-        """Start planning. Call this once the offers are complete."""
+        """Resume the stored plans and start periodic planning.
+
+        Call this once all hosts are loaded.
+        """
         self._is_loaded = True
         for plan in PLANS.find(self._services.database.reader):
             self.follow(plan.cluster_id)
         self._tasks.start("periodic plans", self._request_periodically)
 
     def follow(self, oid: int) -> None:
-        """Handle a change to a cluster's plan."""
+        """Start the task for the plan of cluster ``oid``, unless it runs or ``load`` is still to
+        come.
+        """
         if self._is_loaded and (TABLE, oid) not in self._tasks:
             self._tasks.start((TABLE, oid), partial(self._run, oid))
 
     async def _request_periodically(self) -> None:
+        """Request a new plan for each automated cluster at the DRS interval, if that is
+        positive.
+        """
         while (seconds := self._services.config.scheduler.drs_interval_seconds) > 0:
             await asyncio.sleep(seconds)
             if not self._services.zone_disabled:
@@ -50,6 +61,7 @@ class Planner:
                     await self._changes.decide(plans.request, oid)
 
     async def _run(self, oid: int) -> None:
+        """Compute and store a cluster's REQUESTED plan, and carry it out while it is APPLYING."""
         changes = self._changes
         database = self._services.database
         while (plan := PLANS.get(database.reader, oid)) and plan.state in (REQUESTED, APPLYING):
@@ -64,6 +76,10 @@ class Planner:
         self._tasks.cancel((TABLE, oid))
 
     async def _advance(self, oid: int) -> None:
+        """Start the migrations of a cluster's plan that may start, pause, and record finished ones.
+
+        A migration that is refused is marked as failed.
+        """
         changes = self._changes
         while action := changes.read(plans.next_action, oid):
             try:
@@ -76,6 +92,9 @@ class Planner:
 
 
 async def _finish(work: Sliced[T]) -> T:
+    """Run a generator to its end and return its value, yielding to the event loop after each
+    step.
+    """
     while True:
         try:
             next(work)

@@ -22,6 +22,8 @@ ATTEMPTS = 3
 
 
 class _Batch:
+    """Orders and their results, to be committed in one log entry."""
+
     def __init__(self) -> None:
         self.answered: list[tuple[OpenOrder, Result]] = []
         self.ended = asyncio.Event()
@@ -37,7 +39,10 @@ class Recorder:
         self._open: _Batch | None = None
 
     async def record(self, row: OpenOrder, result: Result) -> None:
-        """Return once the result is committed."""
+        """Commit an order's result, which closes the order.
+
+        Those of VMs are batched if possible.
+        """
         if row.kind == Vm.KIND.root:
             batch = self._open
             if batch is None or len(batch.answered) == BATCH:
@@ -50,11 +55,16 @@ class Recorder:
         await self._changes.decide(results.finish, row, result)
 
     async def _commit(self, batch: _Batch) -> None:
+        """Try to commit a batch in one transaction, then wake its waiters.
+
+        Errors are suppressed: ``batch.is_committed`` tells whether it succeeded.
+        """
         if self._open is batch:
             self._open = None
         attempts = count(1)
 
         def finish_all(call: Call) -> None:
+            """Apply all results of the batch, or raise ``Busy`` after ``ATTEMPTS`` conflicts."""
             if next(attempts) > ATTEMPTS:
                 raise Busy("the batch conflicts with other changes")
             results.finish_all(call, batch.answered)

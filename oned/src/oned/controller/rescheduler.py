@@ -1,4 +1,7 @@
-"""Migrates the VMs with RESCHED. The marks are in a table, so the next leader continues."""
+"""Migrates the VMs whose RESCHED flag is set to other hosts.
+
+Each such VM has a *mark*, a row in a table, so the next leader continues.
+"""
 
 from __future__ import annotations
 
@@ -30,20 +33,25 @@ class Rescheduler:
         self._has_marks = asyncio.Event()
 
     def marks_changed(self) -> None:
+        """Wake ``run`` if it is waiting for a VM to be marked."""
         self._has_marks.set()
 
     async def run(self) -> None:
-        now, (shortest, longest) = self._services.sources.now, PAUSE_SECONDS
+        """Keep trying to migrate the marked VMs, within each host's migration limit, until
+        cancelled.
+        """
+        now = self._services.sources.now
+        shortest, longest = PAUSE_SECONDS
         while True:
             self._has_marks.clear()
             marks = MARKS.find(self._services.database.reader)
-            passed = self._window.admit({mark.vm for mark in marks}, now())
+            admitted = self._window.admit({mark.vm for mark in marks}, now())
             if not marks:
                 await self._has_marks.wait()
                 continue
             started = now()
             busy = self._changes.read(rescheduling.busy_hosts)
-            for mark in (each for each in marks if each.vm in passed):
+            for mark in (candidate for candidate in marks if candidate.vm in admitted):
                 if mark.host_id not in busy and not self._services.zone_disabled:
                     await self._attempt(mark.vm)
                     await asyncio.sleep(0)
@@ -51,7 +59,10 @@ class Rescheduler:
             await asyncio.sleep(min(max(PAUSE_FACTOR * (now() - started), shortest), longest))
 
     async def _attempt(self, oid: int) -> None:
-        """Show a refusal on the VM and log other errors, as one VM must not stop the others."""
+        """Try to migrate a VM. Write a refusal to its SCHED_MESSAGE, and log other errors.
+
+        Only ``NotLeader`` is raised, because one VM must not stop the others.
+        """
         try:
             try:
                 await self._move(oid)
@@ -63,6 +74,10 @@ class Rescheduler:
             _log.warning("a VM is not rescheduled, and is tried again", vm=oid, error=repr(error))
 
     async def _move(self, oid: int) -> None:
+        """Choose another host for a VM, and start moving it there unless all that fit are busy.
+
+        Raises ``Failure`` if the VM is locked or no host fits.
+        """
         screening = self._changes.read(rescheduling.screen, oid, self._offers)
         for _ in screening.slices:
             await asyncio.sleep(0)

@@ -14,8 +14,9 @@ from oned.resources.zone.database import purging
 from oned.resources.zone.database.purging import END, Batch, Period
 from oned.transactions.changes import Changes
 
-FIRST_SECONDS, INTERVAL_SECONDS = 10, 3600
-"""The first run is delayed, because a new leader has more urgent work."""
+FIRST_SECONDS = 10
+"""The delay of the first run. A new leader has more urgent work."""
+INTERVAL_SECONDS = 3600
 
 PAUSE_SECONDS = 0.05
 """The pause between batches, which leaves most of the time to API calls."""
@@ -29,7 +30,11 @@ _log = structlog.get_logger()
 
 
 async def run(changes: Changes) -> None:
-    """Run on the leader. The next leader starts from the first VM."""
+    """Purge expired terminated VMs, history and accounting data every hour, until cancelled.
+
+    Returns immediately if no retention is configured. Nothing is purged while the zone's time is
+    uncertain. Progress is kept only in memory, so the next leader starts from the first VM.
+    """
     services = changes.services
     settings = services.config.retention
     days = {
@@ -42,7 +47,7 @@ async def run(changes: Changes) -> None:
     while any(days.values()):
         await asyncio.sleep(FIRST_SECONDS)
         if not services.sources.is_sure():
-            rounds_left = 0  # The purges start soon after the hold ends.
+            rounds_left = 0  # Purge as soon as the time is certain again.
             continue
         if (rounds_left := rounds_left - 1) > 0:
             continue
@@ -58,12 +63,16 @@ async def run(changes: Changes) -> None:
 
 
 async def _purge(changes: Changes, kind: str, period: Period, first: int) -> int:
-    """Purge from the key ``first`` on, and return the key at which the next run begins."""
+    """Delete the data of one ``kind`` within ``period`` in batches, from the key ``first`` on.
+
+    Returns the key at which the next run begins, which is 0 if this one reached the end.
+    """
     batch = Batch(END, 0)
     deleted = 0
     idle = 0
 
     def purge(call: Call) -> None:
+        """Delete one batch, and keep its count and next key in the enclosing ``batch``."""
         nonlocal batch
         batch = purging.purge(call, kind, period, first)
 
@@ -71,7 +80,8 @@ async def _purge(changes: Changes, kind: str, period: Period, first: int) -> int
         await changes.decide(purge)
         first = batch.following
         deleted = deleted + batch.deleted
-        idle += not batch.deleted
+        if not batch.deleted:
+            idle += 1
         await asyncio.sleep(PAUSE_SECONDS)
     if deleted:
         _log.info("old data was deleted", data=kind, count=deleted)

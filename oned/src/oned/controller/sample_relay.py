@@ -35,16 +35,22 @@ _Time: TypeAlias = Annotated[float, msgspec.Meta(ge=0, le=2**40)]
 
 
 class _Batch(msgspec.Struct, tag="batch"):
+    """New samples from the leader, with the time of this batch and of the previous one."""
+
     time: _Time
     previous: _Time
     samples: list[Sample]
 
 
 class _PageRequest(msgspec.Struct, tag="request"):
+    """A request for the saved samples that follow a position."""
+
     after: Position
 
 
 class _Page(msgspec.Struct, tag="page"):
+    """The answer to a ``_PageRequest``."""
+
     after: Position
     samples: list[Sample]
 
@@ -56,9 +62,11 @@ _DECODER: msgspec.msgpack.Decoder[_Message] = msgspec.msgpack.Decoder(_Message)
 class Channel(Protocol):
     """See ``oned.node.sample_channel``."""
 
-    def peers(self) -> list[str]: ...
+    def peers(self) -> list[str]:
+        """Return the names of the servers to which samples can be sent now."""
 
-    def send(self, name: str, data: bytes) -> None: ...
+    def send(self, name: str, data: bytes) -> None:
+        """Send a message to the server ``name``, without waiting for its delivery."""
 
 
 class SampleRelay:
@@ -87,6 +95,7 @@ class SampleRelay:
         self._tasks = Supervisor("relaying monitoring samples failed unexpectedly")
 
     def start(self) -> None:
+        """Start the background task that sends and saves samples."""
         self._tasks.keep("monitoring samples", self._run)
 
     async def close(self) -> None:
@@ -99,7 +108,11 @@ class SampleRelay:
         self._file.close()
 
     def received(self, sender: str, data: bytes) -> None:
-        """Handle a peer's message."""
+        """Decode a peer's message, and queue its samples or its page request for ``tick``.
+
+        A batch's samples also become the current ones, and a gap before it is noted. An unreadable
+        message is only logged.
+        """
         try:
             message = _DECODER.decode(data)
         except msgspec.DecodeError as error:
@@ -141,8 +154,8 @@ class SampleRelay:
         if requests or self._stopped.is_set() or self._services.sources.now() >= self._save_at:
             await self._save()
         for name, after in requests.items():
-            found = await asyncio.to_thread(self._file.page, after, MESSAGE_SAMPLES)
-            self._send([name], _Page(after, found))
+            samples = await asyncio.to_thread(self._file.page, after, MESSAGE_SAMPLES)
+            self._send([name], _Page(after, samples))
 
     async def _try_tick(self) -> None:
         """Call ``tick``, and log a storage error instead of raising it."""
@@ -160,6 +173,7 @@ class SampleRelay:
                     await self._stopped.wait()
 
     def _send_batch(self) -> None:
+        """Send up to ``MESSAGE_SAMPLES`` unsent samples to all peers, and queue them for saving."""
         unsent = self._samples.unsent
         if samples := [unsent.popleft() for _ in range(min(len(unsent), MESSAGE_SAMPLES))]:
             previous = self._last_batch
@@ -168,17 +182,21 @@ class SampleRelay:
             self._unsaved.extend(samples)
 
     def _send(self, names: list[str], message: _Message) -> None:
+        """Encode a message, and send it to each of the named servers."""
         data = msgspec.msgpack.encode(message)
         for name in names:
             self._channel.send(name, data)
 
     async def _save(self) -> None:
+        """Write the queued samples to the file, expire old ones, and set the time of the next
+        save.
+        """
         now = self._services.now()
         kept = self._services.config.usage.expiration_seconds
         # Within an interval, since readers see only the saved samples and the current one.
         self._save_at = self._services.sources.now() + min(SAVE_SECONDS, self._interval / 2)
         self._samples.expire(now - 2 * self._interval - CURRENT_SECONDS)
-        samples = [each for each in self._unsaved if kept[each.KIND]]
+        samples = [sample for sample in self._unsaved if kept[sample.KIND]]
         self._unsaved.clear()
         is_sure = self._services.sources.is_sure()
         if samples:
@@ -191,6 +209,7 @@ class SampleRelay:
             self._error = ""
 
     def _warn(self, error: str) -> None:
+        """Log that samples are lost, unless the error is the same as the last one."""
         if error != self._error:
             self._error = error
             _log.warning("monitoring samples are lost", error=error)

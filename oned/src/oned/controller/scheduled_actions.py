@@ -1,4 +1,8 @@
-"""Wakes up when scheduled actions are due. Only the tables say whether one has run."""
+"""Runs the scheduled actions of VMs and backup jobs when they are due.
+
+A *visit* is one attempt to run the due actions of a VM or job, whose ID is ``oid``. Visits are
+planned in memory. Only the tables say whether an action has run.
+"""
 
 from __future__ import annotations
 
@@ -35,6 +39,7 @@ _log = structlog.get_logger()
 
 
 def run_due(call: Call, oid: int) -> None:
+    """Start the oldest due action that a VM accepts, and record why older ones are refused."""
     due_actions.run_due(call, _methods(), oid)
 
 
@@ -57,13 +62,16 @@ class Timetable:
         self._has_visits = asyncio.Event()
 
     def actions_changed(self, oid: int) -> None:
+        """Plan an immediate visit, because the scheduled actions of this VM or job have changed."""
         self._plan(oid, 0)
 
     def vm_changed(self, oid: int) -> None:
+        """Plan an immediate visit if this VM or job is waiting to retry an overdue action."""
         if oid in self._pauses:
             self._plan(oid, 0)
 
     async def run(self) -> None:
+        """Visit each VM or job when it is due, until cancelled. Plan again when the clocks jump."""
         sources = self._services.sources
         latest = math.inf
         planned_for = None
@@ -91,7 +99,9 @@ class Timetable:
                         await self._has_visits.wait()
 
     async def _begin(self, now: int) -> None:
-        """Repair what a wrong clock has done, and plan the visits from the table."""
+        """Correct the stored times that a wrong clock has caused, and plan visits from the
+        table.
+        """
         database = self._services.database
         name = self._table.name
         for (oid,) in list(database.reader.rows(repair.SUSPECTS.format(name), (now,))):
@@ -100,14 +110,22 @@ class Timetable:
             self._plan(int(oid or 0), int(time or 0))
 
     def _may_run(self) -> bool:
+        """Return True unless the zone is disabled."""
         return not self._services.zone_disabled
 
     def _now(self) -> int:
-        """Return the time in which visits are planned: see ``timing.latest_now``."""
+        """Return the zone's time in Unix seconds, or that of the clocks if they have jumped ahead.
+
+        Visits are planned in this time. See ``timing.latest_now``.
+        """
         return self._services.now() + self._services.sources.offsets().ahead
 
     def _times(self, call: Call, oid: int) -> list[int]:
-        """Return when each pending action is due by ``_now``. A held one is retried."""
+        """Return the time, on the clock of ``_now``, at which each pending action is due.
+
+        An action that is held back because the time is uncertain keeps its stored time, so it is
+        retried.
+        """
         times = []
         for action in due_actions.pending(call, oid, self._table):
             now = timing.now_for(call, action.action)
@@ -116,14 +134,24 @@ class Timetable:
         return times
 
     def _plan(self, oid: int, time: int) -> None:
+        """Plan a visit at ``time``, unless an earlier one is planned. 0 means as soon as
+        possible.
+        """
         self._visits[oid] = min(time, self._visits.get(oid, time))
         self._earliest = min(time, self._earliest)
         self._has_visits.set()
 
     def _repair(self, call: Call, oid: int) -> None:
+        """Store corrected times for those actions of a VM or job that a wrong clock has
+        affected.
+        """
         repair.repair(call, self._table, oid)
 
     async def _decide(self, decision: Callable[[Call, int], None], oid: int) -> None:
+        """Run ``decision`` for a VM or job as a transaction.
+
+        Errors but ``NotLeader`` are only logged.
+        """
         try:
             await self._changes.decide(decision, oid)
         except NotLeader:
@@ -132,6 +160,9 @@ class Timetable:
             _log.warning("a scheduled action is retried", vm=oid, error=repr(error))
 
     async def _visit(self, oid: int) -> None:
+        """Run what is due for a VM or job, and plan its next visit, with backoff if any stays
+        due.
+        """
         del self._visits[oid]
         now = self._now()
         await self._decide(self._decision, oid)

@@ -1,4 +1,9 @@
-"""Places pending VMs: a new one when its window closes, the others again after changes."""
+"""Chooses hosts for pending VMs, and deploys them.
+
+A new VM may first be held in a scheduling *window*, which collects VMs for a configured time. VMs
+that fit nowhere are retried after changes, in one *pass* for each owner. A *backlog* is a queue of
+VMs that is fair between owners. A *screening* evaluates a VM's requirements and ranks, in slices.
+"""
 
 from __future__ import annotations
 
@@ -56,7 +61,10 @@ class Scheduler:
         self._one_at_a_time = asyncio.Lock()  # each sees the capacity that the last one took
 
     def follow(self, oid: int, state: object, uid: int) -> None:
-        """Handle a changed VM, given its STATE and owner."""
+        """Queue a changed VM for placement if its STATE is PENDING or CLONING, and else forget it.
+
+        ``uid`` is its owner. A pending VM may first be held in the window.
+        """
         if (former := self._owners.pop(oid, None)) is not None:
             self._waiting[former].remove(oid)
             if not self._waiting[former]:
@@ -77,6 +85,7 @@ class Scheduler:
         self._zone_changed.set()
 
     async def close_windows(self) -> None:
+        """Queue the VMs of each window for placement when the window closes, until cancelled."""
         while True:
             await self._has_window.wait()
             for oid in self._window.close(self._changes.services.sources.now()):
@@ -87,6 +96,7 @@ class Scheduler:
             await asyncio.sleep(WINDOW_SECONDS)
 
     async def place_new(self) -> None:
+        """Try once to place each new or changed VM as it is queued, until cancelled."""
         while True:
             while self._new:
                 await self._try_next(self._new)
@@ -95,6 +105,7 @@ class Scheduler:
             await self._has_new.wait()
 
     async def retry_waiting(self) -> None:
+        """Retry all waiting VMs after each ``zone_changed`` and periodically, until cancelled."""
         loop = asyncio.get_running_loop()
         retry_at = loop.time() + RETRY_SECONDS
         while True:
@@ -112,20 +123,25 @@ class Scheduler:
             await asyncio.sleep(min(max(PAUSE_FACTOR * wasted, 0.005), 1.0))
 
     def _begin_passes(self) -> None:
-        """Queue the VMs of each owner who is due. No owner waits for the end of another's pass."""
+        """Queue the waiting VMs of each owner who is due for a retry and has no pass in progress.
+
+        So no owner waits for the end of another's pass.
+        """
         for uid in [uid for uid in self._due if not self._retries.has_owner(uid)]:
             self._due.remove(uid)
             for oid in sorted(self._waiting.get(uid, ())):
                 self._retries.add(uid, oid)
 
     async def _try_next(self, backlog: Backlog) -> float:
-        """Try to place the next VMs.
+        """Take the next batch of VMs from a backlog, try to place it, and charge its owner the
+        time.
 
-        Return the seconds spent if the first one still waits, else 0.
+        Returns the seconds spent if the first VM still waits, and otherwise 0.
         """
         now = self._changes.services.sources.now
         async with self._one_at_a_time:
-            (uid, oid), started = backlog.pop(), now()
+            uid, oid = backlog.pop()
+            started = now()
             if self._is_current(uid, oid) and not self._changes.services.zone_disabled:
                 async with self._attempt(oid):
                     await self._place(backlog, uid, oid)
@@ -137,9 +153,15 @@ class Scheduler:
         return self._is_ready(uid, oid) and not self._new.has(uid, oid)
 
     def _is_ready(self, uid: int, oid: int) -> bool:
+        """Return True if the VM still waits, belongs to ``uid``, and is not held in the window."""
         return self._owners.get(oid) == uid and oid not in self._window
 
     async def _place(self, backlog: Backlog, uid: int, oid: int) -> None:
+        """Choose a host for a VM, and deploy it in a batch with its owner's next VMs from
+        ``backlog``.
+
+        Raises ``Failure`` if this first VM cannot be placed.
+        """
         changes = self._changes
         turns = self._changes.services.turns
         screening = changes.read(scheduling.screen, oid, self._offers)
@@ -154,7 +176,10 @@ class Scheduler:
             await self._deploy(batch.placements)
 
     def _fill(self, call: Call, batch: Batch, backlog: Backlog, uid: int) -> None:
-        """Add the owner's next VMs. One that fails here begins the next batch, which reports it."""
+        """Move VMs from the head of ``backlog`` into ``batch``, while they are ``uid``'s and fit.
+
+        Errors are suppressed: a VM that fails here begins the next batch, which reports the error.
+        """
         with suppress(Exception):
             while backlog and not batch.is_full:
                 owner, oid = backlog.peek()
@@ -174,7 +199,10 @@ class Scheduler:
 
     @asynccontextmanager
     async def _attempt(self, oid: int) -> AsyncIterator[None]:
-        """Show a refusal on the VM and log other errors, as one VM must not stop the others."""
+        """Catch the block's errors: write a refusal to the VM's SCHED_MESSAGE, and log any other.
+
+        Only ``NotLeader`` is raised, because one VM must not stop the others.
+        """
         try:
             try:
                 yield
@@ -189,6 +217,7 @@ class Scheduler:
 
 
 async def _finish(screening: Screening) -> None:
+    """Run the remaining slices of a screening, and let other work run between them."""
     await pause()
     for _ in screening.slices:
         await pause()

@@ -1,4 +1,8 @@
-"""Resends each open order until its host returns a result, and commits that result."""
+"""Resends each open order until its host returns a result, and commits that result.
+
+An *order* is one stored action for a host, such as a boot. It is *open* until its result is
+committed. Its ``Progress`` is the in-memory status that users see.
+"""
 
 from __future__ import annotations
 
@@ -29,10 +33,10 @@ GRACE_SECONDS = 30
 """After an order's timeout plus this time, it is sent again over a new connection."""
 
 HELD_SECONDS = 2
-"""Between checks of an order that a restore holds back."""
+"""The polling interval for an order that is held back after a restore."""
 
 COPIES_PER_USER = 4
-"""Images of one user that a host writes to one datastore at once. The others stay LOCKED."""
+"""How many of a user's images a host writes to one datastore concurrently. Others stay LOCKED."""
 
 _COPIES = ("import", "create", "await-upload", "restore-image", "publish")
 
@@ -73,7 +77,10 @@ class Sender:
         self._progress = changes.services.observed.orders
 
     def follow(self, name: str, row: OpenOrder | None) -> None:
-        """Handle a written or deleted order."""
+        """Start sending the order in the row ``name``, and stop sending the one that it replaces.
+
+        ``row`` is None if the row was deleted. The ``closed`` callback gets the former order.
+        """
         if row == self.open.get(name):
             return
         if former := self.open.pop(name, None):
@@ -94,6 +101,9 @@ class Sender:
                 self._dispatch(name, row)
 
     def _dispatch(self, name: str, row: OpenOrder) -> None:
+        """Reset an order's progress and start its task, or cancel that if fencing forbids the
+        order.
+        """
         progress = self._progress[row.order["id"]] = Progress()
         if may_send(row, self._fenced.get(row.target.host)):
             self._tasks.start(("order", name), partial(self._complete, row, progress))
@@ -103,6 +113,10 @@ class Sender:
             progress.is_unreachable = True
 
     async def _complete(self, row: OpenOrder, progress: Progress) -> None:
+        """Send an order and commit its result, after waiting for a restore's hold and a free slot.
+
+        The reason for a hold, or the text of a raised ``Failure``, is shown in ``progress``.
+        """
         try:
             while reason := self._changes.read(holds.reason, row):
                 progress.output = reason
@@ -115,9 +129,11 @@ class Sender:
             raise
 
     def _slot(self, row: OpenOrder) -> AbstractAsyncContextManager[None]:
-        """Return the slot that an order must hold. Only new images and adoptions need one.
+        """Return a context manager that limits how many orders like this run on a host
+        concurrently.
 
-        An order that cancels a copy never waits.
+        Only orders that copy images or adopt imported objects are limited. An order that cancels a
+        copy never waits.
         """
         work = row.order["work"]
         if work["action"] in ("adopt-vm", "adopt-image"):
@@ -127,10 +143,18 @@ class Sender:
         return self._copies.hold(row.target, self._changes.read(results.copy_account, row))
 
     async def _result(self, row: OpenOrder, progress: Progress) -> Result:
-        """Retry until the host answers. Only the host knows whether an order has failed."""
+        """Send the host its firewall rules and an order, update ``progress``, and return the
+        result.
+
+        It retries without limit while the host is unreachable, because only the host can tell
+        whether an order has failed.
+        """
         order = self._changes.read(results.decrypted, row.order)
 
         def note(line: str) -> None:
+            """Show a line of the order's output as its progress, and check it for a lock
+            request.
+            """
             progress.output = line
             self._locks.follow(order["id"], row.target.host, progress)
 

@@ -1,4 +1,7 @@
-"""Limits the work that runs on a host at once, and shares it fairly between users."""
+"""Limits the concurrent work on a host, and shares it fairly between users.
+
+Each piece of work holds a *slot* of a *pool*. A key, such as the host, selects the pool.
+"""
 
 from __future__ import annotations
 
@@ -28,10 +31,12 @@ class Slots:
         self._pools: dict[Hashable, _Pool] = {}
 
     def waiting(self, key: Hashable, user: Hashable) -> int:
+        """Return how many of a user's requests wait for a slot in the pool ``key``."""
         return len(self._pools[key].waiting.get(user, ())) if key in self._pools else 0
 
     @asynccontextmanager
     async def hold(self, key: Hashable, user: Hashable) -> AsyncIterator[None]:
+        """Wait for a slot in the pool ``key``, and hold it for ``user`` until the block ends."""
         pool = self._pools.setdefault(key, _Pool())
         granted = asyncio.Event()
         pool.waiting.setdefault(user, []).append(granted)
@@ -51,6 +56,9 @@ class Slots:
                 del self._pools[key]
 
     def _grant(self, pool: _Pool) -> None:
+        """Give free slots to waiting requests within the limits, first to users who hold the
+        fewest.
+        """
         while pool.waiting:
             user = min(pool.waiting, key=pool.running.__getitem__)
             own = pool.running[user]

@@ -1,4 +1,4 @@
-"""Background work that ends with a term."""
+"""Runs the leader's background tasks, each under a key, until its Raft term ends."""
 
 from __future__ import annotations
 
@@ -20,9 +20,10 @@ _log = structlog.get_logger()
 class Tasks:
     """Runs one task per key, and retries each until it returns or is cancelled.
 
-    They take turns, since thousands may be ready at once and must not delay Raft's heartbeats. One
-    account keeps them in order of arrival, so the scheduler cannot outrun its own orders. Their
-    rounds are short while one of the ``clients`` is a modest user, whose write needs several.
+    The tasks get the event loop in limited rounds, since thousands may be ready together and must
+    not delay Raft's heartbeats. They share one scheduling account, which keeps them in order of
+    arrival, so the scheduler cannot outrun its own orders. The rounds are shorter while a light
+    user is among the API's ``clients``, because one write has to wait for several rounds.
     """
 
     def __init__(self, now: Callable[[], float] = SYSTEM.now, clients: Turns | None = None) -> None:

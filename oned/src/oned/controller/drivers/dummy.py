@@ -73,6 +73,7 @@ class DummyConnection:
         self._host = host
 
     async def run(self, order: Order, progress: Callable[[str], None]) -> Result:
+        """Return a made-up successful result for an order, for some actions after a delay."""
         del progress
         work = order["work"]
         if work["action"] == "import":
@@ -93,6 +94,7 @@ class DummyConnection:
         return Result(outcome="done")
 
     async def ask(self, query: Query) -> Result:
+        """Return a made-up successful answer to a query."""
         if query["query"] == "stat":
             return Result(outcome="done", size_mb=IMAGE_MB)
         if query["query"] == "survey-vms":
@@ -107,6 +109,7 @@ class DummyConnection:
     async def reports(
         self, *, hypervisor: str, datastores: str, interval_seconds: float
     ) -> AsyncIterator[Report]:
+        """Yield the same report of an idle host now and at each interval."""
         del datastores
         while True:
             yield Report(

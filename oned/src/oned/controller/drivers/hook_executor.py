@@ -33,7 +33,10 @@ class HookExecutor:
         self._threads = ThreadPoolExecutor(CONCURRENCY, "hook")
 
     async def execute(self, command: Invocation, target: Target | None) -> Outcome:
-        """Run a command and return its outcome, even if it cannot start. Cancellation kills it."""
+        """Run a command on ``target``, or on this server if that is None, and return its outcome.
+
+        A failure to start is returned as an outcome too. Cancellation kills the command.
+        """
         async with self._slots:
             if target is None:
                 return await self._run_here(command)
@@ -44,6 +47,7 @@ class HookExecutor:
                 return not_run(command.program, str(error) or f"{target.host} does not answer")
 
     async def _run_here(self, command: Invocation) -> Outcome:
+        """Run a command on this server from a worker thread. Cancellation kills it."""
         cancelled = threading.Event()
         try:
             return await asyncio.get_running_loop().run_in_executor(
@@ -53,6 +57,9 @@ class HookExecutor:
             cancelled.set()
 
     async def _run_on(self, target: Target, command: Invocation) -> Outcome:
+        """Run a command on a host, sending its script if needed, and return the validated
+        outcome.
+        """
         script = await asyncio.to_thread(self._read_script, command.program)
         request = {"invocation": command, "script": script}
         reply = b""
@@ -67,6 +74,12 @@ class HookExecutor:
         return outcome
 
     def _read_script(self, program: str) -> str:
+        """Return a script of the hooks' directory in base64, or "" if ``program`` is an absolute
+        path.
+
+        An absolute path names a program on the host. Raises ``StreamError`` if the script is too
+        large.
+        """
         if program.startswith("/"):
             return ""
         path = self._directory / program
