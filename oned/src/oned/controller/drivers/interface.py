@@ -26,7 +26,7 @@ class LoginRefused(Unreachable):
 
 
 class NotAttempted(Unreachable):
-    """This server lacks what it needs to try: a key, usable settings or the host's address."""
+    """No login was possible, because this server lacks a key, usable settings or the address."""
 
 
 class NoAnswer(Unreachable):
@@ -83,19 +83,24 @@ class Session(Protocol):
     """A login that runs nothing on its host."""
 
     async def wait_closed(self) -> None:
-        """Return when the host has ended it, or has been silent for four seconds."""
+        """Wait until the host has closed the session, or has not answered for four seconds."""
         ...
 
     def close(self) -> None: ...
 
 
 class LoginDriver(Driver, Protocol):
-    """Reaches real hosts, which one server may lose while another does not."""
+    """A driver for real hosts that can also test logins, so that servers can compare their
+    access.
+    """
 
     async def connect(
         self, host: str, token: Token, on_quiet: Callable[[], None] = ...
     ) -> Connection:
-        """See ``Driver``. ``on_quiet`` is called within four seconds if the host falls silent."""
+        """Connect to a host and send it the leader token, like ``Driver.connect``.
+
+        ``on_quiet`` is called within four seconds if the host stops answering.
+        """
         ...
 
     async def log_in(self, host: str, connect_seconds: float) -> Session:

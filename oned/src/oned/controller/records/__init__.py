@@ -1,5 +1,8 @@
-"""Keeps each VM's record beside its disks current.
+"""Keeps the record of each VM current.
 
-agenda  decides which records are due, from the changes of rows
-writer  sends them to hosts, and attaches them to orders
+A *record* is a sealed (encrypted) copy of a VM's definition, stored beside its disks. It lets a
+zone that was restored from an older backup recover the VM.
+
+- ``writer``: sends records to hosts, and attaches them to orders; begin here
+- ``agenda``: decides from row changes which records must be rewritten
 """

@@ -1,4 +1,8 @@
-"""Decides whose records are due, and in which order."""
+"""Tracks which VMs need their record rewritten, and in which order.
+
+A *record* is a sealed copy of a VM's definition beside its disks. VMs that have changed themselves
+are *urgent*. Others wait in a *backlog*, which is written at a limited rate.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +30,7 @@ from oned.resources.vms.records.model import VmRecord
 from oned.resources.vms.schedules.model import SCHEDULES
 
 DELAY_SECONDS = 20.0
-"""Before a failed write is retried, and before a VM is written while its operation goes on."""
+"""The delay before a failed write is retried, or a change during a VM's operation is written."""
 RECENT_MAX = 4096
 """Changes of VMs that each server remembers. If it becomes the leader, their records come first."""
 
@@ -57,7 +61,10 @@ class Agenda:
         self.reset()
 
     def reset(self) -> None:
-        """Forget the work of a term."""
+        """Clear all queues and the ``wake`` callback.
+
+        Only the list of recently changed VMs is kept.
+        """
         self.wake: Callable[[], None] | None = None
         # Dictionaries serve as ordered sets.
         self._urgent: dict[int, None] = {}
@@ -68,10 +75,14 @@ class Agenda:
         self._changed_objects: set[Key] = set()
 
     def __bool__(self) -> bool:
+        """Return True if any work is queued or delayed. VMs on hold do not count."""
         return bool(self._urgent or self._backlog or self._delayed or self._changed_objects)
 
     def follow(self, changes: Sequence[RowChange]) -> None:
-        """Handle applied changes, on any server."""
+        """Remember which VMs have changed.
+
+        On the leader, also queue records and wake the writer.
+        """
         for change in changes:
             if change.table == _VMS:
                 self._recent.append(int(change.key or 0))
@@ -81,30 +92,34 @@ class Agenda:
             self.wake()
 
     def add_all(self, live: Sequence[int]) -> None:
-        """Queue every VM, those that changed last first."""
+        """Add the VMs ``live`` to the backlog, beginning with the most recently changed."""
         self.add(filter(set(live).__contains__, reversed(self._recent)))
         self.add(live)
 
     def add(self, oids: Iterable[int]) -> None:
-        """Queue VMs at the bounded rate."""
+        """Add VMs to the backlog."""
         self._backlog.update(dict.fromkeys(oids))
 
     def delay(self, oid: int) -> None:
+        """Make a VM due in ``DELAY_SECONDS``, unless it is already delayed."""
         self._delayed.setdefault(oid, self._now() + DELAY_SECONDS)
 
     def hold(self, oid: int) -> None:
-        """Set a VM aside until the comparison after a restore has advanced."""
+        """Put a VM on hold, to be queued when a restored zone's comparison with its hosts
+        advances.
+        """
         self._held[oid] = None
 
     def watch(self, record: VmRecord) -> None:
-        """Queue a record's VM again when an object that it describes changes."""
+        """Remember the objects that a record refers to, so that a change of one queues its VM."""
         self._uses[record.oid] = tuple([(used.kind, used.oid) for used in record.references])
 
     def forget(self, oid: int) -> None:
+        """Stop watching the objects that a VM's record refers to."""
         self._uses.pop(oid, None)
 
     def take(self, limit: int) -> list[int]:
-        """Remove and return the VMs that have changed themselves, and up to ``limit`` others."""
+        """Dequeue and return all urgent VMs, and up to ``limit`` delayed or backlogged ones."""
         if changed := self._changed_objects:
             self.add(oid for oid, keys in self._uses.items() if not changed.isdisjoint(keys))
             changed.clear()
@@ -122,6 +137,10 @@ class Agenda:
         return list(due)
 
     def _follow(self, change: RowChange) -> None:
+        """Queue or delay the VMs whose records a row change may have outdated.
+
+        A changed object, such as an image, is only noted. ``take`` looks up the VMs that use it.
+        """
         table, key, before, after = change
         if table == _VMS:
             state = after and (after["state"], after["lcm_state"])

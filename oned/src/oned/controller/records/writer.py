@@ -1,4 +1,10 @@
-"""Sends the records that are due to their hosts in batches, and attaches records to orders."""
+"""Sends outdated VM records to their hosts in batches, and attaches records to orders.
+
+A *record* is a sealed copy of a VM's definition. Its *site* is the host and directory where it
+belongs, normally beside the disks. A *detached* record is outside the VM's own directory, so it has
+to be deleted separately. A *deposit* is the request to write one record. The *agenda* lists the VMs
+whose records are due.
+"""
 
 from __future__ import annotations
 
@@ -39,14 +45,14 @@ LEVEL = Level.SHARED_FAULTS
 ROUND_SECONDS = 0.5
 """Changes within this time share a write."""
 PER_SECOND = 100
-"""Records of unchanged VMs that are rewritten: after an upgrade, an election or a new key."""
+"""The rate of rewriting unchanged VMs' records, after an upgrade, an election or a new key."""
 FIRST_BOOTS, FIRST_BOOTS_SECONDS = 10, 60.0
 """So many first boots in this time carry a record. A further new VM gets one only once it runs,
 because two records would add more than 5 % to the CPU time of starting many VMs."""
 BATCH = 16
 ANSWER_SECONDS = 60.0
 KEY_SECONDS = 5.0
-"""Between checks for a new ``one_key`` or zone level."""
+"""The interval between checks for a new ``one_key`` or zone level."""
 
 _log = structlog.get_logger()
 
@@ -87,7 +93,11 @@ class RecordWriter:
         return order
 
     def _admit(self, row: OpenOrder) -> bool:
-        """Count a first boot, or return False if there were too many. Other orders always pass."""
+        """Return True if an order may carry a record, and count a VM's first boot against its
+        limit.
+
+        Only first boots are limited, to ``FIRST_BOOTS`` in ``FIRST_BOOTS_SECONDS``.
+        """
         if row.purpose != Deploy.KIND.name:
             return True
         now = self._changes.services.sources.now()
@@ -98,7 +108,10 @@ class RecordWriter:
         return True
 
     async def run(self) -> None:
-        """Queue all VMs now and after each new key, and pass those that are due to their hosts."""
+        """Move due VMs from the agenda to their hosts' queues, until cancelled.
+
+        All VMs are due at the start, and whenever the zone's encryption key changes.
+        """
         while not self._call().has(LEVEL):  # noqa: ASYNC110
             await asyncio.sleep(KEY_SECONDS)
         self._agenda.wake = self._has_work.set
@@ -117,10 +130,14 @@ class RecordWriter:
                         await self._has_work.wait()
 
     def _call(self) -> Call:
+        """Return a read-only ``Call`` on the current tables."""
         return self._changes.read(lambda call: call)
 
     async def _route(self, oids: list[int]) -> None:
-        """Add VMs to their hosts' queues, all at once, so that they form batches."""
+        """Add VMs to their hosts' queues in one step, so that they form batches.
+
+        A VM without a site is forgotten, and its detached records are queued for deletion.
+        """
         routed: dict[int, Site] = {}
         for first in range(0, len(oids), 4 * BATCH):
             call = self._call()
@@ -135,6 +152,7 @@ class RecordWriter:
             self._queue(site.host).due[oid] = site
 
     def _queue(self, host: str) -> _Queue:
+        """Return a host's queue. If it has none, create one and start the task that sends it."""
         if host not in self._queues:
             self._queues[host] = _Queue()
             self._tasks.start(("records", host), partial(self._drain, host))
@@ -158,12 +176,18 @@ class RecordWriter:
             self._listed.discard(host)
 
     def _state_of(self, host: str) -> int | None:
+        """Return the STATE of the host with this name, or None if the zone has no such host."""
         reader = self._changes.services.database.reader
         oid = named(reader, Host.KIND, host)
         outline = None if oid is None else outlines.load(reader, oid)
         return outline.state if outline else None
 
     async def _send_batch(self, host: str, queue: _Queue) -> None:
+        """Send a host the next batch of its queue, and schedule a retry for each write that fails.
+
+        If the query raises, its VMs return to the queue. Detached records that the host newly lists
+        put their VMs on the agenda.
+        """
         # The timeout is outside, so that it does not drop the connection of the host's orders.
         async with (
             asyncio.timeout(ANSWER_SECONDS),
@@ -216,7 +240,10 @@ class RecordWriter:
         return query, sent
 
     def _may_write(self, call: Call, oid: int, host: str) -> bool:
-        """Whether the comparison after a restore is done with a record. If not, hold its VM."""
+        """Return True if a VM's record on a host may be changed. Otherwise put the VM on hold.
+
+        A restored zone must first compare the existing record with its database.
+        """
         is_allowed = comparison.may_write_record(call.reader, oid, host)
         if not is_allowed:
             self._agenda.hold(oid)
@@ -224,7 +251,11 @@ class RecordWriter:
         return is_allowed
 
     def _deposit(self, call: Call, oid: int, site: Site) -> Deposit | None:
-        """Build and seal a record. If that is not possible now, the VM is queued for later."""
+        """Build and seal a VM's record, watch the objects that it refers to, and return its
+        deposit.
+
+        If that is not possible now, queue the VM for later and return None.
+        """
         if not self._may_write(call, oid, site.host):
             return None
         try:
@@ -248,7 +279,10 @@ class RecordWriter:
         )
 
     def _retry(self, oid: int, error: str) -> None:
-        """Queue a VM for later, and note its error, if any, for the standing problem."""
+        """Queue a VM for later. With an ``error``, also log it and list the record as unwritten.
+
+        That list is shown among the zone's problems. Errors during a VM's operation are ignored.
+        """
         self._agenda.delay(oid)
         # An operation may have yet to create the directory, or may just have deleted it.
         if error and not OPERATIONS.get(self._changes.services.database.reader, oid):
@@ -257,7 +291,10 @@ class RecordWriter:
             self._unwritten.add(oid)
 
     def _settle(self, oid: int, directory: str) -> None:
-        """Note that a VM's record is in this directory, or in none, and delete detached copies."""
+        """Clear a VM's write failure, and queue its detached records elsewhere for deletion.
+
+        ``directory`` is where its record now is, or "" if it needs none.
+        """
         self._unwritten.discard(oid)
         for site in sorted(self._detached.pop(oid, ())):
             # The same path on another host may be the same directory.
@@ -268,7 +305,7 @@ class RecordWriter:
 
 
 def _parse(result: Result, query: WriteRecords) -> Written:
-    """Validate a host's answer. If the query has failed as a whole, each write has."""
+    """Return a host's validated answer. A failed or malformed one gives each deposit an error."""
     if result["outcome"] == "done":
         with suppress(msgspec.ValidationError):
             return msgspec.convert(result.get("details", {}), Written)

@@ -24,6 +24,7 @@ class Advice:
     user: str = DEFAULT_USER
 
     def no_key(self, reason: str) -> str:
+        """Return the message for a private key of this server that is missing or unusable."""
         return (
             f"Cannot use the SSH key {self.directory / KEY}: {reason}. Copy it from another "
             f"server with `onezone serversync SERVER`, or create the zone's first one with "
@@ -31,12 +32,14 @@ class Advice:
         )
 
     def not_resolved(self) -> str:
+        """Return the message for a host name that does not resolve."""
         return (
             f"Cannot resolve the name {self.host}. Add it to DNS or /etc/hosts until "
             f"`getent hosts {self.host}` works on every server, or register the host by its IP."
         )
 
     def no_answer(self, reason: str) -> str:
+        """Return the message for a connection that has failed for ``reason``."""
         return (
             f"Cannot connect to {self.host} at port {self.port}: {reason}. Check that the host is "
             f"up and no firewall blocks the port, and run `systemctl start sshd` there."
@@ -61,6 +64,7 @@ class Advice:
         )
 
     def _trust(self, before: str) -> str:
+        """Return instructions for adding the host's key. ``before`` is prepended to the command."""
         scan = f"ssh-keyscan {self._port}{self.host}"
         return (
             f"Run `{before}{scan} >> {self.directory / KNOWN_HOSTS}` on every server; "
@@ -69,4 +73,5 @@ class Advice:
 
     @property
     def _port(self) -> str:
+        """The option ``-p PORT`` with a trailing space, or "" for the default port."""
         return "" if self.port == DEFAULT_PORT else f"-p {self.port} "

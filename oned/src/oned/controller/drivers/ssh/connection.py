@@ -1,4 +1,8 @@
-"""The leader's end of ``oned.agent.protocol.wire``."""
+"""The leader's connection to the agent on one host, in the protocol ``oned.agent.protocol.wire``.
+
+Concurrent *calls* share the agent's standard input and output, as JSON lines with a call ID. Once
+the connection has failed, every call raises ``Unreachable``.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +26,10 @@ from oned.errors import describe
 
 PING_SECONDS = 3.0
 UNANSWERED_MAX = 2
-"""Count pings rather than seconds, so that a leader that was paused does not blame its hosts."""
+"""The connection fails after this many unanswered pings, at the default SSH timeout.
+
+Pings are counted rather than seconds, so that a leader that was paused does not blame its hosts.
+"""
 PING_TICK_SECONDS = 0.05
 """The pings of all connections fall on multiples of this, so that they share their wake-ups."""
 QUIET_SECONDS = 0.6
@@ -64,6 +71,7 @@ class AgentConnection:
         uploads: Uploads,
         timeouts: TimeoutSettings = DEFAULT_TIMEOUTS,
     ) -> None:
+        """Wrap a started agent process, and start the tasks that read its output and ping it."""
         self.on_quiet: Callable[[], None] = lambda: None
         self._host = host
         self._process = process
@@ -90,6 +98,10 @@ class AgentConnection:
             raise
 
     async def run(self, order: Order, progress: Callable[[str], None]) -> Result:
+        """Run an order on the host and return its result. ``progress`` gets its lines of output.
+
+        During an import, the host may download the source file from this server.
+        """
         work = order["work"]
         if work["action"] != "import":
             return await self._result("run", progress, order=order)
@@ -98,6 +110,10 @@ class AgentConnection:
             return await self._result("run", progress, order=offered)
 
     async def ask(self, query: Query) -> Result:
+        """Run a query on the host and return its result.
+
+        During a ``stat`` query, the host may download the file from this server.
+        """
         if query["query"] != "stat":
             return await self._result("ask", query=query)
         async with self._uploads.offer(query["origin"]) as origin:
@@ -106,6 +122,10 @@ class AgentConnection:
     async def reports(
         self, *, hypervisor: str, datastores: str, interval_seconds: float
     ) -> AsyncIterator[Report]:
+        """Subscribe to the host's monitoring reports, and yield them.
+
+        A slow reader gets the latest.
+        """
         with self._call(
             "reports",
             hypervisor=hypervisor,
@@ -126,6 +146,7 @@ class AgentConnection:
     async def _result(
         self, name: str, progress: Callable[[str], None] | None = None, /, **arguments: object
     ) -> Result:
+        """Send the call ``name`` to the agent, and wait for its result."""
         with self._call(name, progress, **arguments) as call:
             while True:
                 if result := (await self._next(call)).get("result"):
@@ -135,6 +156,10 @@ class AgentConnection:
     def _call(
         self, name: str, progress: Callable[[str], None] | None = None, /, **arguments: object
     ) -> Iterator[_Call]:
+        """Send the call ``name``, and yield the object that receives its replies during the block.
+
+        If the block raises, the agent is told to cancel the call.
+        """
         number = next(self._ids)
         self._calls[number] = _Call(progress)
         try:
@@ -147,6 +172,10 @@ class AgentConnection:
             del self._calls[number]
 
     async def _next(self, call: _Call) -> wire.Reply:
+        """Wait for a call's next reply, and consume and return it.
+
+        Raises ``NoAnswer`` for an error reply, and ``Unreachable`` if the connection has failed.
+        """
         while call.reply is None:
             if self._failure:
                 raise self._failure()
@@ -159,6 +188,7 @@ class AgentConnection:
         return reply
 
     def _send(self, **request: object) -> None:
+        """Write a request as a JSON line. Fail the connection if too much is still unsent."""
         if self._process.channel.get_write_buffer_size() > UNSENT_BYTES_MAX:
             self._lose("the agent does not read its requests")
         # When the channel is closed, the reader finds out why.
@@ -167,7 +197,10 @@ class AgentConnection:
             self._process.stdin.write(msgspec.json.encode(request) + b"\n")
 
     async def _ping(self) -> None:
-        """Ping the agent, not sshd, which also answers while the agent hangs."""
+        """Ping the agent periodically, and fail the connection when too many pings are unanswered.
+
+        SSH keepalives would not do, because sshd answers them even while the agent hangs.
+        """
         loop = asyncio.get_running_loop()
         factor = self._timeouts.factor("ssh")
         most = round((UNANSWERED_MAX + 1) * factor) - 1
@@ -180,10 +213,18 @@ class AgentConnection:
         self._lose("no answer")
 
     def _notice_quiet(self, replies_before: int) -> None:
+        """Call ``on_quiet`` if the connection is open and its reply count is still
+        ``replies_before``.
+        """
         if self._replies == replies_before and not self._failure:
             self.on_quiet()
 
     async def _read(self) -> None:
+        """Read and dispatch the agent's replies until its output ends or is invalid, and then
+        close.
+
+        Output before the agent's greeting is ignored.
+        """
         is_greeted = False
         now = asyncio.get_running_loop().time
         due = 0.0
@@ -209,15 +250,20 @@ class AgentConnection:
             self.close()
 
     def _receive(self, reply: wire.Reply) -> None:
+        """Pass a reply to its call, and reset the count of unanswered pings.
+
+        A rejection of the leader token fails the connection. A report without an inventory gets the
+        previous one.
+        """
         self._unanswered = 0
         self._replies += 1
         if "fenced" in reply:
             self._fail(lambda: TokenRejected(f"{self._host}: {reply['fenced']}"))
         elif call := self._calls.get(reply.get("id", 0)):
             if (report := reply.get("report")) and (
-                found := report.get("inventory", call.inventory)
+                inventory := report.get("inventory", call.inventory)
             ):
-                report["inventory"] = call.inventory = found
+                report["inventory"] = call.inventory = inventory
             if "progress" not in reply:
                 call.reply = reply
                 call.changed.set()
@@ -225,16 +271,24 @@ class AgentConnection:
                 call.progress(reply["progress"])
 
     def _lost(self, reason: str) -> str:
+        """Return the error message for a connection that was lost for ``reason``."""
         return (
             f"Lost the connection to {self._host}: {reason}. "
             f"Check the host with `ssh oneadmin@{self._host} uptime`."
         )
 
     def _lose(self, reason: str) -> None:
+        """Close the connection, and fail all calls with an ``Unreachable`` that gives
+        ``reason``.
+        """
         self._fail(lambda: Unreachable(self._lost(reason)))
 
     def _fail(self, failure: Callable[[], Unreachable]) -> None:
-        """Fail all calls, each with its own exception object. The first reason wins."""
+        """Abort the channel and its tasks, and make each call raise a new exception from
+        ``failure``.
+
+        Does nothing if the connection has already failed.
+        """
         if self._failure:
             return
         self._failure = failure
@@ -245,11 +299,15 @@ class AgentConnection:
 
 
 async def _until_next_ping() -> None:
+    """Sleep for about ``PING_SECONDS``, until a multiple of ``PING_TICK_SECONDS``."""
     await asyncio.sleep(PING_SECONDS - asyncio.get_running_loop().time() % PING_TICK_SECONDS)
 
 
 async def last_line(output: asyncssh.SSHReader[bytes]) -> str:
-    """Read a program's output to its end; the last line usually says why it failed."""
+    """Read a program's output to its end, and return the last line, shortened and printable.
+
+    That line usually says why the program failed.
+    """
     tail = b""
     with suppress(OSError, asyncssh.Error):
         while block := await output.read(wire.TEXT_MAX):

@@ -20,6 +20,11 @@ if TYPE_CHECKING:
 
 
 class SshDriver:
+    """A ``LoginDriver`` that uses the key, known hosts and SSH ``config`` in ``directory``.
+
+    ``private`` lists this server's other paths from which no user may import an image.
+    """
+
     def __init__(
         self,
         directory: Path,
@@ -33,6 +38,7 @@ class SshDriver:
         self._launcher: Launcher | None = None
 
     async def prepare(self) -> None:
+        """Load the SSH library and the agent's sources in a thread, unless they are loaded."""
         async with self._loading:
             if self._launcher is None:
                 self._launcher = await asyncio.to_thread(self._load)
@@ -40,23 +46,33 @@ class SshDriver:
     async def connect(
         self, host: str, token: Token, on_quiet: Callable[[], None] = lambda: None
     ) -> Connection:
+        """Start the agent on a host and send it the leader token, or raise ``Unreachable``.
+
+        ``on_quiet`` is called whenever the answer to a ping is late.
+        """
         await self.prepare()
         assert self._launcher is not None
         return await self._launcher.connect(host, token, on_quiet)
 
     async def log_in(self, host: str, connect_seconds: float) -> Session:
+        """Log in to a host without starting the agent, or raise ``Unreachable``."""
         await self.prepare()
         assert self._launcher is not None
         return await self._launcher.log_in(host, connect_seconds)
 
     async def settings_version(self) -> Hashable:
+        """Return a value that changes whenever the key, ``known_hosts`` or ``config`` does."""
         return await asyncio.to_thread(self._stat_settings)
 
     @asynccontextmanager
     async def open(
         self, target: Target, program: str, request: Mapping[str, object]
     ) -> AsyncIterator[Stream]:
-        """See ``oned.transactions.streams.Streams``."""
+        """Start one of the agent's stream programs with ``request``, and yield a byte stream to it.
+
+        Raises ``StreamError`` if the target is unreachable or no SSH host. See
+        ``oned.transactions.streams.Streams``.
+        """
         if target.driver != "ssh":
             raise StreamError(f"{target.host} is a {target.driver} host, which runs nothing")
         await self.prepare()
@@ -74,14 +90,18 @@ class SshDriver:
         return await self._launcher.run_script(host, script)
 
     def _stat_settings(self) -> Hashable:
+        """Return the name, inode, size and ctime of the key, ``known_hosts`` and ``config``, if
+        present.
+        """
         versions = []
         for name in (KEY, KNOWN_HOSTS, CONFIG):
             with suppress(OSError):
-                found = (self._directory / name).stat()
-                versions.append((name, found.st_ino, found.st_size, found.st_ctime_ns))
+                status = (self._directory / name).stat()
+                versions.append((name, status.st_ino, status.st_size, status.st_ctime_ns))
         return tuple(versions)
 
     def _load(self) -> Launcher:
+        """Import the SSH library, read the agent's sources, and return a new ``Launcher``."""
         from oned.controller.drivers.ssh import launch  # noqa: PLC0415 (see the module's docstring)
 
         return launch.Launcher(

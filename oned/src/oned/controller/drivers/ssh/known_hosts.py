@@ -12,7 +12,7 @@ import asyncssh
 
 
 class KnownHosts:
-    """An index of the file's lines. It selects candidates, and the library decides about them."""
+    """An index of the file's lines. It preselects candidates, and asyncssh does the exact match."""
 
     def __init__(self, content: bytes) -> None:
         self.content = content
@@ -27,13 +27,18 @@ class KnownHosts:
                 self._add(line.strip())
 
     def match(self, host: str, port: int | None) -> tuple[Sequence[object], ...]:
-        """Return what the library takes as ``known_hosts``. The default port is None."""
+        """Return a host's trusted and revoked keys, as the tuple for asyncssh's ``known_hosts``.
+
+        ``port`` is None for the default port.
+        """
         lines: list[str] = []
         for name in (host, f"[{host}]:{port}") if port else (host,):
             lines += self._named.get(name, ())
             text = name.encode()
             lines += [
-                it for salt, own, it in self._hashed if hmac.digest(salt, text, "sha1") == own
+                entry
+                for salt, digest, entry in self._hashed
+                if hmac.digest(salt, text, "sha1") == digest
             ]
         candidates = asyncssh.SSHKnownHosts()
         for line in (*lines, *self._patterns):
@@ -42,6 +47,10 @@ class KnownHosts:
         return candidates.match(host, "", port)
 
     def _add(self, line: str) -> None:
+        """Index a line by its host names, or as a hashed name or a pattern. Comments are skipped.
+
+        Raises ``ValueError`` if the line is blank or malformed.
+        """
         if line.startswith("#"):
             return
         first, second, *_ = line.split(None, 2)

@@ -54,6 +54,8 @@ def agent_sources() -> dict[str, str]:
 
 
 class Launcher:
+    """Logs in to hosts with the SSH files in ``directory``, and runs the agent from ``sources``."""
+
     def __init__(
         self,
         directory: Path,
@@ -76,6 +78,10 @@ class Launcher:
     async def connect(
         self, host: str, token: Token, on_quiet: Callable[[], None] = lambda: None
     ) -> AgentConnection:
+        """Log in, start the agent and send it the leader token, or raise ``Unreachable``.
+
+        ``on_quiet`` is called whenever the answer to a ping is late.
+        """
         ssh = await self._login.connect(host)
         try:
             connection = await self._launch(ssh, host, partial(self._start, ssh, host, token))
@@ -87,6 +93,9 @@ class Launcher:
         return connection
 
     async def log_in(self, host: str, connect_seconds: float) -> asyncssh.SSHClientConnection:
+        """Return a new SSH connection that runs nothing, and closes when keepalives go
+        unanswered.
+        """
         ssh = await self._login.connect(host, connect_seconds)
         ssh.set_keepalive(_SESSION_KEEPALIVE_SECONDS * self._timeouts.factor("ssh"), count_max=1)
         return ssh
@@ -95,9 +104,13 @@ class Launcher:
     async def stream(
         self, host: str, program: str, request: Mapping[str, object]
     ) -> AsyncIterator[ProgramStream]:
-        """Run a program on a separate connection, so that its data cannot delay orders."""
+        """Start one of the agent's stream programs with ``request``, and yield a byte stream to it.
+
+        It gets its own SSH connection for the block, so that its data cannot delay orders.
+        """
 
         async def start() -> ProgramStream:
+            """Start the program, send it the request, and return its stream once it is ready."""
             command = f"{self._run_module} oned.agent.streams {shlex.quote(program)}"
             async with asyncio.timeout(self._stream_seconds):
                 process = await ssh.create_process(command, encoding=None, window=WINDOW_BYTES)
@@ -119,6 +132,10 @@ class Launcher:
             ssh.abort()
 
     async def run_script(self, host: str, script: str) -> str:
+        """Run a script with ``sh`` on a new connection, and return its standard output.
+
+        The exit status is ignored. Raises ``Unreachable`` if SSH fails or the output is too long.
+        """
         ssh = await self._login.connect(host)
         output = b""
         try:
@@ -137,6 +154,12 @@ class Launcher:
     async def _launch(
         self, ssh: asyncssh.SSHClientConnection, host: str, start: Callable[[], Awaitable[T]]
     ) -> T:
+        """Return the result of ``start``.
+
+        If the agent is missing, install it and call ``start`` again.
+
+        SSH errors and timeouts are raised as ``Unreachable``.
+        """
         try:
             try:
                 return await start()
@@ -156,6 +179,7 @@ class Launcher:
     async def _start(
         self, ssh: asyncssh.SSHClientConnection, host: str, token: Token
     ) -> AgentConnection:
+        """Start the installed agent, and return its connection once it accepts the leader token."""
         async with asyncio.timeout(self._start_seconds):
             # The window limits what the library buffers, and with that the length of a line.
             process = await ssh.create_process(
@@ -166,6 +190,10 @@ class Launcher:
             return connection
 
     async def _install(self, ssh: asyncssh.SSHClientConnection, host: str) -> None:
+        """Install this version of the agent on a host.
+
+        Raise ``Unreachable`` if the installer fails.
+        """
         async with asyncio.timeout(self._start_seconds):
             process = await ssh.create_process(
                 self._install_command, encoding=None, input=self._bundle, stderr=asyncssh.STDOUT
@@ -178,6 +206,7 @@ class Launcher:
 
 
 def _check_python(host: str, status: int | None) -> None:
+    """Raise ``Unreachable`` if a command's exit status shows that the host has no python3."""
     if status == _COMMAND_NOT_FOUND:
         raise Unreachable(
             f"{host} has no python3. Run `apt install python3` or `dnf install python3` there."

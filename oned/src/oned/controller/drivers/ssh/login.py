@@ -46,13 +46,17 @@ _CIPHERS = (
 
 
 class _Settings(NamedTuple):
+    """The options and error messages for one login, and whether ``known_hosts`` has the host."""
+
     options: asyncssh.SSHClientConnectionOptions
     advice: Advice
     is_known: bool
 
 
 class _Dialer:
-    """Opens TCP connections for the library, in the role of its tunnel."""
+    """Opens TCP connections with our own resolver and timeout. asyncssh takes it as a
+    ``tunnel``.
+    """
 
     def __init__(self, seconds: float) -> None:
         self._seconds = seconds
@@ -60,6 +64,9 @@ class _Dialer:
         self._resolved: Resolved | None = None
 
     async def create_connection(self, factory: Any, host: str, port: int) -> Any:
+        """Resolve a host, and return the transport and protocol for the first address that
+        connects.
+        """
         loop = asyncio.get_running_loop()
         self._host = host
         self._resolved = await HOSTS.resolve(host)
@@ -72,7 +79,9 @@ class _Dialer:
             return await loop.create_connection(factory, last, port)
 
     async def is_address_unconfirmed(self) -> bool:
-        """Whether DNS fails to confirm the address that was tried."""
+        """Return True if the name did not resolve, or a new lookup does not confirm a cached
+        address.
+        """
         if self._resolved is None:
             return bool(self._host)
         if not self._resolved.is_remembered:
@@ -116,6 +125,10 @@ class Login:
     async def _log_in(
         self, host: str, settings: _Settings, dialer: _Dialer
     ) -> asyncssh.SSHClientConnection:
+        """Connect and authenticate with a timeout, and return the connection.
+
+        Each failure is raised as the matching kind of ``Unreachable``, with advice in its message.
+        """
         options, advice, is_known = settings
         try:
             async with asyncio.timeout(self._seconds):
@@ -140,6 +153,9 @@ class Login:
         raise Unreachable(problem)
 
     def _read_settings(self, host: str) -> _Settings:
+        """Read the SSH files, and return the settings for a login to a host, or raise
+        ``NotAttempted``.
+        """
         with ExitStack() as stack:
             try:
                 config = _plain_config(self._directory / CONFIG, stack)
@@ -150,6 +166,12 @@ class Login:
             return self._settings(host, config)
 
     def _settings(self, host: str, config: Path) -> _Settings:
+        """Build a host's login settings from the key, ``known_hosts`` and the UTF-8 file
+        ``config``.
+
+        The index of known hosts is cached until that file changes. Raises ``NotAttempted`` if a
+        file is unusable.
+        """
         directory = self._directory
         try:
             key = _read_key(directory / KEY)
@@ -175,6 +197,7 @@ class Login:
 
 
 def _read_key(path: Path) -> asyncssh.SSHKey:
+    """Read a private key, even from a file in another text encoding."""
     try:
         return asyncssh.read_private_key(path)
     except ValueError:
@@ -182,7 +205,10 @@ def _read_key(path: Path) -> asyncssh.SSHKey:
 
 
 def _plain_config(path: Path, stack: ExitStack) -> Path:
-    """Return the file, or a temporary copy in plain UTF-8. The library accepts only paths."""
+    """Return ``path``, or a temporary UTF-8 copy if the file is in another encoding.
+
+    The copy is deleted when ``stack`` closes. It is needed because asyncssh accepts only paths.
+    """
     if not path.exists():
         return path
     plain = textfiles.read_text(path).encode()
@@ -194,7 +220,11 @@ def _plain_config(path: Path, stack: ExitStack) -> Path:
 
 
 def _options(host: str, key: asyncssh.SSHKey, config: Path) -> asyncssh.SSHClientConnectionOptions:
-    """Build options that override ``config``, and keep the library out of the home directory."""
+    """Build asyncssh's options from ``config``, with fixed algorithms and ``key`` as the only
+    login.
+
+    They also keep asyncssh from reading files in the home directory.
+    """
     return asyncssh.SSHClientConnectionOptions(
         host=host,
         config=[config] if config.exists() else None,

@@ -1,6 +1,6 @@
-"""Validates a host's replies.
+"""Validates and sanitizes a host's replies.
 
-A guest may have compromised it, and its text reaches tables and XML.
+A guest may have compromised the host, and the replies' text ends up in tables and XML.
 """
 
 from __future__ import annotations
@@ -45,11 +45,15 @@ def parse(line: bytes) -> Reply:
 
 
 def one_line(text: str) -> str:
-    """A host's text, safe for a log, a terminal and XML."""
+    """Truncate a text and replace control characters by spaces, for logs, terminals and XML."""
     return _UNPRINTABLE.sub(" ", text[:TEXT_MAX]).strip()
 
 
 def _limited(value: Any) -> Any:
+    """Return a copy of a JSON value with ``one_line`` applied to its strings, recursively.
+
+    Raises ``ValueError`` for a negative or huge integer, or a list or dict with too many items.
+    """
     match value:
         case str():
             return one_line(value)
@@ -58,8 +62,8 @@ def _limited(value: Any) -> Any:
         case list() | dict() if len(value) > ITEMS_MAX:
             raise ValueError("too many items")
         case list():
-            return [_limited(each) for each in value]
+            return [_limited(item) for item in value]
         case dict():
-            return {one_line(key): _limited(each) for key, each in value.items()}
+            return {one_line(key): _limited(item) for key, item in value.items()}
         case _:
             return value

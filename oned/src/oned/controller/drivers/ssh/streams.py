@@ -1,4 +1,4 @@
-"""The server's end of ``oned.agent.streams``."""
+"""A byte stream over SSH to a program of ``oned.agent.streams`` that runs on a host."""
 
 from __future__ import annotations
 
@@ -40,6 +40,10 @@ class ProgramStream:
             raise AgentEnded(await self._reason(), self._process.returncode or 0) from None
 
     async def read(self) -> bytes:
+        """Return the next block of output, or b"" at its end.
+
+        Raise ``StreamError`` after a failure.
+        """
         with suppress(OSError, asyncssh.Error):
             if block := await self._process.stdout.read(_BLOCK_BYTES):
                 return block
@@ -49,6 +53,9 @@ class ProgramStream:
         return b""
 
     async def write(self, data: bytes) -> None:
+        """Write to the program's input, waiting while the buffer is full, or raise
+        ``StreamError``.
+        """
         try:
             self._process.stdin.write(data)
             await self._process.stdin.drain()

@@ -35,7 +35,12 @@ class Uploads:
 
     @asynccontextmanager
     async def offer(self, origin: Origin) -> AsyncIterator[Origin]:
-        """Yield the origin, with a ``fallback`` URL if users may import the file from here."""
+        """Serve an image's source file during the block, and yield ``origin`` with its ``fallback``
+        URL.
+
+        ``origin`` is yielded unchanged if users may not import the file from this server, or if the
+        host forbids port forwarding.
+        """
         with ExitStack() as stack:
             if file := await asyncio.to_thread(open_permitted, origin, self._private):
                 upload = _Upload(stack.enter_context(file))
@@ -50,7 +55,11 @@ class Uploads:
 
 
 def open_permitted(origin: Origin, private: Sequence[Path]) -> BinaryIO | None:
-    """Open a regular file in a safe directory, if every user of this machine may read it."""
+    """Open the file that ``origin`` names if users may import it, and otherwise return None.
+
+    It must be a regular, world-readable file in one of the origin's safe directories, and outside
+    ``private`` and ``PRIVATE_DIRECTORIES``.
+    """
     if not origin["path"].startswith("/"):
         return None
     with suppress(OSError, ValueError), ExitStack() as stack:
@@ -58,7 +67,8 @@ def open_permitted(origin: Origin, private: Sequence[Path]) -> BinaryIO | None:
         descriptor = os.open(origin["path"], os.O_PATH)
         stack.callback(os.close, descriptor)
         pinned = Path(f"/proc/self/fd/{descriptor}")
-        path, mode = pinned.readlink(), pinned.stat().st_mode
+        path = pinned.readlink()
+        mode = pinned.stat().st_mode
         if (
             stat.S_ISREG(mode)
             and mode & stat.S_IROTH
@@ -70,7 +80,7 @@ def open_permitted(origin: Origin, private: Sequence[Path]) -> BinaryIO | None:
 
 
 def _is_reachable(path: Path, safe_dirs: Iterable[str]) -> bool:
-    """Whether everybody may enter each directory between a safe one and the file."""
+    """Return True if ``path`` is in a safe directory, and all users may enter those in between."""
     roots = {Path(os.path.realpath(root)) for root in safe_dirs}
     for step in (path, *path.parents):
         if step in roots:
@@ -94,6 +104,11 @@ class _Upload:
         self._accepted = 0
 
     def start(self, reader: asyncssh.SSHReader[bytes], writer: asyncssh.SSHWriter[bytes]) -> None:
+        """Start a task that serves a new connection, or close it if the offer has ended or is used
+        up.
+
+        One offer accepts ``_CONNECTIONS_MAX`` connections in total.
+        """
         if self._file.closed or self._accepted >= _CONNECTIONS_MAX:
             writer.close()
             return
@@ -102,11 +117,15 @@ class _Upload:
         self._tasks[writer].add_done_callback(lambda _: writer.close())
 
     def stop(self) -> None:
+        """Cancel all transfers in progress."""
         self._tasks.cancel_all()
 
     async def _send(
         self, reader: asyncssh.SSHReader[bytes], writer: asyncssh.SSHWriter[bytes]
     ) -> None:
+        """Send the file as an HTTP response if the request is for the secret URL, and else
+        nothing.
+        """
         expected = f"GET /{self.secret} ".encode()
         descriptor = self._file.fileno()
         sent = 0
