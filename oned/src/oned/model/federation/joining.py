@@ -57,6 +57,7 @@ class Token:
         return cls(secret.hex(), fingerprint.hex(), addresses)
 
     def __str__(self) -> str:
+        """Encode the token, including its secret, as one word that ``parse`` accepts."""
         addresses = " ".join(self.addresses).encode() + _END
         content = bytes.fromhex(self.secret + self.fingerprint) + addresses
         return FEDERATION_TOKEN_PREFIX + base64.urlsafe_b64encode(content).decode().rstrip("=")

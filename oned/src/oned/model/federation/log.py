@@ -97,9 +97,10 @@ class Branch(Struct, frozen=True):
 
     @property
     def start(self) -> int:
-        """The sequence number of its first record.
+        """The sequence number at which this branch forked from its parent, or 0 if it has none.
 
-        A slave with an older cursor needs a snapshot.
+        The record with this number is the branch's first. A slave with an older cursor needs a
+        snapshot.
         """
         return self.ancestors[-1][1] + 1 if self.ancestors else 0
 
@@ -160,10 +161,11 @@ class Version(Struct, frozen=True):
     is_partial: bool
 
     def rank(self, epoch: Epoch) -> tuple[bool, int, int]:
-        """Return a sort key that is higher for newer shared rows.
+        """Return a sort key for copies of the shared rows, which is higher for a newer copy.
 
-        The branch of ``epoch`` ranks highest. Next counts the branch's start, which is always later
-        than its parent's, and then the last record. A version without a branch ranks lowest.
+        The key compares, in this order: whether the copy is on the branch of ``epoch``; where its
+        branch starts, which is always later than the parent branch; and the sequence number of its
+        last record. A copy without a branch ranks lowest.
         """
         if self.branch is None:
             return False, -1, -1
@@ -171,7 +173,10 @@ class Version(Struct, frozen=True):
 
 
 def version(reader: Reader) -> Version:
-    """Return the branch and position of this zone's shared rows, and whether they are partial."""
+    """Return the branch and last log position of this zone's shared rows.
+
+    The result also says whether the rows are partial, which means that a snapshot is half copied.
+    """
     copy = replica(reader)
     last = head(reader) or Position(0, "")
     reached = copy.reached if copy.reached and copy.reached.sequence > last.sequence else last
@@ -233,7 +238,10 @@ def is_oldest(reader: Reader, sequence: int) -> bool:
 
 
 def following(last: Position | None, draft: Record, salt: str = "") -> Record:
-    """Return a copy of ``draft`` with the sequence number and chained hash that follow ``last``."""
+    """Return a copy of the record ``draft``, numbered and hashed as the successor of ``last``.
+
+    The hash covers ``last``, ``salt`` and the record. ``last`` is None for an empty log.
+    """
     before = last or Position(0, "")
     digest = hashlib.sha256(msgspec.json.encode((before, salt, draft))).hexdigest()[:32]
     return msgspec.structs.replace(draft, sequence=before.sequence + 1, hash=digest)

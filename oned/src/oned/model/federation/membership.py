@@ -107,7 +107,10 @@ class Epoch(Struct, frozen=True, kw_only=True):
 
     @property
     def rank(self) -> tuple[int, int, int]:
-        """A sort key by which the higher of two epochs wins."""
+        """A sort key that decides between competing epochs: zones follow the highest.
+
+        It compares the number of promotions, then the epoch's number, then the master's zone ID.
+        """
         return self.promotions, self.number, self.master.zone_id
 
 
@@ -182,7 +185,9 @@ class Membership(Struct, frozen=True, kw_only=True, omit_defaults=True):
         return own is not None and any(it.former == own.certificate for it in self.successions)
 
     def lineage(self, certificate: str) -> list[str]:
-        """Return all known certificates of the zone that had this one, the newest last."""
+        """Return all known certificates of the zone that has or had ``certificate``, oldest
+        first.
+        """
         return lineage(self.successions, certificate)
 
     def followed(self, zone: MemberZone) -> MemberZone:
@@ -259,7 +264,10 @@ def supported(reader: Reader) -> int:
 
 
 def has_level(reader: Reader, level: int) -> bool:
-    """Whether all zones know a federation level, so that its rows and messages may be used."""
+    """Return True if all zones support the federation level ``level``, so that it may be used.
+
+    With several members, the level must also have been recorded in the current epoch.
+    """
     epoch = read(reader).epoch
     if epoch and level <= epoch.level:
         return True

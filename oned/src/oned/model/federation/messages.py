@@ -306,9 +306,10 @@ class Link(Protocol):
         ...
 
     async def introduce(self, known: Successions) -> list[Successions]:
-        """Send ``known`` to the servers at the zone's addresses, and return their successions.
+        """Exchange certificate successions with the servers of the other zone.
 
-        This never fails.
+        Sends the successions ``known``, and returns those of each server that answers. Never
+        raises.
         """
         ...
 

@@ -29,9 +29,11 @@ CLEANUPS = Table("federation_cleanups", Deleted, key=2, level=LEVEL, shared=Fals
 
 
 def rules_naming(rules: Iterable[Rule], zone: Membership, kind: ObjectType, oid: int) -> list[Rule]:
-    """Return the rules that are deleted with an object of ``zone``.
+    """Return the ACL rules to delete when ``zone`` deletes its object ``oid`` of type ``kind``.
 
-    In a federation, a rule for all zones stays: it also names the other zones' objects with the ID.
+    For a shared type, these are all ``rules`` that name the object. For a local type, they must
+    also apply to this zone. A rule for all zones then counts only outside a federation: inside one,
+    it also names the other zones' objects with that ID.
     """
     named = [rule for rule in rules if rule.names(kind, oid)]
     if kind in SHARED:

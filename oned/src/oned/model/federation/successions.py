@@ -33,7 +33,10 @@ Successions: TypeAlias = tuple[Succession, ...]
 
 
 def lineage(known: Successions, certificate: str) -> list[str]:
-    """Return all certificates of the zone that had this one, the newest last."""
+    """Return the chain of certificates in ``known`` that contains ``certificate``, oldest first.
+
+    A certificate that is in no succession is returned alone.
+    """
     before = {link.certificate: link.former for link in known}
     after = {link.former: link.certificate for link in known}
     chain = [certificate]

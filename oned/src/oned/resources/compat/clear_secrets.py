@@ -1,4 +1,7 @@
-"""The data migrations that encrypt secrets which release 0.1 stored as clear text."""
+"""The data migrations that encrypt secrets which release 0.1 stored as clear text.
+
+A *draft* collects the changes of one transaction.
+"""
 
 from __future__ import annotations
 

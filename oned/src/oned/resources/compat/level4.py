@@ -2,6 +2,8 @@
 
 They run when the zone reaches level 4 of the stored formats. *References* are the IDs that an
 object lists, such as the hosts of a cluster.
+
+A *draft* collects the changes of one transaction.
 """
 
 from __future__ import annotations
@@ -66,7 +68,10 @@ def _move_leases(draft: Draft, oid: int) -> bool:
 
 
 def _add_placements(draft: Draft, oid: int) -> None:
-    """Load and save a VM's placements and operation, which writes them as rows in ``draft``."""
+    """Add to ``draft`` the rows that say on which hosts VM ``oid`` is placed.
+
+    Loading and saving the VM's life cycle state writes them, and the row of any running operation.
+    """
     with store.editing(draft, draft.call.load(Vm, oid)):
         pass
 

@@ -62,13 +62,16 @@ def apply(
 ) -> JoinFederation | None:
     """In the joining zone: build the request to join with ``token``. Nothing is stored yet.
 
+    ``password`` is that of oneadmin in the master. ``accounts`` says whether to keep or replace
+    this zone's own users and groups. ``new_id`` asks for a new zone ID instead of a former one.
+
     Returns:
-        The effect that makes the server contact the master, or None if the zone has already joined
+        The instruction for the server to contact the master, or None if the zone has already joined
         with this token.
 
     Raises:
-        Failure: the zone cannot join now, the token is its own, or it has lost the membership that
-            the token gave it.
+        Failure: the zone cannot join now, it created the token itself, or it has lost the
+            membership that the token gave it.
     """
     cipher = sealing.zones_key(call)
     own = call.membership

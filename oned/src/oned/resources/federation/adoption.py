@@ -4,6 +4,8 @@ Each offered account is a *candidate*, whose *fate* says what to do with it. An 
 no right that the master has not given: no login token, no ACL rule, no role in a group, and no
 membership in the group oneadmin. Its attribute ADOPTED holds a *mark* that identifies the original
 account, so that a repeated offer creates no duplicate.
+
+The changes are collected in a *draft*, and committed in one transaction.
 """
 
 from __future__ import annotations
@@ -103,9 +105,12 @@ class _Batch:
             raise wrong_parameter(f"The account {candidate.name} cannot be read") from None
 
     def _find(self, candidate: Candidate, offered: User | Group) -> tuple[str, User | Group | None]:
-        """Return the name and account of the master's match, or else a free name and None.
+        """Look for an account in the master that is the same as the offered one.
 
-        A match has the candidate's mark, or is the same LDAP or OIDC user.
+        An account matches if it has the candidate's mark, or is the same LDAP or OIDC user.
+
+        Returns:
+            The name and account of the match. Without a match, an unused name and None.
 
         Raises:
             Failure: there is no match, and no name is free.
@@ -143,10 +148,11 @@ class _Batch:
             yield name[: names.NAME_LENGTH_MAX - len(suffix)] + suffix
 
     def _choose_id(self, table: str, candidate: Candidate) -> None:
-        """Set the call's ID counter for ``table``, so that the next new ID suits the candidate.
+        """Choose the candidate's ID, and set the ID counter of ``table`` to assign it next.
 
-        That is its own ID if the master has never assigned it, and else one above all IDs of both
-        zones. Raises ``Failure`` if no ID is left.
+        The candidate keeps its ID if that is above all IDs that the master has assigned. Otherwise
+        it gets the first ID above those of both the master and the joining zone. Raises ``Failure``
+        if no ID is left.
         """
         unused = self.draft.new_id(table)
         above = self._offer.last_ids[not candidate.is_user] + 1
@@ -156,7 +162,11 @@ class _Batch:
         self._call.ids[table] = oid - 1
 
     def _groups(self, user: User) -> list[Group]:
-        """Open a user's existing groups, except oneadmin, for editing. Return the primary first."""
+        """Return the groups of ``user`` that exist in the master, loaded into the draft for
+        editing.
+
+        The group oneadmin is left out. The primary group comes first.
+        """
         gids = sorted(user.groups - {ONEADMIN}, key=lambda gid: (gid != user.gid, gid))
         return [self.draft.edit(Group, gid) for gid in gids if self._call.peek(Group, gid)]
 
@@ -185,9 +195,11 @@ class _Batch:
         return user.oid
 
     def _amend(self, oid: int, offered: User) -> None:
-        """Add the master's user ``oid`` to the offered user's groups, and copy a disabled state.
+        """Merge an offered user into the master's user ``oid``.
 
-        Nothing changes if the master has no user with this ID and name.
+        The master's user joins the offered user's groups, except oneadmin and those that do not
+        exist. It is disabled if ``offered`` is. Nothing changes if the master has no user with this
+        ID and name.
         """
         known = self._call.peek(User, oid)
         if known is None or known.name != offered.name:

@@ -64,7 +64,10 @@ def _private_key(own: Credentials, cipher: AttributeCipher | None) -> Ed25519Pri
 
 
 def succession(former: Credentials, certificate: str, cipher: AttributeCipher) -> Succession | None:
-    """Sign a zone's next certificate with its former key. Return None if decrypting that fails."""
+    """Sign a zone's new ``certificate`` with the key in ``former``, and return the succession.
+
+    Returns None if ``cipher`` cannot decrypt that key.
+    """
     if (key := _private_key(former, cipher)) is None:
         return None
     return Succession(former.certificate, certificate, key.sign(_signed(certificate)).hex())
@@ -85,14 +88,15 @@ def _signed(certificate: str) -> bytes:
 
 
 def fingerprint(certificate: str) -> str:
-    """The SHA-256 of a certificate in PEM, in hexadecimal digits."""
+    """Return the SHA-256 fingerprint, in hexadecimal, of a certificate given as PEM."""
     return x509.load_pem_x509_certificate(certificate.encode()).fingerprint(hashes.SHA256()).hex()
 
 
 def is_valid(text: str) -> bool:
-    """Whether ``text`` is one certificate, signed by the key that it is named after.
+    """Return True if ``text`` is exactly one self-signed Ed25519 zone certificate in PEM.
 
-    OpenSSL looks up trusted certificates by name, so any other could hide a member's.
+    Its subject must be its public key in hexadecimal. OpenSSL looks up trusted certificates by
+    subject, so a certificate with a freely chosen subject could hide a member's.
     """
     try:
         certificate = x509.load_pem_x509_certificate(text.encode())
