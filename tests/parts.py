@@ -23,6 +23,8 @@ PREPARATIONS = {
     "OpenLDAP": "-m lab.apt slapd",
     "Prometheus": "-m lab.apt promtool",
     "browser": "-m lab.apt chromium /usr/share/novnc/core/rfb.js",
+    "npm": "-m lab.apt npm",
+    "Biome and tsc": "-m tools.javascript --install",
     "OpenID provider": "-m lab.openid",
     "host lab": "-m lab.hostlab prepare",
     "Debian 13 hosts": "-m lab.hostlab --debian 13 prepare",
@@ -160,6 +162,8 @@ SYSTEM = (
             "tests/operator/convergence/test_fixture_edits.py",
             "tests/operator/models/test_crd.py",
             *_files("tests/operator/plugin", "plugin plugin_operations"),
+            "tests/tools/test_dependency_bounds.py",
+            "tests/oned/test_no_decision_by_wording.py",
         ),
         workers_per_cpu=1,
     ),
@@ -177,6 +181,12 @@ SYSTEM = (
         ),
         needs=("OpenSSH", "Helm", "Prometheus", "host lab", "ShellCheck", "actionlint"),
         workers_per_cpu=1,
+    ),
+    Part(
+        "scripts",
+        ("tests/console/test_smoke.py", "tests/tools/test_javascript.py"),
+        needs=("browser", "npm", "Biome and tsc"),
+        workers_per_cpu=0,
     ),
     Part("processes", needs=("network tools", "host lab")),
     _on_kind(
@@ -459,7 +469,7 @@ SLOW = (
     replace(_on_kind("kind-neighbours", _files("tests/e2e", "among_other_tools")), kind_workers=4),
 )
 
-LINT = Part("lint", command="-m tools.lint", background=True)
+LINT = Part("lint", command="-m tools.lint", needs=("npm", "Biome and tsc"), background=True)
 
 GROUPS = {"quick": QUICK, "system": SYSTEM, "slow": SLOW}
 PARTS = {part.name: part for part in (*QUICK, LINT, *SYSTEM, *SLOW)}

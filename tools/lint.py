@@ -15,6 +15,7 @@ CHECKS = {
     "types": ("mypy", *(f"--package={name}" for name in PACKAGES)),
     "imports": ("lint-imports", "--no-logo"),
     "bodies": ("python", "-m", "tools.body_searches"),
+    "scripts": ("python", "-m", "tools.javascript"),
     "generated": ("python", "-m", "tools.generate", "--check"),
 }
 

@@ -19,7 +19,6 @@ pytestmark = [pytest.mark.integration, pytest.mark.timeout(1500)]
 _OBJECTS_OF_FORMS = {"vn": "networks", "cost": "vms", "zone": "hosts"}
 """Where a form's name does not begin with the singular of its objects' path."""
 
-_ROUTES = "import('./routes.js').then((it) => Object.keys(it.PAGES))"
 _OPEN_FORM = "(target) => import('./forms.js').then((it) => void it.openForm(target))"
 _WATCH_FOCUS = """() => {
   const root = document.querySelector("dialog") ?? document;
@@ -41,19 +40,6 @@ def objects(demo):
         yield scenery.build(demo, site)
 
 
-def paths(user, objects):
-    for route in user.page.evaluate(_ROUTES):
-        yield route.replace(":", str(objects[route.partition("/")[0]])) if ":" in route else route
-
-
-def open_page(user, path):
-    user.page.goto(f"{user.url}#/{path}")
-    main = user.page.locator(f"main[data-key='{path.partition('?')[0]}']")
-    expect(main).to_have_attribute("aria-busy", "false")
-    expect(main).not_to_contain_text("Loading…")
-    expect(main.locator("h1")).to_be_visible()
-
-
 def check(user, name, *skipped):
     """Tab must reach everything that can be used, and show where it is."""
     user.inspect(name)
@@ -68,16 +54,16 @@ def test_every_page_of_an_administrator(demo, visit, objects):
     admin = visit(demo.url, demo.session)
     states = (f"images/{objects['backup']}", f"vms/new?template={objects['templates']}")
     for path in (
-        *paths(admin, objects),
+        *admin.list_paths(objects),
         *states,
         "vms/new?iso=any",
         "runbook?name=OneZoneQuorumLost",
     ):
-        open_page(admin, path)
+        admin.open_page(path)
         expect(admin.page.locator("h1")).not_to_have_text(["Not available"])
         check(admin, path.replace("/", "-").replace("?", "-"))
     for path in ("vms/999", "nowhere"):
-        open_page(admin, path)
+        admin.open_page(path)
         check(admin, path.replace("/", "-"))
     admin.button("Log out").press("Enter")
     admin.page.get_by_label("User").fill("nobody")
@@ -93,18 +79,18 @@ def test_the_navigation_of_a_tenant_leads_only_to_pages_that_work(demo, visit, o
     assert {"zone", "users", "groups"}.isdisjoint(links)
     for path in links:
         tenant.page.locator(f"aside a[href='#/{path}']").press("Enter")
-        open_page(tenant, path)
+        tenant.open_page(path)
         expect(tenant.page.locator("h1")).not_to_have_text("Not available")
         tenant.inspect(f"tenant-{path}")
         tenant.faults += [f"tenant-{path}: {it}" for it in words.of_page(tenant.page)]
         for empty in tenant.page.locator("div.empty").all():  # It says what to do next.
             expect(empty.locator("p").first).not_to_be_empty()
     others = ("shop-", "maria", "ci-runner", "pg-data", f'"vm":{objects["vms"]}')
-    for path in (*paths(tenant, objects), f"images/{objects['backup']}"):
-        open_page(tenant, path)
+    for path in (*tenant.list_paths(objects), f"images/{objects['backup']}"):
+        tenant.open_page(path)
     assert [it for it in tenant.received if any(other in it for other in others)] == []
 
-    open_page(tenant, "vms")
+    tenant.open_page("vms")
     tenant.page.set_viewport_size({"width": 390, "height": 800})
     expect(tenant.page.get_by_role("link", name="Backups")).to_be_hidden()
     tenant.button("Pages").press("Enter")
@@ -125,14 +111,14 @@ def test_every_dialog(demo, visit, objects):
         expect(dialog).to_have_count(0)
         unseen.remove(form)
 
-    for path in (*paths(admin, objects), f"images/{objects['backup']}"):
-        open_page(admin, path)
+    for path in (*admin.list_paths(objects), f"images/{objects['backup']}"):
+        admin.open_page(path)
         for form in sorted(unseen):
             if (button := page.locator(f"main button[data-key^='{form} ']:visible").first).count():
                 button.press("Enter")
                 check_dialog(form)
                 expect(button).to_be_focused()
-    open_page(admin, "quotas")
+    admin.open_page("quotas")
     for form in sorted(unseen):  # They are in menus, or need another state.
         noun = form.partition("-")[0]
         target = {"form": form, "id": objects[_OBJECTS_OF_FORMS.get(noun, f"{noun}s")]}

@@ -47,6 +47,22 @@ class Visit:
         self.page.goto(f"{self.url}#/{path}")
         self.sees(text)
 
+    def list_paths(self, objects: dict[str, int]) -> list[str]:
+        """Return a path for each of the console's routes, with the IDs of ``scenery.build``."""
+        routes = self.page.evaluate("import('./routes.js').then((it) => Object.keys(it.PAGES))")
+        return [
+            route.replace(":", str(objects[route.partition("/")[0]])) if ":" in route else route
+            for route in routes
+        ]
+
+    def open_page(self, path: str) -> None:
+        """Go to a page, and wait until it has loaded its data."""
+        self.page.goto(f"{self.url}#/{path}")
+        main = self.page.locator(f"main[data-key='{path.partition('?')[0]}']")
+        expect(main).to_have_attribute("aria-busy", "false")
+        expect(main).not_to_contain_text("Loading…")
+        expect(main.locator("h1")).to_be_visible()
+
     def sees(self, text: str, within: str = "main") -> None:
         expect(self.page.locator(within)).to_contain_text(text)
 
