@@ -49,7 +49,7 @@ registry-down: deps # stop that registry, and delete its content
 # Testing. tests/parts.py lists the PARTS. Verbs that run pytest directly take PYTEST_ARGS="-k quorum -x".
 test: deps ## run ruff, unit tests, the simulator and three real servers, in five minutes; needs only Python (PYTHON=python3.14)
 	$(RUN) tools.test $(or $(PARTS),quick)
-lint: deps ## check format, lint, types, import contracts, searches of XML and generated files
+lint: deps ## check format, lint, types, import contracts, searches of XML, new JavaScript and generated files
 	$(RUN) tools.lint
 test-system: deps ## test real processes and hosts, the chart and kind; needs root and Go (PARTS=processes)
 	$(RUN) tools.test $(or $(PARTS),system)
@@ -57,6 +57,9 @@ test-all: deps ## run all other tests that have not passed on this code, part by
 	$(RUN) tools.test $(or $(PARTS),due)
 test-status: deps ## print the last result of each of those parts
 	@$(RUN) tools.test_status
+test-newest: deps # test with the newest dependencies, in build/newest (BOUNDS=ignore goes beyond their upper bounds)
+	$(RUN) tools.envs.newest --bounds $(or $(BOUNDS),keep)
+	build/newest/bin/python -m tools.test $(or $(PARTS),unit smoke long-unit)
 prepare: deps # install and build what tests need, to run pytest yourself (PARTS=apiserver)
 	$(RUN) tools.test --prepare $(or $(PARTS),system slow)
 unit: deps # run the tests that only compute

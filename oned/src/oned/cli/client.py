@@ -197,7 +197,7 @@ class Client:
             ClientError: the endpoint is not a URL.
         """
         end = time.monotonic() + seconds
-        connection, _ = self._connection()
+        connection, _, _ = self._connection()
         address = connection.host, connection.port
         while time.monotonic() < end:
             try:
@@ -290,12 +290,10 @@ class Client:
             UnreachableError: nothing was sent.
             NoAnswerError: the request may have arrived.
         """
-        connection, own_path = self._connection()
-        # TLS still verifies the endpoint's name.
-        connection._create_connection = self._open  # type: ignore[attr-defined]  # noqa: SLF001
+        connection, own_path, context = self._connection()
         with contextlib.closing(connection):
             try:
-                connection.connect()
+                self._connect(connection, context)
             except ssl.SSLError as error:
                 is_cut_off = isinstance(error, ssl.SSLEOFError | ssl.SSLZeroReturnError)
                 kind = FailureKind.TRANSIENT if is_cut_off else FailureKind.REFUSED
@@ -317,6 +315,15 @@ class Client:
                     f"{self.endpoint} did not answer in HTTP: {type(error).__name__}",
                     kind=FailureKind.UNKNOWN,
                 ) from error
+
+    def _connect(
+        self, connection: http.client.HTTPConnection, context: ssl.SSLContext | None
+    ) -> None:
+        """Give the connection a socket from ``_open``. TLS still verifies the endpoint's name."""
+        connection.sock = self._open((connection.host, connection.port), self.timeout_seconds)
+        connection.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        if context:
+            connection.sock = context.wrap_socket(connection.sock, server_hostname=connection.host)
 
     def _open(self, place: tuple[str, int], *options: Any) -> socket.socket:
         """Open a TCP connection to ``place``, like ``socket.create_connection``.
@@ -340,7 +347,7 @@ class Client:
                 return socket.create_connection((address, port), *options)
         return socket.create_connection((last, port), *options)
 
-    def _connection(self) -> tuple[http.client.HTTPConnection, str]:
+    def _connection(self) -> tuple[http.client.HTTPConnection, str, ssl.SSLContext | None]:
         """Return an unopened connection to the endpoint, and the endpoint's URL path.
 
         Raises:
@@ -362,8 +369,8 @@ class Client:
             secure = http.client.HTTPSConnection(
                 host, port, timeout=self.timeout_seconds, context=context
             )
-            return secure, path
-        return http.client.HTTPConnection(host, port, timeout=self.timeout_seconds), path
+            return secure, path, context
+        return http.client.HTTPConnection(host, port, timeout=self.timeout_seconds), path, None
 
 
 def _get_json(client: Client, path: str) -> Any:

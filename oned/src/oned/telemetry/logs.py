@@ -158,9 +158,9 @@ def setup(level: int, stream: Stream | None = None, lines: Lines | None = None) 
     )
     logging.getLogger("aiohttp.server").addFilter(_malformed)
     root = logging.getLogger()
-    for old in [each for each in root.handlers if getattr(each, "_oned", False)]:
+    for old in [each for each in root.handlers if each.name == __name__]:
         root.removeHandler(old)
-    handler._oned = True  # type: ignore[attr-defined]  # noqa: SLF001
+    handler.name = __name__
     root.addHandler(handler)
     root.setLevel(LIBRARY_LEVELS[level])
 
