@@ -67,7 +67,8 @@ class Affinity:
     def followers(self) -> list[Vm]:
         """The pending or deployed affined VMs that will need room on this VM's next host.
 
-        Empty if an affined VM already determines the host.
+        Empty if an affined VM already determines the host. A large group is cut off at
+        ``FOLLOWERS_MAX`` VMs, or at ``FOLLOWERS_SIZE_MAX`` characters of XML.
         """
         vms = []
         room = FOLLOWERS_SIZE_MAX
@@ -80,10 +81,10 @@ class Affinity:
         ]
 
     def _is_leaving(self, mate: Member) -> bool:
-        """Return True if an affined VM is expected to leave its host.
+        """Return True if the affined VM ``mate`` is expected to leave its host.
 
-        That is so if the host is not MONITORED, or if it is this VM's host and the affined VM is
-        marked for rescheduling.
+        That is so if its host is not in state MONITORED. It is also so if ``mate`` is marked for
+        rescheduling, and shares its host with the VM that is being placed.
         """
         if mate.destination == NOWHERE:
             return False
@@ -125,9 +126,11 @@ def load(
 
 
 def check(call: Call, vm: Vm, host_id: int, *, moves: bool) -> None:
-    """Raise ``Failure`` if the rules of the VM's group exclude a host. See ``load`` for ``moves``.
+    """Raise ``Failure`` if the rules of the VM's group exclude the host ``host_id``.
 
-    Another VM may have moved since the host was chosen.
+    ``moves`` is True if the VM is leaving its current host. Affined VMs that must leave their host
+    too are then ignored. The check is needed because another VM may have moved since the host was
+    chosen.
     """
     if (affinity := load(call, vm, moves=moves)) and (reason := affinity.refusal(host_id)):
         raise action_error(f"{reason} on hosts: {host_id}")

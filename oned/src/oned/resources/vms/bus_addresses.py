@@ -76,6 +76,9 @@ def current(vm: Vm) -> Layout:
 def store(vm: Vm, known: Layout) -> None:
     """Write the ``known`` addresses, and free ones for other devices, into the VM's OS attribute.
 
+    New PCI addresses are assigned only if ``known`` includes the balloon device. Otherwise the VM
+    has a PCI bridge, and libvirt assigns the slots.
+
     Raises:
         Failure: a new device finds no free PCI slot.
     """

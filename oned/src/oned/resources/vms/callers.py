@@ -3,6 +3,8 @@
 A login token can be restricted to one group, its *effective group* (``egid``). A VM or backup job
 stores that restriction, so that later work on it has no more rights than the owner's session had.
 ``NO_EGID`` means that there is no restriction.
+
+The zone's *level* is the version of the stored formats that all of its servers support.
 """
 
 from __future__ import annotations
@@ -59,16 +61,21 @@ def limited(user: Caller, egid: int) -> Caller:
 
 
 def keep_group(call: Call, found: Vm | BackupJob) -> None:
-    """Set an object's ``egid`` to the group restriction of the calling session, or clear it.
+    """Set ``found.egid`` to the group restriction of the calling session.
 
-    Does nothing unless the caller owns the object and the zone's level supports the field.
+    An unrestricted session or an administrator sets ``NO_EGID``. Does nothing unless the caller
+    owns the object and the zone's level supports the field.
     """
     if call.caller.uid == found.uid and call.has(Level.SAFEGUARDS):
         found.egid = call.caller.egid if _is_limited(call, found) else NO_EGID
 
 
 def group_for(call: Call, found: Vm | BackupJob) -> int:
-    """Return the one group with which this call may act as an object's owner, or ``NO_EGID``."""
+    """Return the group restriction for work in the name of the owner of ``found``.
+
+    If the owner calls with a restricted token and is no administrator, that is the token's group.
+    Otherwise it is the stored ``found.egid``, which may be ``NO_EGID``.
+    """
     return call.caller.egid if _is_limited(call, found) else found.egid
 
 
@@ -80,9 +87,10 @@ def _is_limited(call: Call, owned: Vm | BackupJob) -> bool:
 
 
 def _forget_group(draft: Draft, owned: Vm | BackupJob) -> None:
-    """Clear an object's ``egid`` after a chown, unless its owner's restricted session did that.
+    """Clear ``owned.egid`` after the object's owner or group has changed.
 
-    A session must not lift its own restriction by changing the object's group.
+    It is kept if the caller is the owner, uses a restricted token and is no administrator. Such a
+    session must not lift its own restriction by changing the object's group.
     """
     if not _is_limited(draft.call, owned):
         owned.egid = NO_EGID

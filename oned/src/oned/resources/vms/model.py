@@ -1,4 +1,10 @@
-"""A VM as it is stored, with its last history record."""
+"""A VM as it is stored, with its last history record.
+
+``vm.spec`` is the VM's TEMPLATE, as the server resolved it, and ``vm.template`` is its
+USER_TEMPLATE. Rows of other tables are derived from ``spec``. A loaded VM keeps a *fingerprint* of
+the values that those rows depend on, so that they need not be rebuilt when it is saved with the
+same values.
+"""
 
 from __future__ import annotations
 
@@ -198,10 +204,11 @@ class Vm(PoolObject):
         return vm
 
     def keeps_spec(self) -> bool:
-        """Return True if the rows derived from ``spec`` are still valid, as after most changes.
+        """Return True if the VM still matches its fingerprint, so that its derived rows are valid.
 
-        Compares the VM with its fingerprint from ``load``. A mismatch clears the fingerprint, so
-        all later calls return False too: the draft may have been given other rows meanwhile.
+        A VM that did not come from ``load`` has no fingerprint, and returns False. A mismatch
+        clears the fingerprint, so all later calls return False too: the transaction may have
+        rewritten those rows meanwhile.
         """
         if self.loaded_as and self.loaded_as != self._outline():
             self.loaded_as = None
@@ -231,6 +238,7 @@ def cached_by_spec(function: _F) -> _F:
 
     @wraps(function)
     def cached(vm: Vm, *arguments: str) -> object:
+        """Return the cached result of ``function`` for these arguments, computing it if needed."""
         key = (function, arguments)
         if (result := vm.spec.derived.get(key)) is None:
             result = vm.spec.derived[key] = function(vm, *arguments)

@@ -1,4 +1,9 @@
-"""Adopts a VM imported from OpenNebula: adds the attributes that operations rely on."""
+"""Adopts a VM imported from OpenNebula: adds the attributes that operations rely on.
+
+``vm.spec`` is the VM's TEMPLATE, and *items* are the key-value pairs of an attribute such as DISK.
+An *updated* DISK has the items that a current OpenNebula would write. ``view`` loads an image or a
+datastore by its ID.
+"""
 
 from __future__ import annotations
 
@@ -44,7 +49,10 @@ def is_deployed(vm: Vm) -> bool:
 
 
 def update(vm: Vm, view: View) -> None:
-    """Add to ``vm.spec`` the DISK, SNAPSHOT and NIC items that old OpenNebula versions omit."""
+    """Add to ``vm.spec`` the DISK, SNAPSHOT and NIC items that old OpenNebula versions omit.
+
+    Also correct outdated DISK items, such as TM_MAD and FORMAT, and remove PERSISTENT from clones.
+    """
     _replace(vm, "DISK", [disk for disk, _, _ in _disks(vm, view)])
     _replace(
         vm,

@@ -48,9 +48,11 @@ def renamed(disk: Items, home: Datastore | None) -> Items:
 
 
 def updated(given: Items, image: Image | None) -> dict[str, str]:
-    """Return a DISK with the items that a current OpenNebula writes.
+    """Return a copy of the DISK ``given`` with the items that a current OpenNebula writes.
 
-    FORMAT becomes the one that its guest is started with. Without a DRIVER, that is a guess.
+    ``image`` is None for a volatile disk. FORMAT is set to the format with which the guest is
+    started: that of DRIVER, or a guess if there is no DRIVER. A clone loses PERSISTENT, and its
+    SAVE is turned off.
     """
     disk = dict(given)
     disk.setdefault("TYPE", "FILE")
@@ -98,7 +100,11 @@ def is_plain_cdrom(disk: Items) -> bool:
 
 
 def obstacles(disk: Items, home: Datastore | None, system: Datastore) -> Iterator[tuple[str, str]]:
-    """Yield (problem, remedy) for each reason why a DISK from ``updated`` cannot be adopted."""
+    """Yield (problem, remedy) for each reason why OneZone cannot take over an imported disk.
+
+    ``disk`` must be a result of ``updated``. Disks of dummy drivers and of read-only datastores are
+    not checked.
+    """
     name = f"DISK {disk['DISK_ID']}"
     driver = disk.get("TM_MAD", system.tm_mad)
     if DUMMY in (driver, system.tm_mad) or system.read_only or (home and home.read_only):

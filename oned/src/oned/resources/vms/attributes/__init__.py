@@ -7,6 +7,10 @@ and ``core``.
 
 Rules that involve several attributes are in ``domain``, ``machine.hardware``, ``storage.disks`` and
 ``network.nics``.
+
+``vm.spec`` is the VM's TEMPLATE, as the server resolved it, and ``vm.template`` is its
+USER_TEMPLATE. The zone's *level* is the version of the stored formats that all of its servers
+support. A *fault* is an invalid value or a misspelt name.
 """
 
 from __future__ import annotations
@@ -135,7 +139,10 @@ def check_level(call: Call, given: Template, *stored: Template) -> None:
 
 
 def _applied(template: Template) -> Template:
-    """Return a copy of a template with its declared vectors normalized, less the ignored items."""
+    """Return a copy of ``template`` whose declared vectors are in canonical form.
+
+    That form leaves out the items that the vector's schema ignores.
+    """
     kinds = {**VM.fields, **VECTORS}
     return Template.stored(
         Attribute(name, Vector.stored(kind.canonical(value)))
@@ -188,9 +195,10 @@ def _check_inherited(template: Template) -> None:
 
 
 def stored_warnings(template: Template, *applied: Template) -> list[str]:
-    """Return warnings about all faults of a template that is only stored, so is not refused.
+    """Return a warning for each fault in ``template``, instead of raising.
 
-    Values that are also in an ``applied`` template are skipped.
+    This is for a template that is only stored, and does not create a VM yet. Values that also occur
+    in one of the ``applied`` templates are skipped.
     """
     return warnings.joined((), VM.warnings(_declared(template), *applied, also=Fault.ANY))
 
@@ -220,9 +228,10 @@ def _needs_validation(template: Template, name: str) -> bool:
 
 @lru_cache(maxsize=_REMEMBERED)
 def _has_findings(name: str, *values: Value) -> bool:
-    """Return True if an attribute, validated on its own, has a fault or causes a warning.
+    """Return True if attribute ``name`` with these ``values`` has a fault or causes a warning.
 
-    Stored values only excuse findings, so an attribute without any is fine on every object.
+    The result is cached. An object's earlier values can only make validation more tolerant, so an
+    attribute that passes here is valid on every object.
     """
     alone = Template.stored(Attribute(name, it) for it in values)
     return any(any(schema.warnings(alone, also=Fault.ANY)) for schema in (VM, _NO_LABELS))
