@@ -72,11 +72,15 @@ def _own_objects(own: Inventory) -> list[str]:
 
 
 def plan(call: Call, overview: Overview | None, accounts: Accounts) -> Plan:
-    """Return the plan for the zone's own accounts. A master of 0.4 gives no ``overview``.
+    """Compare this zone's shared objects with the master's, and return the plan. Store nothing.
+
+    ``overview`` is the master's description of its objects and members. It is None for a master of
+    release 0.4, and the plan is then empty. ``accounts`` is the administrator's choice to keep or
+    replace this zone's accounts.
 
     Raises:
         Failure: the zones differ and ``accounts`` does not resolve that, the plan has too many
-            accounts, or the zone's level is too low for a plan.
+            accounts, or the zone's storage format is too old to store a plan.
     """
     empty_plan = Plan(last_ids=last_ids(call))
     if accounts is Accounts.UNDECIDED and imported.is_former_slave(call.reader):
@@ -154,6 +158,9 @@ class _Kind:
         *,
         has_common_history: bool,
     ) -> None:
+        """Prepare to compare this zone's users or groups (``own``) with the master's
+        (``theirs``).
+        """
         self._call = call
         self._model = model
         self._own = own
@@ -165,10 +172,11 @@ class _Kind:
         self._zone = zone_history.read(call.reader).partition(".")[0]
 
     def compare(self, found: _Found, *, keeps: bool) -> list[Pending]:
-        """Add the differences to ``found``, and return the accounts to offer to the master, in
-        order.
+        """Compare this zone's users or groups with the master's, and return those to offer to it.
 
-        With ``keeps``, the master is to adopt or amend them. Otherwise it only reserves IDs.
+        The result is in the order of the offers. A description of each difference is added to
+        ``found``, under its heading. If ``keeps`` is True, the master will be asked to adopt or
+        amend the accounts. Otherwise it will only reserve IDs for them.
         """
         is_user = self._model is User
         unused = list[Pending]()

@@ -3,6 +3,9 @@
 The slave *pulls* the records after its *cursor*, which is its last record. During a *snapshot* it
 also pulls pages of all shared rows, and a ``Scan`` is its position in them. A ``Part`` is a shared
 table, or the shared subset of one. Rows, records and position are stored in one Raft entry.
+
+``Rows`` maps a part and a primary key to the new row, or to None for a deletion. An *epoch* is a
+period in which one zone is the master.
 """
 
 from __future__ import annotations
@@ -43,7 +46,7 @@ _SIDE_TABLES = {User: users.RESOURCE.side_table, Group: groups.RESOURCE.side_tab
 
 
 def next_pull(call: Call) -> Pull | None:
-    """Return the request for what this zone lacks; None unless it is a slave."""
+    """Return the next request for records and pages, or None if this zone is not a slave."""
     own = call.membership
     if own.epoch is None or not own.is_slave:
         return None
@@ -64,10 +67,12 @@ def _invalid(what: str) -> Failure:
 
 
 def store(call: Call, asked: Pull, batch: Batch) -> None:
-    """Store a batch's rows, records and expulsions, and the snapshot's new position.
+    """Store the master's answer ``batch`` to the request ``asked``.
 
-    Nothing happens if ``asked`` is out of date. An imported OpenNebula slave also records the rows
-    that it loses.
+    This writes and deletes shared rows, appends the log records, stores which zones were expelled,
+    and advances the snapshot. A deleted account also loses its local rows, such as quotas. A slave
+    imported from OpenNebula records which of its rows are replaced. Nothing happens if the zone's
+    epoch or position has changed since ``asked``.
 
     Raises:
         Failure: the batch is invalid, would give local objects to another account, or has secrets
@@ -102,7 +107,10 @@ def store(call: Call, asked: Pull, batch: Batch) -> None:
 
 
 def _expelled(call: Call, wanted: Rows) -> Iterator[str]:
-    """Yield the digest of each member certificate that ``wanted`` clears, and thus expels."""
+    """Yield the certificate digest of each zone that the new rows ``wanted`` expel.
+
+    A zone is expelled when its member row loses its certificate.
+    """
     for (part, key), row in wanted.items():
         if part.table is MEMBERS and row and not row[2]:
             if (before := MEMBERS.get(call.reader, *key)) and before.certificate:
@@ -220,10 +228,11 @@ def _unique(part: Part, row: Row) -> Row:
 
 
 def _displaced(call: Call, wanted: Rows) -> Iterator[tuple[Part, Row]]:
-    """Yield the part and key of each row outside ``wanted`` that has a wanted row's unique values.
+    """Yield the part and key of each stored row that conflicts with the new rows ``wanted``.
 
-    Such rows exist only until a snapshot has scanned them. It restores those that the master still
-    has.
+    Such a row is not in ``wanted``, and would violate a unique constraint, as a duplicate name
+    does. It can be deleted: conflicts arise only with rows that the snapshot has yet to reach, and
+    the snapshot copies the row again if the master still has it.
     """
     for (part, _), row in wanted.items():
         if row and part.unique:
@@ -267,10 +276,12 @@ def _react(draft: Draft, part: Part, deleted: Row) -> None:
 
 
 def rewind(call: Call, asked: Pull, answer: UnknownCursor) -> None:
-    """Drop the newest log records and request a snapshot, because the master lacks the cursor.
+    """Handle the master's answer that its log does not contain this zone's cursor.
 
-    Records that the master's branch lacks are stored as lost writes. Nothing happens if ``asked``
-    is out of date. This is repeated until the master has the cursor, or the log is empty.
+    Deletes a batch of the newest log records, and restarts the snapshot. Deleted records that are
+    not in the master's history are saved for the report of lost writes. Nothing happens if the
+    zone's epoch or position has changed since ``asked``. The caller pulls and rewinds again until
+    the master has the cursor, or the log is empty.
     """
     if not _is_current(call, asked) or asked.cursor is None:
         return

@@ -81,10 +81,11 @@ def carry_out(call: Call, sent: Sequence[Denial]) -> None:
 
 
 def close(call: Call, uid: int) -> None:
-    """Drop a user's denials if this zone's copy has their effect, or lacks the account.
+    """Delete those denials of user ``uid`` that are no longer needed.
 
-    Rows that a snapshot may still replace prove neither. A zone that stands alone keeps all, since
-    it may return.
+    That is so once the replicated user row contains the lockout or revocation, or the user is gone.
+    Nothing is deleted during a snapshot or recovery, which may still replace the row, or until all
+    zones support denials. A standalone zone also keeps them, because it may rejoin.
     """
     if not is_settled(call.reader) or call.membership.epoch is None:
         return

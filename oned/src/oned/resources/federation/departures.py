@@ -77,9 +77,11 @@ def read(call: Call) -> Departure | None:
 
 
 def store(draft: Draft) -> None:
-    """Store a leaving zone's log position, inventory hash, ID counters and tokens in ``draft``.
+    """Add to ``draft`` the departure record of this zone, which is leaving its federation.
 
-    Nothing is stored if the zone's level is too low.
+    The record has the position in the federation's log, a hash of the shared objects, the last user
+    and group IDs, and the valid login tokens. Nothing is stored if the zone's storage format is too
+    old.
     """
     call = draft.call
     if call.has(Level.FITNESS) and (departure := read(call)):

@@ -26,7 +26,9 @@ def merged(own: Membership, digests: Iterable[str]) -> Membership:
     """
 
     def related(certificate: str) -> list[str]:
-        """Return the digests of all known certificates of the zone that had this one."""
+        """Return the digests of all known certificates of the zone that has or had
+        ``certificate``.
+        """
         return [membership.digest(pem) for pem in own.lineage(certificate)]
 
     candidates = [*own.expelled, *digests]
@@ -43,10 +45,10 @@ def merged(own: Membership, digests: Iterable[str]) -> Membership:
 
 
 def remember(draft: Draft, digests: Iterable[str]) -> None:
-    """Add expelled certificates to this zone's membership in ``draft``.
+    """Add ``digests`` to this zone's list of expelled certificates, in ``draft``.
 
-    Nothing is stored while the zone's level allows a rollback to a release without expulsions,
-    unless the zone is a recovering master.
+    Nothing is stored while the zone can still be downgraded to a release without that list, unless
+    it is a master that is recovering from a restore.
     """
     call = draft.call
     may_store = call.has(Level.FITNESS) or call.membership.recovery is not None
@@ -55,7 +57,11 @@ def remember(draft: Draft, digests: Iterable[str]) -> None:
 
 
 def learn(call: Call, digests: Iterable[str]) -> None:
-    """Store the expulsions that another zone has reported, if ``remember`` allows that."""
+    """Store the digests of expelled certificates that another zone has reported.
+
+    Nothing is stored while the zone can still be downgraded to a release without expulsions, unless
+    it is a master that is recovering from a restore.
+    """
     with Draft(call) as draft:
         remember(draft, digests)
 

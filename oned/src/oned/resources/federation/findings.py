@@ -41,14 +41,19 @@ class Findings:
     alone: frozenset[Place] = frozenset()
 
     def is_current(self, version: Version) -> bool:
-        """Return True if ``version`` is at least as new as this zone's, or this zone's is
-        partial.
+        """Return True if a slave's copy with ``version`` is at least as new as this zone's copy.
+
+        The result is always True while this zone's own copy is partial.
         """
         return self.own.is_partial or version.rank(self.epoch) >= self.own.rank(self.epoch)
 
     @cached_property
     def current(self) -> list[int]:
-        """The IDs of the slaves that pass ``is_current``: complete copies first, newest first."""
+        """The IDs of the slaves whose copy is at least as new as this zone's.
+
+        If this zone's copy is partial, all slaves that answered count. Complete copies come before
+        partial ones, and then newer before older.
+        """
         versions = {zone: answer.version for zone, answer in self.answers.items()}
         zone_ids = [zone for zone, version in sorted(versions.items()) if self.is_current(version)]
         return sorted(
@@ -66,7 +71,9 @@ class Findings:
 
     @property
     def newest(self) -> Version:
-        """The version of the source slave's rows, or this zone's own if there is no source."""
+        """The version of the slave's copy that will be taken, or of this zone's own if none
+        will.
+        """
         return self.own if self.source is None else self.answers[self.source].version
 
     @cached_property

@@ -31,9 +31,11 @@ def is_former_slave(reader: Reader) -> bool:
 
 
 def review(draft: Draft, wanted: _Wanted, *, is_last: bool) -> None:
-    """In an imported slave: record a lost write for each object or rule that ``wanted`` replaces.
+    """Add an entry to the report of lost writes for each object or rule that a snapshot replaces.
 
-    The snapshot's last batch (``is_last``) also deletes ``MARK``. Other zones do nothing.
+    ``wanted`` has the new rows of one batch, with None for a deletion. The last batch (``is_last``)
+    also deletes the row that marks the zone as an imported slave. The changes go into ``draft``.
+    Nothing happens in a zone without that mark.
     """
     call = draft.call
     if not is_former_slave(call.reader):
@@ -49,7 +51,7 @@ def review(draft: Draft, wanted: _Wanted, *, is_last: bool) -> None:
 
 
 def _named(part: Part, row: Row) -> str:
-    """Describe a row for the report; empty if it only follows from other rows."""
+    """Describe the row of an object, an ACL rule or a VDC's group. Return "" for any other row."""
     if part.model:
         return f"{part.model.KIND.word} {row[0]} ({row[1]})"
     if part.table is rules.ROWS:

@@ -42,7 +42,10 @@ _LAST_OF_FIRST: dict[type[PoolObject], int] = {
 
 
 def take(call: Call) -> Inventory:
-    """Return the zone's inventory. The work may pause, and the objects may change meanwhile."""
+    """Build and return the zone's inventory.
+
+    The work runs in slices between which other calls may run, so it is not an atomic snapshot.
+    """
     return call.sliced("inventory", _take)
 
 

@@ -72,16 +72,18 @@ def _past(call: Call) -> Past:
 def join(
     call: Call, admission: Admission, credentials: Credentials, plan: Plan | None = None
 ) -> None:
-    """Make this zone a slave, with the ID and name that the master has assigned.
+    """Make this zone a slave, with the ID, name and endpoint that the master has assigned.
 
-    This clears the former members and federation log, stores ``plan`` and requests a snapshot. The
-    leader then carries out the plan for the zone's own accounts, and copies the master's rows.
+    This clears the former members and federation log, and marks a snapshot of the master's rows as
+    due. It stores ``plan``, the list of this zone's own accounts to offer to the master. The leader
+    later carries out the plan, and copies the snapshot.
+
     Tokens that were revoked since the zone left stay revoked, and tenants lose access to earlier
     audit records. A repetition with the same credentials does nothing.
 
     Raises:
-        Failure: the zone cannot join now, its level is too low, the ID is unusable, or an account
-            was created after the plan.
+        Failure: the zone cannot join now or must be upgraded first, the ID is unusable, or an
+            account was created after the plan was made.
     """
     own = call.membership
     epoch = admission.epoch
