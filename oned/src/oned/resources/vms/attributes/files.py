@@ -6,7 +6,10 @@ from oned.template.types import TEXT, Pattern, is_off
 
 class _OptionalPath(Pattern):
     def parse(self, text: str) -> str:
-        """Return a valid path, or a value that means "off", such as NO. Else raise ``BadValue``."""
+        """Return ``text`` if it is an absolute path or means "off", such as NO.
+
+        Raises ``BadValue`` for anything else.
+        """
         return text if is_off(text) else super().parse(text)
 
 

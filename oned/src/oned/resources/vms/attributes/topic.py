@@ -1,4 +1,7 @@
-"""The declaration of a group of related attributes."""
+"""Defines a *topic*: the declared types of a group of related VM attributes.
+
+A *vector* is a compound attribute, such as DISK. Its *fields* are the types of its items.
+"""
 
 from __future__ import annotations
 

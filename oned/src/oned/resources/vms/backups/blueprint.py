@@ -2,6 +2,9 @@
 
 It leaves out what the server generates, and keeps everything else. The VM may be one that
 OpenNebula has written into a backup.
+
+A *vector* is a compound attribute, such as ``DISK = [ ... ]``, and its *items* are its key-value
+pairs.
 """
 
 from __future__ import annotations
@@ -169,8 +172,9 @@ def _vectors(draft: Draft, vm: Vm, name: str, notes: list[str]) -> Iterator[dict
 def _boot(vm: Vm) -> list[str]:
     """Return the entries of the template's OS/BOOT, such as ``disk0``, with the new device IDs.
 
-    They are derived from ORDER, which stays with its device, whereas a number in the VM's OS/BOOT
-    may now be another device's.
+    They are sorted by each device's ORDER, because an ID in the VM's own OS/BOOT may now belong to
+    another device. Without any ORDER the list is empty, unless the VM has recorded the disks that
+    it had before an attach. Then it has the first of those hard disks, and the first CD-ROM.
     """
     ordered = sorted(
         (int(device["ORDER"]), f"{kind.lower()}{at}")
@@ -212,10 +216,11 @@ def is_system(call: Call, vm: Vm, disk: Mapping[str, str]) -> bool:
 
 
 def _context(draft: Draft, vm: Vm, items: dict[str, str], notes: list[str]) -> dict[str, str]:
-    """Return the template's CONTEXT, without the generated network variables.
+    """Return the template's CONTEXT for the VM's context ``items``.
 
-    The user's own ETH variables are renumbered. FILES_DS is rewritten in ``items`` to name images
-    by ID; if they are unknown, a warning is appended to ``notes``.
+    With NETWORK = YES, the generated ETHn_ variables are left out, and the user's own are
+    renumbered. FILES_DS is rewritten in ``items`` to name images by ID; if they are unknown, a
+    warning is appended to ``notes``.
     """
     if items.get("FILES_DS"):
         files = (
@@ -238,7 +243,10 @@ def _context(draft: Draft, vm: Vm, items: dict[str, str], notes: list[str]) -> d
 
 
 def _is_setting(key: str) -> bool:
-    """Return True unless the suffix of an ETH variable names an address, an alias or a router."""
+    """Return True if a context variable ``ETHn_<key>`` may be copied into the template.
+
+    That excludes the addresses IP, IP6 and MAC, and keys that start with ALIAS or VROUTER.
+    """
     return key not in ("IP", "IP6", "MAC") and not key.startswith(("ALIAS", "VROUTER"))
 
 

@@ -2,6 +2,8 @@
 
 DISK_IDs are reused, so each disk also gets an *identity*: a string, such as ``image-7``, that tells
 it from other disks that have had its ID.
+
+The zone's *level* is the version of the stored formats that all of its servers support.
 """
 
 from __future__ import annotations
@@ -24,9 +26,9 @@ from oned.resources.vms.storage import disks
 
 
 def record(call: Call, image: Image, saved: Iterable[Mapping[str, str]]) -> None:
-    """Write the identities of the ``saved`` disks into a new backup's image, if the level allows.
+    """Write the identities of the ``saved`` disks into the template of a new backup's image.
 
-    A restore then need not ask the backup server.
+    A restore then need not ask the backup server. Does nothing if the zone's level is too low.
     """
     if call.has(Level.SAFEGUARDS):
         pairs = (f"{number}={identity}" for number, identity in _identities(saved).items())
@@ -36,7 +38,8 @@ def record(call: Call, image: Image, saved: Iterable[Mapping[str, str]]) -> None
 def describe(call: Call, backup: Image, source: str) -> tuple[Saved, set[int]]:
     """Query the repository for the backup at ``source``, and return its VM and its DISK_IDs.
 
-    A dummy backup returns the current VM. Raises ``Failure`` if the backup cannot be read.
+    A backup made by the dummy driver has no data, so the VM is returned as it is now. Raises
+    ``Failure`` if the backup cannot be read.
     """
     if backups.is_dummy(backup):
         vm = call.load(Vm, backups.saved_vm(backup))
@@ -92,9 +95,11 @@ def _identities(vm_disks: Iterable[Mapping[str, str]]) -> dict[str, str]:
     """
 
     def identity(disk: Mapping[str, str]) -> str:
-        """Return ``image-N``, ``clone-N`` or ``volatile``.
+        """Return ``image-N`` for a persistent image with ID N, ``clone-N`` for a copy, or
+        ``volatile``.
 
-        The last two get ``@SEQ`` if attached later.
+        A clone or volatile disk that was attached after the VM's creation gets the suffix ``@SEQ``,
+        the sequence number that was recorded at the attach.
         """
         if checks.is_yes(disk, "PERSISTENT"):
             return f"image-{disk.get('IMAGE_ID')}"

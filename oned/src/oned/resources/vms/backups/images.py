@@ -1,6 +1,8 @@
 """Reserves and releases the image and the quota for a VM's backup.
 
 A full backup gets a new image. An increment is added to an existing one, the VM's *chain*.
+
+A *draft* collects the changes of one transaction.
 """
 
 from __future__ import annotations
@@ -46,11 +48,13 @@ def datastore_of(call: Call, vm: Vm, oid: int) -> Datastore:
 def reserve(draft: Draft, vm: Vm, backup: Backup) -> Backup:
     """Create or choose a backup's image, lock it, and charge its owner for the disks' full size.
 
-    Updates the chain in ``vm.backups``. Returns ``backup`` with its image, host, label and reserved
+    A new image ends the VM's chain in ``vm.backups``, and starts a new one if increments are
+    enabled and possible. Returns a copy of ``backup`` with its image, host, label and reserved
     size, for the caller to store.
 
     Raises:
-        Failure: the datastore or a quota has no room. The draft is unchanged then.
+        Failure: the datastore or a quota has no room, the datastore is a dummy, or the VM has no
+            disk to save or too many backups. The draft is unchanged then.
     """
     call = draft.call
     disks = settings.selected(vm)
@@ -78,7 +82,11 @@ def reserve(draft: Draft, vm: Vm, backup: Backup) -> Backup:
 
 
 def attributes(call: Call, vm: Vm, disk_ids: set[int]) -> dict[str, str]:
-    """Return the attributes that say which of a VM's disks a backup holds."""
+    """Return the template attributes for the image of a backup of the disks ``disk_ids``.
+
+    They identify the saved disks, if the zone supports that. BACKUP_SELECTED_DISKS is YES if the
+    backup leaves out a writable disk that has an image.
+    """
     image = Image(name="")
     eligible = settings.eligible(vm)
     saved = [disk for disk in eligible if int(disk["DISK_ID"]) in disk_ids]
@@ -89,7 +97,10 @@ def attributes(call: Call, vm: Vm, disk_ids: set[int]) -> dict[str, str]:
 
 
 def release(draft: Draft, backup: Backup) -> None:
-    """Refund the reserved size of a backup that stored nothing, and unlock or delete its image."""
+    """Refund the reserved size of a backup that stored nothing.
+
+    Its image is set to READY if it holds earlier backups, and is deleted otherwise.
+    """
     image = draft.edit(Image, backup.image)
     resize(draft, image, -backup.reserved_mb)
     unlock(draft, image)
@@ -196,7 +207,10 @@ def insert(draft: Draft, image: Image, vm: int, datastore: Datastore) -> None:
 
 @DELETED.of(Image)
 def _forget(draft: Draft, image: Image) -> None:
-    """Remove a deleted backup image from its VM's backups, and end the chain if it held that."""
+    """Remove a deleted backup image from its VM's list of backups. Ignore other kinds of image.
+
+    If the image was the VM's chain, the next backup will be a full one.
+    """
     for oid in image.vms if image.is_backup else ():
         draft.delete(REFERENCES, "IMAGE/VMS", image.oid, oid)
         if objects.exists(draft.call.reader, Vm.KIND, oid):

@@ -1,6 +1,8 @@
-"""Writes BACKUP_JOB_ID into the VMs that join or leave a backup job, a few in each log entry.
+"""Writes BACKUP_JOB_ID into the VMs that join or leave a backup job, a few in each transaction.
 
-Such an update is a *move*. Moves that do not fit into the current entry are queued in ``MOVES``.
+Such an update is a *move*. The moves of one transaction are a *batch*, whose size is limited
+because it becomes one Raft log entry. Further moves are queued in the table ``MOVES``. After a VM
+has left a job, its next backup is a full one.
 """
 
 from __future__ import annotations
@@ -51,9 +53,10 @@ class _Batch:
 
 
 def request(draft: Draft, sizes: Mapping[int, int], job: int) -> None:
-    """Move VMs into ``job``, or out of theirs for -1, and queue the moves that do not fit.
+    """Move VMs into the backup job ``job``, or out of their job if it is -1.
 
-    ``sizes`` has the length of each VM's XML, by VM ID. The leader applies queued moves later.
+    ``sizes`` maps the ID of each VM to the length of its XML. Moves beyond one batch are queued for
+    the leader to apply later. A zone that does not support the queue yet applies all of them now.
     """
     batch = draft.row(MOVES, _Batch, lambda _: None)
     for oid, size in sorted(sizes.items()):

@@ -54,14 +54,17 @@ class Turns:
     """Remembers in memory whose backups began last. A new leader starts without that history."""
 
     def __init__(self) -> None:
+        """Start without any record of which users' backups began last."""
         self._last: dict[int, int] = {}
         self._count = 0
 
     def next_vm(self, call: Call) -> int | None:
         """Return the ID of the VM whose backup to process next, or None if none can start now.
 
-        A running backup on a fenced host comes first. Otherwise choose a waiting one, within
-        MAX_BACKUPS and MAX_BACKUPS_HOST, and record that its user has had a turn.
+        A running backup whose host has been fenced is returned first. Otherwise choose a waiting
+        one, within MAX_BACKUPS and MAX_BACKUPS_HOST, and record that its user has had a turn. No
+        waiting backup is chosen while a restored zone is still being compared with its hosts and
+        datastores.
         """
         begun: list[Any] = call.reader.rows(_BEGUN)
         if lost := [vm for vm, host, _, _ in begun if fences.is_off(call.reader, host)]:

@@ -2,6 +2,8 @@
 
 A backup job lists its VMs by status: outdated, backing up, updated or failed. These lists change
 together with the rows.
+
+The zone's *level* is the version of the stored formats that all of its servers support.
 """
 
 from __future__ import annotations
@@ -123,7 +125,10 @@ def _forget_failures(draft: Draft, vm: int) -> None:
 
 
 def record(draft: Draft, job: BackupJob, vm: int, error: str) -> None:
-    """List a VM as updated in its job, or as failed with ``error``, and set the job's duration."""
+    """Add a VM to the job's updated VMs, or to its failed ones if ``error`` is not empty.
+
+    Also update the duration of the job's last run, and write any error into the job's ERROR.
+    """
     now = draft.call.now
     (job.error_vms if error else job.updated_vms).add(vm)
     job.last_backup_duration = max(now - job.last_backup_time, 0)
@@ -132,7 +137,10 @@ def record(draft: Draft, job: BackupJob, vm: int, error: str) -> None:
 
 
 def leave(draft: Draft, job: BackupJob, vm: int) -> None:
-    """Take a VM out of a job's lists and queue. A backup that has begun continues."""
+    """Remove a VM from a job's status lists, and delete the job's waiting backup of that VM.
+
+    A backup that has begun continues, but no longer belongs to the job.
+    """
     job.forget(vm)
     if (backup := draft.get(BACKUPS, vm)) and backup.job == job.oid:
         if backup.is_waiting:
@@ -142,7 +150,10 @@ def leave(draft: Draft, job: BackupJob, vm: int) -> None:
 
 
 def release(draft: Draft, vm: Vm) -> None:
-    """Take a VM that ends out of its job, and forget its failed backups."""
+    """Remove a terminated VM from its backup job, and delete its count of failed backups.
+
+    A backup that the job has queued for the VM is deleted too.
+    """
     _forget_failures(draft, vm.oid)
     moves.settle(draft, vm)
     if vm.backups.job >= 0 and BackupJob.load(draft.call.reader, vm.backups.job):

@@ -19,11 +19,14 @@ _FORMER_NAMES = {_OF_HOST: "REQUIREMENTS", "SCHED_RANK": "RANK"}
 
 
 def resolve(new: Template, old: Template, expand: Callable[[str], str] = str) -> list[str]:
-    """Normalize the requirements in ``new``, and return a warning for each malformed one.
+    """Update the requirements in the template ``new``, and return a warning for each malformed one.
 
-    Where they differ from ``old``, REQUIREMENTS and RANK get their SCHED_ names, and the
-    requirements are passed through ``expand``. Malformed ones are kept, and match nothing: ignoring
-    one could put a VM where it must not run.
+    Only values that differ from the previous template ``old`` are changed. REQUIREMENTS and RANK
+    are renamed to SCHED_REQUIREMENTS and SCHED_RANK, unless those are set. ``expand`` substitutes
+    the variables in the host and datastore requirements.
+
+    A malformed requirement is kept, and matches nothing: ignoring it could put a VM where it must
+    not run.
     """
     warnings = []
     for name, former in _FORMER_NAMES.items():
@@ -39,7 +42,10 @@ def resolve(new: Template, old: Template, expand: Callable[[str], str] = str) ->
 
 
 def check_nic(nic: Mapping[str, str]) -> None:
-    """Refuse malformed expressions in a NIC with NETWORK_MODE = auto."""
+    """Raise ``Failure`` if a NIC's SCHED_REQUIREMENTS or SCHED_RANK is malformed.
+
+    The scheduler uses them to choose a network for a NIC with NETWORK_MODE = auto.
+    """
     if fault := _fault(_OF_HOST, nic.get(_OF_HOST, "")):
         raise internal_error(fault)
     checks.optional(nic, "SCHED_RANK", RANK, "")

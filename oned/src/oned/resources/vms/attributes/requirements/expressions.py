@@ -2,6 +2,9 @@
 
 As in OpenNebula, ``&`` and ``|`` have the same precedence, and every comparison with a missing
 attribute is false.
+
+A predicate takes an object's attributes and a *budget*, which counts the steps of the evaluation,
+and raises ``TooExpensive`` when they exceed a limit.
 """
 
 from __future__ import annotations
@@ -118,10 +121,10 @@ def _comparison(name: str, sign: str, value: str) -> Requirement:
     number = float(value) if _NUMBER.fullmatch(value) else None
 
     def matches(actual: str, budget: Budget) -> bool:
-        """Compare one actual value with ``value``: as numbers if both are, else as a pattern.
+        """Return True if the attribute value ``actual`` satisfies the comparison with ``value``.
 
-        ``<`` and ``>`` are false for other text. ``!=`` is treated as ``=``, which the caller
-        negates.
+        Two numbers are compared numerically. Otherwise ``value`` is a shell pattern, and ``<`` and
+        ``>`` are false. ``!=`` is treated as ``=``, because the caller negates the result.
         """
         budget.spend(1 + len(actual) // _CHARACTERS_A_STEP)
         if number is not None and _NUMBER.fullmatch(actual):
@@ -129,7 +132,11 @@ def _comparison(name: str, sign: str, value: str) -> Requirement:
         return sign not in _ORDER and pattern.matches(actual, budget)
 
     def evaluate(attributes: Attributes, budget: Budget) -> bool:
-        """Return True if the attribute exists and any of its values matches, or none for ``!=``."""
+        """Return True if any value of the attribute ``name`` satisfies the comparison.
+
+        For ``!=``, return True if none of its values matches. A missing attribute always gives
+        False.
+        """
         if (values := attributes.get(name)) is None:
             return False
         return any(matches(actual, budget) for actual in values) != (sign == "!=")

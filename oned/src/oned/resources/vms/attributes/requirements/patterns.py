@@ -66,6 +66,7 @@ class Pattern:
     """A pattern with ``*``, ``?``, ``[a-z]``, ``[!a-z]``, ``[[:digit:]]`` and backslash escapes."""
 
     def __init__(self, text: str) -> None:
+        """Parse the shell pattern ``text``. An unclosed ``[`` is an ordinary character."""
         is_plain = not any(special in text for special in "?[\\")
         self._pieces = text.split("*") if is_plain else []
         self._items = [] if is_plain else _parse(text)
@@ -99,7 +100,9 @@ class Pattern:
 
 
 def _has_pieces(text: str, pieces: list[str]) -> bool:
-    """Whether the text consists of these pieces with anything between them."""
+    """Return True if ``text`` matches the pattern ``"*".join(pieces)``, whose pieces are
+    literal.
+    """
     if len(pieces) == 1:
         return text == pieces[0]
     at = len(pieces[0])
