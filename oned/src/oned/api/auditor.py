@@ -1,7 +1,8 @@
-"""The background work of the audit trail, so that no call waits for it.
+"""Does the audit trail's work in the background, so that no call waits for it.
 
-Each server has the leader store its notes. The leader also copies the records of changes from the
-table to its log, and trims the table.
+A *note* is the audit record of a call that changed nothing, such as a login. Notes are queued in
+memory, and each server sends its own to the leader, which stores them in the audit table. The
+leader also copies the records of changes from the table to its log file, and deletes old records.
 """
 
 from __future__ import annotations
@@ -28,11 +29,11 @@ from oned.transactions import audit
 from oned.transactions.audit_trimming import Trimmer
 
 LOG_SECONDS, STORE_SECONDS, TRIM_SECONDS = 0.5, 1.0, 5.0
-"""How often each kind of work is looked for."""
+"""The intervals of the tasks that log, store and trim records."""
 
 BATCH_RECORDS = 256
 BATCH_CHARACTERS = 64 * 1024
-"""Of the notes in one log entry, unless a single one is longer."""
+"""A batch, which becomes one log entry, takes no further note once it has this size."""
 
 REPEATED_SECONDS = 5
 """A new leader logs the last records again, since the former may have died before it did."""
@@ -49,7 +50,7 @@ _log = structlog.get_logger()
 
 
 class NoteBatch(msgspec.Struct, frozen=True):
-    """Notes of one server. ``sender`` has a random ID, by which a retry is recognized."""
+    """A batch of one server's notes. ``sender`` has a random ID that identifies a retry."""
 
     sender: Sender
     notes: list[Record]
@@ -59,16 +60,20 @@ STORE_NOTES = Procedure("audit notes", NoteBatch, type(None), writes=True)
 
 
 def store_notes(call: Call, batch: NoteBatch) -> None:
-    """Store a batch, unless that has been done and only the answer was lost."""
+    """Insert a batch of notes into the audit table, and record it as its sender's latest.
+
+    Does nothing if it already is the latest, so a retry after a lost answer is harmless. Raises
+    ``Failure`` if the zone's level is too low for the audit table.
+    """
     call.require(RECORDS.level, "The audit trail")
     if SENDERS.get(call.reader, batch.sender.server_id) != batch.sender:
         draft = Draft(call)
         draft.put(SENDERS, batch.sender)
-        draft.commit(*[records.insert(call, each) for each in batch.notes])
+        draft.commit(*[records.insert(call, note) for note in batch.notes])
 
 
 class Auditor:
-    """One for each server."""
+    """Runs the periodic tasks of the audit trail. Each server has one instance."""
 
     def __init__(self, dispatcher: Dispatcher) -> None:
         self._changes = dispatcher.changes
@@ -94,7 +99,7 @@ class Auditor:
             self._tasks.repeat(name, partial(_tolerate_outage, work), seconds, aligned=True)
 
     async def stop(self) -> None:
-        """Stop, after a short attempt to finish the work."""
+        """Stop the periodic tasks, then try briefly to log and store the remaining records."""
         await self._tasks.stop()
         with suppress(OnedError, Failure, TimeoutError):
             async with asyncio.timeout(STORE_SECONDS):
@@ -102,7 +107,11 @@ class Auditor:
                 await self.store_notes()
 
     async def log_changes(self) -> None:
-        """On the leader, write the records of the changes since the last time to the log."""
+        """On the leader, copy new records of changes from the audit table to the log file.
+
+        A follower or a standby only remembers the last record's ID. If it becomes the leader, it
+        starts ``REPEATED_SECONDS`` before that record.
+        """
         database = self._database
         if not database.leads() or self._is_standby():
             self._term = -1
@@ -110,16 +119,20 @@ class Auditor:
             return
         if self._term != database.term:
             last = self._seen if self._seen is not None else records.last_id(database.reader)
-            found = database.reader.rows(_FIRST_REPEATED, (last, REPEATED_MAX, REPEATED_SECONDS))
-            self._term, self._logged = database.term, int(found[0][0] or last + 1) - 1
-        while found := database.reader.rows(_AFTER, (self._logged, BATCH_RECORDS)):
-            page = list(map(Record._make, found))
-            audit.log([each for each in page if not each.is_note])
+            rows = database.reader.rows(_FIRST_REPEATED, (last, REPEATED_MAX, REPEATED_SECONDS))
+            self._term, self._logged = database.term, int(rows[0][0] or last + 1) - 1
+        while rows := database.reader.rows(_AFTER, (self._logged, BATCH_RECORDS)):
+            page = list(map(Record._make, rows))
+            audit.log([record for record in page if not record.is_note])
             self._logged = self._seen = page[-1].id
             await asyncio.sleep(0)
 
     async def store_notes(self) -> None:
-        """Have the leader store the notes that wait. A batch is repeated until it has."""
+        """Send this server's queued notes to the leader in batches, to be stored.
+
+        If a batch fails, the error is raised, and the next run retries the same batch. Notes stay
+        queued while the zone is disabled or read-only, and are discarded if its level is too low.
+        """
         self._audit.count_omitted()
         services = self._services
         waiting = self._audit.waiting
@@ -135,6 +148,7 @@ class Auditor:
             self._batch = None
 
     def _next_batch(self) -> NoteBatch:
+        """Remove the oldest notes from the queue, and return them as a batch with a random ID."""
         waiting = self._audit.waiting
         notes = list[Record]()
         size = 0
@@ -149,19 +163,19 @@ class Auditor:
         await self._changes.decide(store_notes, batch)
 
     async def trim(self) -> None:
-        """On the leader, delete the records that are too old or too many."""
+        """On the leader, delete logged records that exceed the limits on age or number."""
         services = self._services
         term = self._database.term
         may_write = self._database.leads() and not (services.zone_disabled or services.is_read_only)
-        known = self._trimmer
+        previous = self._trimmer
         self._trimmer = None
         if may_write and self._term == term and self._logged:
-            trimmer = known[1] if known and known[0] == term else Trimmer(self._changes)
+            trimmer = previous[1] if previous and previous[0] == term else Trimmer(self._changes)
             await trimmer.trim(self._logged)
             self._trimmer = term, trimmer
 
     def _is_standby(self) -> bool:
-        """Its primary logs the records that it copies."""
+        """Return True if the zone is a standby, whose records its primary has already logged."""
         return self._services.is_read_only and standby.read(self._database.reader) is not None
 
 

@@ -1,19 +1,26 @@
 """The web console, which every server serves below ``/console/`` on the API's port.
 
 It has no rights of its own: each read and action passes the API's checks as the logged-in user.
+Start reading at ``routes``, then ``viewer``.
 
-routes            the HTTP paths; ``guards`` has the checks and headers, and ``assets`` the files
-logins            logging in and out, with the tickets of ``oned.api.logins.tickets``
-live              the WebSocket of a page, which resends a view when it changes; ``ticks`` times it
-views             what pages show, read by a ``viewer`` from this server's tables
-changed_objects   what has changed, so that a ``selection`` need not read a long list again
-cache             what lists are searched and sorted by, shared by all pages
-peers             asks other servers for what only they know
-problems          turns the servers' reports into warnings
-capacity          adds up storage, counting what is shared once
-names             of objects; ``tasks`` names calls, and ``messages`` presents stored errors
-forms             what buttons do; ``submits`` describes them, and carries each out exactly once
-actions           what the buttons of 0.3's pages do, with ``outcomes``: they outlive an upgrade
-ssh_keys          reads public keys as people paste them
-static            the pages: plain ES modules and CSS, which ``bundle`` joins
+A *page* is an open browser tab with its WebSocket. A *view* is a JSON document that a page
+subscribes to, and a *form* is a dialog that ends in an API call. A *ticket* is the signed session
+in the login cookie, and a *viewer* is a logged-in user's access to the API.
+
+- ``routes`` has the HTTP paths, ``guards`` their cross-site checks, and ``assets`` serves files.
+- ``logins``, ``second_factors`` and ``sign_on`` log users in and out.
+- ``viewer`` reads and writes with a user's rights.
+- ``live`` is a page's WebSocket, which resends a view when it changes; ``ticks`` is its timer.
+- ``views`` computes the views from this server's tables.
+- ``selection`` keeps a filtered, sorted list current, with the help of ``changed_objects`` and of
+  the search and sort values in ``cache``.
+- ``peers`` asks other servers for their local state; ``compat`` reaches older releases.
+- ``problems`` presents the problems of the zone and its objects.
+- ``capacity`` adds up storage, and ``audience`` finds who may use an object.
+- ``names`` looks up names of objects, ``tasks`` labels calls, and ``messages`` rewords stored
+  errors.
+- ``forms`` declares the forms; ``submits`` previews them, and submits each exactly once.
+- ``actions`` and ``outcomes`` serve pages of release 0.3 that stay open during an upgrade.
+- ``ssh_keys`` parses pasted public keys.
+- ``static`` has the browser's code: plain ES modules, which ``bundle`` joins, and CSS.
 """

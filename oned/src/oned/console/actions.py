@@ -1,4 +1,4 @@
-"""The buttons of release 0.3's pages, which may stay open during an upgrade."""
+"""Runs the button actions of release 0.3's pages, which may stay open during an upgrade."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ class Action(Struct, forbid_unknown_fields=True):
 
 
 async def carry_out(viewer: Viewer, asked: Action) -> Json:
-    """Return the ID that the API answered, and notes on what was left undone.
+    """Run an action through the API. Return the answered ``id``, and ``notes`` on skipped VMs.
 
     Raises:
         Failure: the API refused, or the outcome is unknown.
@@ -53,6 +53,7 @@ async def carry_out(viewer: Viewer, asked: Action) -> Json:
 
 
 def _call(viewer: Viewer, asked: Action) -> tuple[str, *tuple[str | int, ...]]:
+    """Return the API method and parameters for an action. Raise ``Failure`` if it is invalid."""
     oid = asked.id
     target = asked.target
     match asked.action:
@@ -82,7 +83,11 @@ def _call(viewer: Viewer, asked: Action) -> tuple[str, *tuple[str | int, ...]]:
 
 
 def _answers(viewer: Viewer, template: etree._Element, given: dict[str, str]) -> str:
-    """Check the answers to a template's user inputs, and render them as attributes."""
+    """Validate the answers to a template's USER_INPUTS, and return them as template text.
+
+    Raises:
+        Failure: an answer is unexpected, invalid or not allowed.
+    """
     questions = user_inputs(template)
     extra = Template()
     if unknown := given.keys() - questions.keys():
@@ -102,16 +107,20 @@ def _answers(viewer: Viewer, template: etree._Element, given: dict[str, str]) ->
 
 
 async def _flush(viewer: Viewer, oid: int) -> list[str]:
-    """Disable a host, and mark its VMs for the scheduler. It is idempotent."""
+    """Disable a host, and mark its VMs for rescheduling. This is idempotent.
+
+    Returns:
+        Notes on the VMs for which the API refused, and which stay on the host.
+    """
     await viewer.write("one.host.status", oid, DISABLE)
     refusals = []
-    for found in viewer.document("one.host.info", oid).findall("VMS/ID"):
+    for vm_id in viewer.document("one.host.info", oid).findall("VMS/ID"):
         try:
-            await viewer.write("one.vm.action", "resched", int(found.text or 0))
+            await viewer.write("one.vm.action", "resched", int(vm_id.text or 0))
         except Failure as failure:
             if failure.kind is not FailureKind.REFUSED or failure.code is Code.AUTHENTICATION:
                 raise
-            refusals.append(f"VM {found.text} stays: {failure.text}")
+            refusals.append(f"VM {vm_id.text} stays: {failure.text}")
     if more := refusals[_REFUSALS_SHOWN:]:
         refusals[_REFUSALS_SHOWN:] = [f"{len(more)} more VMs stay."]
     return refusals

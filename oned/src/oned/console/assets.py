@@ -1,4 +1,4 @@
-"""The console's files, and those of noVNC if it is installed."""
+"""Serves the console's static files, and those of noVNC if it is installed."""
 
 from __future__ import annotations
 
@@ -46,11 +46,12 @@ class Assets:
 
     @cached_property
     def _own(self) -> dict[str, _File]:
+        """The console's files by URL name, including the bundled console.js and console.css."""
         files = _load(_STATIC, sorted(_STATIC.rglob("*")))
-        scripts = {name: it.body.decode() for name, it in files.items() if name.endswith(".js")}
+        scripts = {name: file.body.decode() for name, file in files.items() if name.endswith(".js")}
         joined = bundle.join(scripts, apart=["connection.js"])  # It starts first.
         # In alphabetical order, so base.css comes first.
-        styles = b"\n".join(it.body for name, it in files.items() if name.endswith(".css"))
+        styles = b"\n".join(file.body for name, file in files.items() if name.endswith(".css"))
         return files | {
             "": files["index.html"],
             "console.js": _file(joined.encode(), ".js"),
@@ -58,23 +59,31 @@ class Assets:
         }
 
     def novnc_directory(self) -> Path | None:
-        """Look for noVNC. It may be installed while the server runs."""
-        return next((it for it in self._novnc_directories if (it / "core/rfb.js").is_file()), None)
+        """Return noVNC's directory, or None. Not cached, as it may be installed at any time."""
+        return next(
+            (
+                directory
+                for directory in self._novnc_directories
+                if (directory / "core/rfb.js").is_file()
+            ),
+            None,
+        )
 
     def answer(self, request: web.BaseRequest, name: str) -> web.Response:
-        """Return a file, or raise ``Refusal``."""
+        """Respond with the named file, or 304 if its ETag matches. Raise ``Refusal`` if unknown."""
         folder, _, rest = name.partition("/")
-        found = self._of_novnc().get(rest) if folder == "novnc" else self._own.get(name)
-        if found is None:
+        file = self._of_novnc().get(rest) if folder == "novnc" else self._own.get(name)
+        if file is None:
             raise Refusal(404, "The console has no such page")
-        headers = {**HEADERS, "ETag": found.tag, "Cache-Control": "no-cache"}
-        if request.headers.get("If-None-Match", "").removeprefix("W/") == found.tag:
+        headers = {**HEADERS, "ETag": file.tag, "Cache-Control": "no-cache"}
+        if request.headers.get("If-None-Match", "").removeprefix("W/") == file.tag:
             return web.Response(status=304, headers=headers)
         return web.Response(
-            body=found.body, content_type=found.content_type, charset="utf-8", headers=headers
+            body=file.body, content_type=file.content_type, charset="utf-8", headers=headers
         )
 
     def _of_novnc(self) -> dict[str, _File]:
+        """Return noVNC's scripts by relative path, loading them once; empty if not installed."""
         if not self._novnc and (root := self.novnc_directory()):
             scripts = [*(root / "core").rglob("*.js"), *(root / "vendor/pako").rglob("*.js")]
             self._novnc = _load(root, scripts)
@@ -82,6 +91,7 @@ class Assets:
 
 
 def _load(root: Path, paths: Iterable[Path]) -> dict[str, _File]:
+    """Read the files of known content types, and return them by path relative to ``root``."""
     files = {}
     for path in paths:
         if path.suffix in _TYPES and path.is_file():
@@ -90,4 +100,5 @@ def _load(root: Path, paths: Iterable[Path]) -> dict[str, _File]:
 
 
 def _file(body: bytes, suffix: str) -> _File:
+    """Return ``body`` with its ETag, and the content type that ``suffix`` implies."""
     return _File(body, _TYPES[suffix], f'"{hashlib.sha256(body).hexdigest()[:24]}"')

@@ -1,4 +1,9 @@
-"""Works out who may use an object, through its permissions, ACL rules and VDCs."""
+"""Works out who may use an object, through its permissions, ACL rules and VDCs.
+
+A *selector* is an ACL rule's number for one user, one group or everybody. An object's *audience*
+maps each selector that may use it to the rule that allows this, or to None if its permissions do. A
+*tenant* is any user who is not an administrator.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +28,7 @@ Audience = dict[int, Rule | None]
 
 
 class Access(NamedTuple):
-    """What Share can change of an object."""
+    """The settings of an object that the Share form can change."""
 
     group: bool
     everybody: bool
@@ -31,6 +36,7 @@ class Access(NamedTuple):
 
     @classmethod
     def of(cls, found: PoolObject) -> Access:
+        """Return whether an object's group and everybody may use it, and whether it is private."""
         bits = found.permissions
         return cls(bits.group(Right.USE), bits.other(Right.USE), found.is_private)
 
@@ -51,22 +57,26 @@ def of(call: Call, found: PoolObject, access: Access | None = None) -> Audience:
 
 
 def all_groups(call: Call) -> set[int]:
-    """Return the selectors of the groups whose members need a permission or a rule."""
+    """Return the selectors of all groups except oneadmin, whose members may use everything."""
     groups = call.reader.rows("SELECT oid FROM group_pool WHERE oid != ?", (ONEADMIN,))
     return {GROUP | int(gid or 0) for (gid,) in groups}
 
 
 def describe(call: Call, found: PoolObject, access: Access | None = None) -> list[str]:
-    """Put ``of`` into phrases, for a caller who may manage the object.
+    """Return English phrases that say who may use an object, now or with ``access``.
 
-    Only administrators may read ACL rules. So a tenant learns which of their own groups may use it,
-    and whether others may, but no other name, number, rule or VDC.
+    The caller must be allowed to manage the object. Only administrators may read ACL rules. So a
+    tenant learns which of their own groups may use it, and whether others may, but no other name,
+    number, rule or VDC.
     """
     audience = of(call, found, access)
     if not call.caller.is_admin:
         return list(_for_tenant(call, found, audience))
     by_cause: dict[str, list[str]] = {}
-    ordered = sorted(audience, key=lambda it: (audience[it] is not None, not it & GROUP, it))
+    ordered = sorted(
+        audience,
+        key=lambda candidate: (audience[candidate] is not None, not candidate & GROUP, candidate),
+    )
     for selector in ordered[:NAMED_MAX]:
         by_cause.setdefault(_cause(call, audience[selector]), []).append(_who(call, selector))
     phrases = [f"{', '.join(names)}{cause}" for cause, names in by_cause.items()]
@@ -76,13 +86,16 @@ def describe(call: Call, found: PoolObject, access: Access | None = None) -> lis
 
 
 def _for_tenant(call: Call, found: PoolObject, audience: Audience) -> Iterator[str]:
+    """Yield phrases that describe an audience without revealing ACL rules about other users."""
     caller = call.caller
     cause = ", by an administrator's rule"
     own = {ALL, INDIVIDUAL | caller.uid, *(GROUP | gid for gid in caller.groups)}
-    known = sorted(it for it, rule in audience.items() if it in own or rule is None)[:NAMED_MAX]
-    for selector in known:
+    nameable = sorted(
+        candidate for candidate, rule in audience.items() if candidate in own or rule is None
+    )[:NAMED_MAX]
+    for selector in nameable:
         yield _who(call, selector) + (cause if audience[selector] else "")
-    others = audience.keys() - known
+    others = audience.keys() - nameable
     group = call.peek(Group, found.gid) if others and found.gid in caller.groups else None
     if group and (admins := others & {INDIVIDUAL | uid for uid in group.admins}):
         others -= admins
@@ -92,6 +105,7 @@ def _for_tenant(call: Call, found: PoolObject, audience: Audience) -> Iterator[s
 
 
 def _who(call: Call, selector: int) -> str:
+    """Describe a selector as "everybody", or as a group or user with its name."""
     if selector == ALL:
         return "everybody"
     kind = Group.KIND if selector & GROUP else User.KIND
@@ -99,6 +113,7 @@ def _who(call: Call, selector: int) -> str:
 
 
 def _cause(call: Call, rule: Rule | None) -> str:
+    """Return the phrase that names the granting VDC or ACL rule; "" if ``rule`` is None."""
     if rule is None:
         return ""
     if rule.user & GROUP and rule.resource & (ObjectType.NET | ObjectType.DATASTORE):
@@ -109,6 +124,6 @@ def _cause(call: Call, rule: Rule | None) -> str:
 
 
 def _name(call: Call, kind: Kind, oid: int) -> str:
-    """A rule may name an ID that nobody has yet."""
-    found = call.reader.rows(f"SELECT name FROM {kind.table} WHERE oid = ?", (oid,))  # noqa: S608
-    return str(found[0][0]) if found else f"#{oid}"
+    """Return an object's name, or "#ID" if it does not exist: a rule may name an unused ID."""
+    rows = call.reader.rows(f"SELECT name FROM {kind.table} WHERE oid = ?", (oid,))  # noqa: S608
+    return str(rows[0][0]) if rows else f"#{oid}"

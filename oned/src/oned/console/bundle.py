@@ -17,17 +17,18 @@ _OTHER_FORM = re.compile(r"^(?:import|export)\b.*", re.MULTILINE)
 
 
 def join(sources: Mapping[str, str], apart: Collection[str]) -> str:
-    """Return a module for the top directory that runs each source in a scope of its own.
+    """Return one JavaScript module that runs each source in its own scope, in import order.
 
     Args:
-        sources: by path.
-        apart: the paths of those that it imports instead.
+        sources: each module's text, by its path below the directory from which the result is
+            served.
+        apart: the paths of modules that the result imports instead of including them.
 
     Raises:
-        ValueError: a source uses another form, or the imports have a cycle.
+        ValueError: a source has an unsupported import or export, or the imports have a cycle.
     """
     needs = {
-        path: [_resolved(path, found[2]) for found in _IMPORT.finditer(text)]
+        path: [_resolved(path, match[2]) for match in _IMPORT.finditer(text)]
         for path, text in sources.items()
         if path not in apart
     }
@@ -41,8 +42,15 @@ def join(sources: Mapping[str, str], apart: Collection[str]) -> str:
 
 
 def _scoped(path: str, text: str) -> str:
+    """Rewrite a module as a constant that holds its exports, computed in a function scope.
+
+    Raises:
+        ValueError: the module has an unsupported import or export.
+    """
     exported = ", ".join(_EXPORT.findall(text))
-    text = _IMPORT.sub(lambda it: f"const {it[1]} = {_name(_resolved(path, it[2]))};", text)
+    text = _IMPORT.sub(
+        lambda match: f"const {match[1]} = {_name(_resolved(path, match[2]))};", text
+    )
     text = _EXPORT.sub("", text)
     if other := _OTHER_FORM.search(text):
         raise ValueError(f"{path} cannot be joined: {other[0]}")
@@ -50,8 +58,10 @@ def _scoped(path: str, text: str) -> str:
 
 
 def _resolved(importer: str, target: str) -> str:
+    """Resolve the relative import path ``target`` against the importing module's path."""
     return posixpath.normpath(posixpath.join(posixpath.dirname(importer), target))
 
 
 def _name(path: str) -> str:
+    """Return the JavaScript identifier that holds a module's exports in the bundle."""
     return re.sub(r"\W", "_", path)

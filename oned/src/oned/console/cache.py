@@ -1,4 +1,8 @@
-"""Keeps what is costly to read for all pages of a server, for as long as somebody uses them."""
+"""Caches expensive reads for all console pages of a server, until it has been idle for a while.
+
+A *column* is a function that extracts one value from an object's XML, to search, filter or sort by.
+The *journal* records which objects have changed.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +23,10 @@ Column: TypeAlias = Callable[[str], Any]
 
 
 class Cache:
-    """It does not know who may see what: ask only for objects that the user's own list has."""
+    """A cache of column values and computed results, shared by all users.
+
+    It checks no permissions: ask only for objects that are in the user's own list.
+    """
 
     def __init__(self, journal: Journal) -> None:
         self.journal = journal
@@ -30,7 +37,9 @@ class Cache:
         self._timer: asyncio.TimerHandle | None = None
 
     def column(self, table: str, column: Column, snapshot: Hashable) -> dict[int, Any]:
-        """Return the known values by object ID. The caller adds those that it reads.
+        """Return a column's cached values by object ID, after evicting those of changed objects.
+
+        The result is the cache's own dict, to which the caller adds the values that it reads.
 
         Args:
             table: the pool.
@@ -49,24 +58,30 @@ class Cache:
         return self._columns[table].setdefault(column, {})
 
     def result(self, key: Hashable) -> Any:
-        """Return what ``remember`` got for this key, or None."""
+        """Return the result that ``remember`` cached under this key, or None."""
         return self._results.get(key)
 
     def remember(self, key: Hashable, result: object) -> None:
+        """Cache a result, evict the oldest beyond ``RESULTS_MAX``, and restart the idle timer."""
         self._keep()
         self._results[key] = result
         if len(self._results) > RESULTS_MAX:
             del self._results[next(iter(self._results))]
 
     def clear(self) -> None:
+        """Drop all entries, cancel the idle timer, and stop following the journal."""
         if self._timer:
             self._timer.cancel()
         self._timer = None
         self._following.close()
-        for kept in (self._columns, self._seen, self._results):
-            kept.clear()
+        for entries in (self._columns, self._seen, self._results):
+            entries.clear()
 
     def _keep(self) -> None:
+        """Restart the idle timer that clears the cache.
+
+        On first use, start following the journal.
+        """
         if self._timer:
             self._timer.cancel()
         else:

@@ -15,11 +15,11 @@ from oned.resources.hosts.reports import DISK_CHANGE
 
 
 class Space(NamedTuple):
-    """A measurement.
+    """The measured total and free space of one file system or storage pool.
 
     Attributes:
         host: the only host that has this file system; empty if it is shared.
-        system: identifies storage that is no file system.
+        system: identifies a storage system other than a file system, such as a Ceph cluster.
         pool: its part of the ``system``. The pools of one system share their free space.
     """
 
@@ -31,12 +31,15 @@ class Space(NamedTuple):
 
 
 def of_datastore(store: Datastore) -> Space | None:
-    """Return None for backups, for what is not measured, and for directories on each host."""
+    """Return a datastore's measured space, or None if it does not count towards the total.
+
+    Backup datastores, unmeasured ones, and directories on each host do not count.
+    """
     if store.is_backup or not (store.has_own_space and store.total_mb):
         return None
     space = Space(store.total_mb, store.free_mb, store.storage_host)
-    if found := store.backend.space_of(store):
-        return space._replace(system=found[0], pool=found[1])
+    if location := store.backend.space_of(store):
+        return space._replace(system=location[0], pool=location[1])
     is_separate = store.is_dummy or store.backend.measure(store).get("backend")
     return space._replace(system=store.oid) if is_separate else space
 
@@ -45,17 +48,22 @@ def total(spaces: Iterable[Space]) -> Space:
     """Return the sum of the distinct storage behind these measurements."""
     systems: dict[Hashable, dict[str, Space]] = defaultdict(dict)
     shared: dict[int, list[Space]] = defaultdict(list)
-    for it in sorted(spaces, key=lambda it: bool(it.host)):
-        if it.system is not None:
-            systems["system", it.system][it.pool] = it
-        elif not any(_is_as_full(it, other) for other in shared[it.total_mb]):
-            systems[it.host or it, it.total_mb][""] = it
-            shared[it.total_mb] += [] if it.host else [it]
-    free = sum(max(it.free_mb for it in pools.values()) for pools in systems.values())
-    used = sum(it.total_mb - it.free_mb for pools in systems.values() for it in pools.values())
+    for space in sorted(spaces, key=lambda space: bool(space.host)):
+        if space.system is not None:
+            systems["system", space.system][space.pool] = space
+        elif not any(_is_as_full(space, other) for other in shared[space.total_mb]):
+            systems[space.host or space, space.total_mb][""] = space
+            shared[space.total_mb] += [] if space.host else [space]
+    free = sum(max(space.free_mb for space in pools.values()) for pools in systems.values())
+    used = sum(
+        space.total_mb - space.free_mb for pools in systems.values() for space in pools.values()
+    )
     return Space(used + free, free)
 
 
 def _is_as_full(one: Space, other: Space) -> bool:
-    """They were measured at different times, and a host's figure is stored only if it changes."""
+    """Return True if two measurements' free space differs by at most the ratio ``DISK_CHANGE``.
+
+    They were measured at different times, and a host's figure is stored only if it changes enough.
+    """
     return abs(one.free_mb - other.free_mb) <= DISK_CHANGE * max(one.free_mb, other.free_mb)

@@ -1,4 +1,7 @@
-"""Records which objects have changed, so that open pages need not read the others again."""
+"""Records which objects have changed, so that open pages need not read the others again.
+
+Each change gets an increasing sequence number.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,7 @@ from oned.resources.vms.model import Vm
 from oned.transactions.feed import Feed
 
 KEPT = 4096
-"""Changed objects of each table. A view that has missed more reads its whole list again."""
+"""How many changed objects are kept per table. A view that missed more rereads its list."""
 
 _NOUNS = "vm host datastore image network template secgroup marketplaceapp user group"
 _POOLS = tuple(f"{noun}_pool" for noun in _NOUNS.split())
@@ -37,6 +40,7 @@ class Journal:
 
     @contextmanager
     def following(self) -> Iterator[None]:
+        """Record row changes inside the block. Recording stops when the last such block ends."""
         self._pages += 1
         self._feed.subscribe(self._applied, [*_POOLS, *_PARTS_OF_VMS])
         try:
@@ -47,7 +51,7 @@ class Journal:
                 self._feed.subscribe(self._applied, [])
 
     def latest(self, table: str) -> int:
-        """Return the number of a table's last change."""
+        """Return the sequence number of a table's last recorded change, or 0."""
         return next(reversed(self._changed[table].values()), 0)
 
     def of(self, table: str, oid: int) -> int:
@@ -55,13 +59,17 @@ class Journal:
         return self._changed[table].get(oid) or self._forgotten.get(table, 0)
 
     def since(self, table: str, number: int) -> frozenset[int] | None:
-        """Return the objects that changed after ``number``; None if there are too many."""
+        """Return the IDs changed after sequence ``number``; None if some were already evicted."""
         if number < self._forgotten.get(table, 0):
             return None
         newer = takewhile(lambda item: item[1] > number, reversed(self._changed[table].items()))
         return frozenset(oid for oid, _ in newer)
 
     def _applied(self, changes: Sequence[RowChange]) -> None:
+        """Give each changed object a new sequence number, and evict the oldest beyond ``KEPT``.
+
+        A change to a VM's operation or log counts as a change of the VM.
+        """
         for change in changes:
             table = change.table
             oid = int(change.key or 0)

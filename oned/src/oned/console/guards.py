@@ -14,7 +14,10 @@ T = TypeVar("T")
 
 PATH = "/console"
 REQUEST_HEADER = "X-OneZone-Console"
-"""Another site can send it only after a preflight request, which is never granted."""
+"""The header that marks a request as sent by the console's own script.
+
+Another site can send it only after a preflight request, which is never granted.
+"""
 
 BODY_MAX = 256 * 1024
 
@@ -31,7 +34,10 @@ HEADERS = {
 
 
 def check_origin(request: web.BaseRequest) -> None:
-    """Raise ``Refusal`` unless the request comes from a page of the same host and port."""
+    """Raise ``Refusal`` unless the request comes from a page of the same host and port.
+
+    A request over TLS must also come from an HTTPS page.
+    """
     headers = request.headers
     scheme, _, origin = headers.get("Origin", "").lower().partition("://")
     # Browsers do not let a page of another site set X-Forwarded-Host.
@@ -53,14 +59,14 @@ def check_origin(request: web.BaseRequest) -> None:
 
 
 def check_change(request: web.BaseRequest) -> None:
-    """Raise ``Refusal`` unless the console's own script sent a request that changes something."""
+    """Check a write for CSRF: raise ``Refusal`` on a foreign origin or no ``REQUEST_HEADER``."""
     check_origin(request)
     if REQUEST_HEADER not in request.headers:
         raise Refusal(403, f"The request lacks the header {REQUEST_HEADER}")
 
 
 async def read_json(request: web.BaseRequest, shape: type[T]) -> T:
-    """Read a request's body, or raise ``Refusal``."""
+    """Decode a request's JSON body as ``shape``. Raise ``Refusal`` if invalid or too large."""
     try:
         return msgspec.json.decode(await read_short(request, BODY_MAX), type=shape)
     except msgspec.DecodeError as error:
@@ -70,6 +76,7 @@ async def read_json(request: web.BaseRequest, shape: type[T]) -> T:
 
 
 def json_response(content: object, status: int = 200) -> web.Response:
+    """Return an uncacheable JSON response with the console's security headers."""
     return web.Response(
         body=msgspec.json.encode(content),
         status=status,

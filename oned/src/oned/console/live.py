@@ -1,7 +1,8 @@
-"""``/console/live``: the WebSocket of an open page.
+"""``/console/live``: the WebSocket of a *page*, an open browser tab of the console.
 
-The page sends the views that it wants, by keys of its choice. It gets each of them at once, and
-again when it has changed. A heartbeat lets it notice a dead server without waiting for TCP.
+The page subscribes to *views* (JSON documents), under keys of its choice. It gets each view
+immediately, and again when it has changed. A heartbeat lets it notice a dead server without waiting
+for TCP.
 """
 
 from __future__ import annotations
@@ -103,6 +104,11 @@ class Pages:
             page.end(WSCloseCode.GOING_AWAY, "The server stops")
 
     async def answer(self, request: web.BaseRequest, viewer: Viewer) -> web.StreamResponse:
+        """Accept a page's WebSocket, and serve it until it closes.
+
+        Raises:
+            Refusal: the request is not a WebSocket handshake.
+        """
         socket = web.WebSocketResponse(
             compress=False, max_msg_size=MESSAGE_BYTES, heartbeat=SILENCE_SECONDS, timeout=1.0
         )
@@ -121,12 +127,17 @@ class Pages:
 
     @contextmanager
     def _slot(self, page: _Page, payer: Payer) -> Iterator[None]:
+        """Register a page as open inside the block, and count it against its user's limit.
+
+        Over the limit, the page is told to close with ``TOO_MANY``, but the block still runs. Row
+        changes are recorded meanwhile.
+        """
         if refusal := self._shares.refusal(payer):
             self._services.metrics.reject("console_pages")
             page.end(TOO_MANY, f"Too many open pages: {refusal}")
         self._open.add(page)
         try:
-            # A refused page takes no place while it is closed, or it could use up the reserve.
+            # A refused page is not counted while it closes, or it could use up the reserve.
             place = nullcontext() if refusal else self._shares.holding(payer)
             with place, self._shared.journal.following():
                 yield
@@ -144,6 +155,7 @@ class _Page:
         self._tasks = Supervisor()
 
     def end(self, code: int, reason: str = "") -> None:
+        """Make ``serve`` return this close code and reason. Only the first call has an effect."""
         if not self._ended.done():
             self._ended.set_result((code, reason))
 
@@ -161,6 +173,10 @@ class _Page:
         self._tasks.awaited("console page", part, key=key).add_done_callback(self._part_ended)
 
     def _part_ended(self, task: asyncio.Task[None]) -> None:
+        """End the page with the close code for a finished task's outcome, unless it was cancelled.
+
+        An unexpected exception is logged.
+        """
         if task.cancelled():
             return
         match task.exception():
@@ -177,10 +193,16 @@ class _Page:
                 self.end(WSCloseCode.INTERNAL_ERROR)
 
     async def _send(self, message: bytes) -> None:
+        """Send a text frame. Raise ``TimeoutError`` if the client stalls for ``STALL_SECONDS``."""
         async with asyncio.timeout(STALL_SECONDS):
             await self._socket.send_frame(message, WSMsgType.TEXT)
 
     async def _send_heartbeats(self) -> None:
+        """On each tick, send the time, the zone's level, and whether this server is current.
+
+        Raises:
+            LoggedOut: the login has ended.
+        """
         services = self._viewer.services
         while True:
             self._viewer.rights()  # raises once the login has ended
@@ -191,12 +213,14 @@ class _Page:
             await self._shared.ticks.next()
 
     async def _receive_queries(self) -> None:
+        """Apply each subscription message, until the page disconnects or sends a non-text frame."""
         async for message in self._socket:
             if message.type is not WSMsgType.TEXT:
                 return
             await self._viewer.charged(self._change_views(message.data))
 
     async def _change_views(self, message: str) -> None:
+        """Replace the subscriptions with those in a JSON message, starting and cancelling tasks."""
         wanted = set(msgspec.json.decode(message, type=_Wanted).items())
         for key in self._views - wanted:
             self._tasks.cancel(key)
@@ -205,7 +229,11 @@ class _Page:
         self._views = wanted
 
     async def _follow(self, key: str, query: Query) -> None:
-        """Send a view, and again whenever it changes."""
+        """Send a view under ``key``, and again whenever it changes, until cancelled.
+
+        A failed read is sent as an error, and audited if a right was missing. An unknown view
+        raises ``msgspec.DecodeError``.
+        """
         viewer = self._viewer
         if query.view not in VIEWS:
             raise msgspec.DecodeError
@@ -228,6 +256,10 @@ class _Page:
 
 
 async def _read(view: View) -> tuple[Json, Failure | None]:
+    """Read a view.
+
+    Return the message with its ``data`` or ``error``, and any ``Failure`` raised.
+    """
     try:
         return {"data": await view.read()}, None
     except Failure as failure:

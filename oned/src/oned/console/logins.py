@@ -1,4 +1,8 @@
-"""Logs users in and out. The ticket is kept in a cookie that scripts cannot read."""
+"""Logs users in and out of the console.
+
+A login's *ticket*, a signed session string, is kept in a cookie that scripts cannot read. A
+``Holder`` is an authenticated user, with the login token that they used, if any.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +31,10 @@ from oned.transactions.fair_scheduling import Work
 COOKIE = "onezone_session"
 
 REVOKED_SECONDS = 0.5
-"""How long a request waits for a leader that hangs. Less than a peer waits for its answer."""
+"""How long a request waits to catch up, so as to learn of revoked logins.
+
+It is shorter than the timeout of a peer that asks for a view, in case the leader hangs.
+"""
 
 RETRY_SECONDS = 2.0
 UNRECORDED_MAX = 256
@@ -49,6 +56,7 @@ class Logins:
         self._unrecorded = Supervisor()
 
     def stop(self) -> None:
+        """Cancel the retries of logouts that the zone has not recorded yet."""
         self._unrecorded.cancel_all()
 
     async def viewer(self, request: web.BaseRequest) -> Viewer:
@@ -76,21 +84,32 @@ class Logins:
         return Viewer(self._api, session, address)
 
     async def log_in(self, request: web.BaseRequest) -> web.Response:
-        """Check a password or login token as the API does, with its limit on guesses."""
-        given = await guards.read_json(request, _Credentials)
+        """Check the posted password or login token, and respond with the session cookie.
+
+        If a second factor is needed, the response is a challenge instead. The API's login throttle
+        applies, and wrong credentials raise ``Refusal``.
+        """
+        credentials = await guards.read_json(request, _Credentials)
         address = self._services.clients.address(request)
         turns = self._services.turns
-        holder = await turns.run(Work(turns.account(address)), self._check(given, address))
+        holder = await turns.run(Work(turns.account(address)), self._check(credentials, address))
         return self.admit(request, holder)
 
     async def take_code(self, request: web.BaseRequest) -> web.Response:
-        """Finish a login that was asked for a code."""
+        """Check the posted second-factor code, and respond with the session cookie.
+
+        Raises ``Refusal`` if the code or its challenge is invalid.
+        """
         answer = await guards.read_json(request, Answer)
         address = self._services.clients.address(request)
         return self.admit(request, await self._factors.check(answer, address), "totp")
 
     async def offer_factor(self, request: web.BaseRequest) -> web.Response:
-        """Begin the enrolment of a user who is logged in. It ends like a login, with a code."""
+        """Respond to a logged-in user with a new second factor to enrol, and its challenge.
+
+        Nothing is stored until ``take_code`` gets a right code. Raises ``Refusal`` if the user
+        already has a factor.
+        """
         services = self._services
         viewer = await self.viewer(request)
         if (holder := services.tickets.check(str(viewer.ticket), services.database.reader)) is None:
@@ -102,9 +121,10 @@ class Logins:
     def admit(
         self, request: web.BaseRequest, holder: Holder, way: str = "password"
     ) -> web.Response:
-        """Answer a POST that has proved who the user is. Every way to log in ends here.
+        """Issue a ticket to an authenticated user, audit the login, and respond with the cookie.
 
-        If a code is still needed, the answer is a 401 with a ``challenge``.
+        Every login method, named by ``way``, ends here. If a second-factor code is still needed,
+        the response is instead a 401 with a ``challenge``.
         """
         address = self._services.clients.address(request)
         has_code = holder.proof is Proof.CODE
@@ -128,6 +148,11 @@ class Logins:
         return response
 
     async def _check(self, given: _Credentials, address: str) -> Holder:
+        """Catch up with the leader, authenticate the credentials, and return their holder.
+
+        Raises:
+            Refusal: they are wrong or throttled, or are those of a service account.
+        """
         await catch_up(self._api)
         services = self._services
         named = users.by_name(services.database.reader, given.user.partition(":")[0])
@@ -141,11 +166,15 @@ class Logins:
         user = denials.load(services.database.reader, caller.uid)
         assert user is not None
         # A token that has expired this instant must still limit the ticket.
-        tokens = (it for it in user.tokens if it.token == given.password)
+        tokens = (token for token in user.tokens if token.token == given.password)
         return Holder(user, next(tokens, None))
 
     async def log_out(self, request: web.BaseRequest) -> web.Response:
-        """End the login on this server at once, and in the zone as soon as it has a leader."""
+        """Revoke the request's ticket, and respond by deleting the cookie.
+
+        This server refuses the ticket immediately. A background task records the logout in the zone
+        as soon as there is a leader.
+        """
         services = self._services
         session = request.cookies.get(COOKIE, "")
         ticket = Ticket.parse(session)
@@ -155,9 +184,9 @@ class Logins:
                 # The ended ticket cannot record its own logout, so use an internal one. It has no
                 # token, since one for a group may not end logins.
                 seconds = ticket.expires - services.now()
-                own = services.tickets.issue(holder._replace(token=None), seconds)
+                internal_ticket = services.tickets.issue(holder._replace(token=None), seconds)
                 address = services.clients.address(request)
-                record = self._record(own, ticket.login_id, address)
+                record = self._record(internal_ticket, ticket.login_id, address)
                 self._unrecorded.spawn("logout", record, key=ticket.login_id)
                 await asyncio.wait([self._unrecorded[ticket.login_id]], timeout=RETRY_SECONDS)
         response = guards.json_response({})

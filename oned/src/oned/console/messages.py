@@ -1,7 +1,8 @@
-"""Presents messages that were stored for the command line: errors, and the scheduler's reasons.
+"""Rewords stored errors and scheduler messages, written for the command line, for the console.
 
-They may quote users and hosts. So only the prefixes that the zone adds and whole phrases of its own
-are replaced, never single words. A refusal needs none of this: it has a ``reason``.
+They may quote users and hosts. So only the prefixes that the zone adds and its own complete phrases
+are replaced, never single words. A refused call needs none of this, because its failure has a
+``reason``.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from oned.model.calls import wording
 from oned.model.vm_states import State
 
 LENGTH_MAX = 16 * 1024
-"""Characters that are read. A VM's owner can write an ERROR that would hold up the event loop."""
+"""The most characters that are processed, or a long ERROR could block the event loop."""
 
 PHRASES = {
     "Cannot dispatch VM: ": "",
@@ -31,9 +32,9 @@ PHRASES = {
 
 _MONTHS = ("Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec")
 _PART = r"(?:^|(?<= \| ))"
-"""A VM's ERROR may have several."""
+"""Matches the start of one message. A VM's ERROR may have several, separated by " | "."""
 _DATE = re.compile(rf"{_PART}\w{{3}} (\w{{3}}) ([ \d]\d) (\d\d):(\d\d):(\d\d) (\d{{4}}): ")
-"""As ``failures.dated`` writes it."""
+"""Matches the date prefix that ``failures.dated`` writes."""
 _ACTION = re.compile(rf"{_PART}([A-Z][A-Z_-]{{3,30}}): ")
 _SCHEDULED = re.compile(r"SCHED_ACTION: scheduled action \d+ \(([a-z-]+)\)")
 _USER = re.compile(r"User \[(\d+)\] : ")
@@ -43,10 +44,10 @@ _STATE = re.compile(rf"(?:(?<= state )|(?<= state is ))(?:{'|'.join(State.__memb
 
 def plain(message: str) -> str:
     """Return a stored message without its date, and in the console's words."""
-    text = _DATE.sub("", message[:LENGTH_MAX]) + "…" * (len(message) > LENGTH_MAX)
-    text = _SCHEDULED.sub(lambda it: f"The scheduled “{tasks.of_operation(it[1])}”", text)
-    text = _ACTION.sub(lambda it: f"{tasks.of_operation(it[1].lower())}: ", text)
-    text = _STATE.sub(lambda it: f"“{wording.state(it[0])}”", _HOST_IDS.sub("", text))
+    text = _DATE.sub("", message[:LENGTH_MAX]) + ("…" if len(message) > LENGTH_MAX else "")
+    text = _SCHEDULED.sub(lambda match: f"The scheduled “{tasks.of_operation(match[1])}”", text)
+    text = _ACTION.sub(lambda match: f"{tasks.of_operation(match[1].lower())}: ", text)
+    text = _STATE.sub(lambda match: f"“{wording.state(match[0])}”", _HOST_IDS.sub("", text))
     text = _USER.sub(r"User \1: ", text)
     for phrase, replacement in PHRASES.items():
         text = text.replace(phrase, replacement)
@@ -54,7 +55,7 @@ def plain(message: str) -> str:
 
 
 def time_of(message: str) -> int:
-    """Return the time of a message's newest part; 0 if it has no date."""
+    """Return the latest date prefix in a stored message as a Unix time; 0 if it has none."""
     times = [0]
     for month, *numbers in _DATE.findall(message, 0, LENGTH_MAX):
         day, hour, minute, second, year = map(int, numbers)

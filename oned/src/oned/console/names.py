@@ -1,4 +1,7 @@
-"""Looks up the names of objects that a page knows only by ID."""
+"""Looks up objects' names by ID, and IDs by name, among the objects that a user may see.
+
+A *noun* is an object type as audit records spell it, such as "vm" or "vnet".
+"""
 
 from __future__ import annotations
 
@@ -13,7 +16,7 @@ from oned.model.pools.objects import MODELS, Kind
 from oned.transactions.fair_scheduling import pause
 
 NAMESAKES_MAX = 10
-"""Objects of one type that a search for a name finds, the newest first."""
+"""The most objects of one type that a search for a name returns, the newest first."""
 _STEP = 2000
 
 
@@ -24,37 +27,46 @@ def kinds() -> dict[str, Kind]:
 
 
 class Names:
-    """Has only the names that the user may see. Use it for one read: rights change."""
+    """Looks up the names that one user may see. It caches their rights, so use it for one read."""
 
     def __init__(self, viewer: Viewer) -> None:
         self._call = viewer.call()
         self._visible: dict[str, access.Condition] = {}
 
     def of(self, noun: str, oid: int | None) -> str | None:
-        """Return None if the object is deleted, or not visible."""
-        found = self._select(noun, "name", "oid = ?", oid) if noun in kinds() else ()
-        return str(found[0]) if found else None
+        """Return an object's name, or None if it does not exist or the user may not see it."""
+        names = self._select(noun, "name", "oid = ?", oid) if noun in kinds() else ()
+        return str(names[0]) if names else None
 
     def add(self, rows: Iterable[dict[str, Any]], **nouns: str) -> None:
-        """Give each row ``FIELD_name`` for each of these fields, which have IDs of such objects."""
+        """Add names to the rows in place: ``field=noun`` sets ``field_name`` from the ID in
+        ``field``.
+
+        Rows without such an ID are skipped. The name is None if the object is missing or not
+        visible.
+        """
         for row in rows:
             for field, noun in nouns.items():
                 if (oid := row.get(field)) not in {None, ""}:
                     row[f"{field}_name"] = self.of(noun, oid)
 
     async def find(self, noun: str, name: str) -> list[int]:
-        """Only unique names have an index. Other tables are read in steps."""
+        """Return the IDs of up to ``NAMESAKES_MAX`` visible objects of this name, newest first.
+
+        Only unique names have an index. Other tables are scanned in steps, between which other
+        calls run.
+        """
         kind = kinds()[noun]
         if kind.taken_by or not self._call.has(kind.level):
             return self._select(noun, "oid", "name = ?", name)
         ((last,),) = self._call.reader.rows(f"SELECT MAX(oid) FROM {kind.table}")  # noqa: S608
-        found: list[int] = []
+        ids: list[int] = []
         for end in range(int(last or 0), -1, -_STEP):
             step = f"oid <= {end} AND oid > {end - _STEP} AND name = ?"
-            if len(found := found + self._select(noun, "oid", step, name)) >= NAMESAKES_MAX:
+            if len(ids := ids + self._select(noun, "oid", step, name)) >= NAMESAKES_MAX:
                 break
             await pause()
-        return found[:NAMESAKES_MAX]
+        return ids[:NAMESAKES_MAX]
 
     async def visible(self, noun: str, ids: list[int]) -> set[int]:
         """Return those of these objects that the user may see."""
@@ -72,14 +84,20 @@ class Names:
         return visible
 
     def _condition(self, noun: str) -> access.Condition:
-        if (known := self._visible.get(noun)) is None:
+        """Return the cached SQL condition that selects the user's visible objects of a type."""
+        if (condition := self._visible.get(noun)) is None:
             call = self._call
-            known = self._visible[noun] = access.visible(
+            condition = self._visible[noun] = access.visible(
                 call.caller, kinds()[noun], call.rules, call.reader
             )
-        return known
+        return condition
 
     def _select(self, noun: str, column: str, condition: str, value: str | int | None) -> list[Any]:
+        """Return ``column`` of up to ``NAMESAKES_MAX`` visible matching objects, newest first.
+
+        ``condition`` is SQL with one placeholder, for ``value``. The result is empty if the zone's
+        level lacks the table.
+        """
         call = self._call
         kind = kinds()[noun]
         if not call.has(kind.level):

@@ -1,4 +1,7 @@
-"""Finds out whether an action took effect after its answer was lost. Nothing is ever sent twice."""
+"""Finds out whether an action took effect after its answer was lost, without sending it again.
+
+Each function returns ``took_effect``, and a ``text`` for the user.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,9 @@ _ANY_STATE = -2
 
 
 async def find(viewer: Viewer, asked: Action) -> Json:
-    """Check the tables for the action's effect. Catch up with the leader first.
+    """Check this server's tables for the action's effect.
+
+    The caller must have caught up with the leader.
 
     Raises:
         Failure: the object cannot be read.
@@ -38,6 +43,7 @@ async def find(viewer: Viewer, asked: Action) -> Json:
 
 
 def _of_creation(viewer: Viewer, asked: Action) -> Json:
+    """Search the user's newest VMs for one that the action created, and add its ``id`` if found."""
     listing: Listing = viewer.read("one.vmpool.info", lists.MINE, 0, -NEWEST_VMS, _ANY_STATE)
     newest = listing.chosen._replace(order="DESC").objects()
     with closing(viewer.services.database.reader.scan(*newest)) as rows:
@@ -52,6 +58,7 @@ def _of_creation(viewer: Viewer, asked: Action) -> Json:
 
 
 def _of_host(viewer: Viewer, asked: Action) -> Json:
+    """Check whether the host is now enabled, disabled or fenced, as the action asked."""
     host = summaries.host_row(viewer.document("one.host.info", asked.id))
     is_disabled = host["group"] in {"disabled", "offline"}
     text = f"The host is {'disabled' if is_disabled else 'enabled'}."
@@ -67,6 +74,7 @@ def _of_host(viewer: Viewer, asked: Action) -> Json:
 
 
 def _of_vm(viewer: Viewer, asked: Action) -> Json:
+    """Check whether the VM's log shows this action by this user since it was sent."""
     state = summaries.vm_state(viewer.vm(asked.id)).name
     # A VM that is not running is migrated cold, whatever was asked for.
     cause = f"{asked.action.removeprefix('live-')} by {viewer.caller.uname}"

@@ -1,4 +1,4 @@
-"""Presents the list of standing problems. It judges nothing itself."""
+"""Formats the current problems of the zone and of its objects for pages. It detects none itself."""
 
 from __future__ import annotations
 
@@ -32,14 +32,14 @@ _FILTERS = {
     problems.IMAGE_ERROR: "?group=error",
 }
 _OUTAGES = (problems.HOST_DOWN, problems.DATASTORE_ERROR, problems.VM_FAILED)
-"""The object itself is out of order, however little that means to the zone."""
+"""The problems that are shown as errors: the object is unusable, even if the zone is fine."""
 
 
 def of_zone(concerns: Iterable[Concern], reports: Sequence[Mapping[str, Any]]) -> dict[str, Any]:
-    """Return ``problems``, the critical ones first, and ``notices``.
+    """Return the zone's concerns as two lists: ``problems``, critical first, and ``notices``.
 
     Args:
-        concerns: the zone's list.
+        concerns: the zone's current problems.
         reports: ``/status`` of the servers that answer.
     """
     shown: dict[str, Any] = {"problems": [], "notices": []}
@@ -59,7 +59,10 @@ def of_zone(concerns: Iterable[Concern], reports: Sequence[Mapping[str, Any]]) -
 
 
 def _runbook(concern: Concern, report: Mapping[str, Any] | None) -> str:
-    """Name a page of docs/runbooks. ``trouble`` has one for each of its causes."""
+    """Return the name of the page in docs/runbooks for a concern.
+
+    The problem ``trouble`` has a page for each cause, which the server's status ``report`` reveals.
+    """
     problem = problems.ALL.get(concern.name)  # None if a later release reports it
     if problem is problems.TROUBLE and report and report["database"] == "ok":
         if any(member["refused"] for member in report["members"]):
@@ -73,7 +76,10 @@ def _runbook(concern: Concern, report: Mapping[str, Any] | None) -> str:
 async def of_objects(
     viewer: Viewer, affected: Mapping[str, list[Affected]]
 ) -> list[dict[str, Any]]:
-    """Name the affected objects that the user may see, and count those beyond ``NAMED``."""
+    """Return a list entry for each affected object that the user may see.
+
+    For each problem, the objects beyond ``NAMED`` are summed up in one "N more" entry.
+    """
     names = Names(viewer)
     items = []
     for objects in affected.values():
@@ -83,15 +89,15 @@ async def of_objects(
             items += [_item(first, page, "The hosts")] if viewer.caller.is_admin else []
             continue
         visible = await names.visible(first.noun, [entry.oid for entry in objects])
-        own = [entry for entry in objects if entry.oid in visible]
-        for entry in own[:NAMED]:
+        visible_entries = [entry for entry in objects if entry.oid in visible]
+        for entry in visible_entries[:NAMED]:
             name = names.of(entry.noun, entry.oid) or f"#{entry.oid}"
             items.append(
                 _item(entry, f"{page}/{entry.oid}", name)
                 if page
                 else _item(entry, "", f"The backup job {name}")
             )
-        if (more := len(own) - NAMED) > 0:
+        if (more := len(visible_entries) - NAMED) > 0:
             rest = first._replace(text=f"{'have' if more > 1 else 'has'} this problem", cause="")
             items.append(_item(rest, page + _FILTERS.get(first.problem, ""), f"{more:,} more"))
     return items

@@ -80,7 +80,7 @@ class Console:
             server.peer_calls.add_fallback(peers.READ_VIEW, ask_older_peer)
 
     def stop(self) -> None:
-        """Close the open pages, which reconnect to another server."""
+        """Refuse new requests, stop background work, and close the pages, which then reconnect."""
         self._is_stopping = True
         self._pages.stop()
         self._logins.stop()
@@ -90,6 +90,9 @@ class Console:
         self._shared.cache.clear()
 
     async def _answer(self, request: web.BaseRequest) -> web.StreamResponse:
+        """Serve a console request, and turn refusals, failures and storage errors into JSON
+        errors.
+        """
         is_unknown = False
         try:
             if self._is_stopping:
@@ -109,6 +112,9 @@ class Console:
         return response
 
     async def _route(self, request: web.BaseRequest) -> web.StreamResponse:
+        """Apply the cross-site checks, and pass a request to the handler for its method and
+        path.
+        """
         name = request.path.removeprefix(f"{PATH}/")
         if request.method not in {"GET", "HEAD"} and request.path != compat.PATH:
             guards.check_change(request)
@@ -139,12 +145,14 @@ class Console:
                 raise Refusal(405, "This path does not take that method")
 
     async def _describe_form(self, request: web.BaseRequest) -> web.Response:
+        """Respond with the posted form's fields and the result of its dry run."""
         viewer = await self._logins.viewer(request)
         filled = await guards.read_json(request, submits.Filled)
         with viewer.services.disconnects.watch(request.protocol):
             return json_response(await viewer.charged(submits.describe(viewer, filled)))
 
     async def _submit_form(self, request: web.BaseRequest) -> web.Response:
+        """Carry out the posted form, catch up with the leader, and respond with the result."""
         viewer = await self._logins.viewer(request)
         result = await submits.carry_out(viewer, await guards.read_json(request, submits.Submit))
         with suppress(StorageError):
@@ -152,6 +160,7 @@ class Console:
         return json_response(result)
 
     async def _act(self, request: web.BaseRequest) -> web.Response:
+        """Carry out an action from a page of release 0.3, catch up, and respond with the result."""
         viewer = await self._logins.viewer(request)
         result = await actions.carry_out(viewer, await guards.read_json(request, actions.Action))
         with suppress(StorageError):
@@ -159,12 +168,16 @@ class Console:
         return json_response(result)
 
     async def _find_outcome(self, request: web.BaseRequest) -> web.Response:
+        """Respond with whether a 0.3 page's action took effect, after its answer was lost.
+
+        Raises ``Refusal`` if this server cannot catch up with a leader.
+        """
         viewer = await self._logins.viewer(request)
-        asked = await guards.read_json(request, actions.Action)
+        action = await guards.read_json(request, actions.Action)
         if not await catch_up(self._api):
             raise Refusal(503, failures.NO_LEADER)
         with viewer.services.disconnects.watch(request.protocol):
-            return json_response(await viewer.charged(outcomes.find(viewer, asked)))
+            return json_response(await viewer.charged(outcomes.find(viewer, action)))
 
     async def _read_for_peer(self, question: peers.Question, address: str) -> Json:
         """Compute a view for another server, with the rights of the ticket in the question.
@@ -185,11 +198,12 @@ class Console:
             raise failures.transient(str(refusal)) from None
 
     async def _open_screen(self, request: web.BaseRequest) -> web.StreamResponse:
-        """Delegate to the API's tunnel, which checks the rights for as long as it is open."""
+        """Serve a VM's VNC WebSocket through the API's tunnel, which keeps checking the rights."""
         guards.check_origin(request)
         return await self._api.tunnels.answer(await self._as_api_request(request))
 
     async def _upload(self, request: web.BaseRequest) -> web.StreamResponse:
+        """Serve an image upload through the API's upload path, as the logged-in user."""
         response = await self._api.uploads.answer(await self._as_api_request(request))
         response.headers.update({**guards.HEADERS, "Cache-Control": "no-store"})
         return response

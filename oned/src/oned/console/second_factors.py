@@ -1,7 +1,8 @@
-"""The step of a login that asks for a code, or enrols a second factor.
+"""The step of a login that asks for a one-time (TOTP) code, or enrols a second factor.
 
-A *challenge* says that the first step was passed. It is signed like a ticket, so any server takes
-the code. A new secret and its recovery codes are derived from it, and stored once a code is right.
+A *challenge* is a signed ticket that proves that the first step was passed, so any server can
+accept the code. A new secret and its recovery codes are derived from the challenge, and stored once
+a code is right.
 """
 
 from __future__ import annotations
@@ -45,7 +46,11 @@ class SecondFactors:
         self._services = api.services
 
     def ask(self, holder: Holder, address: str) -> Json:
-        """Return a challenge, with a new factor if the user has none. Raises ``Refusal``."""
+        """Return a new challenge, plus a secret, QR image and recovery codes if none is enrolled.
+
+        Raises:
+            Refusal: the user has a kind of factor that the console cannot check. This is audited.
+        """
         services = self._services
         user = holder.user
         secret = factors.secret_of(user, services.vault.cipher())
@@ -66,7 +71,14 @@ class SecondFactors:
         return asked | {"secret": secret, "image": image, "recovery_codes": recovery_codes}
 
     async def check(self, answer: Answer, address: str) -> Holder:
-        """Use a code up, and return whom it logs in. Raises ``Refusal`` or ``Failure``."""
+        """Verify a challenge and its code, mark the code as used, and return the logged-in holder.
+
+        If the user has no factor yet, a right code enrols the challenge's.
+
+        Raises:
+            Refusal: the challenge has expired, or the code is wrong, used or throttled.
+            Failure: the zone cannot record the attempt.
+        """
         services = self._services
         await catch_up(self._api)
         holder = services.tickets.check(answer.challenge, services.database.reader, is_pending=True)
@@ -92,7 +104,7 @@ class SecondFactors:
         )
 
     async def _enroll(self, viewer: Viewer, answer: Answer) -> bool:
-        """Store a challenge's factor, if the code shows that the user's app has it."""
+        """Store the challenge's new factor if the code matches it. Return whether it was stored."""
         ticket = Ticket.parse(answer.challenge)
         assert ticket is not None
         secret, recovery_codes = self._new_factor(ticket)
@@ -105,6 +117,11 @@ class SecondFactors:
         return True
 
     async def _use(self, viewer: Viewer, code: str) -> Verdict:
+        """Have the leader check a code and record the attempt, and return the verdict.
+
+        A recovery code is then consumed with ``one.user.spendcode``. So is a right TOTP code in a
+        federation, where an unavailable master is tolerated.
+        """
         services = self._services
         verdict = Verdict(await viewer.write("one.user.checkcode", code))
         is_shared = services.membership.epoch and revocations.are_recorded(services.database.reader)
@@ -118,16 +135,21 @@ class SecondFactors:
         return verdict
 
     def _new_factor(self, challenge: Ticket) -> tuple[str, list[str]]:
-        """Derive a secret of 160 bits, and recovery codes of 80."""
+        """Derive a 160-bit TOTP secret and 80-bit recovery codes from a challenge; return both."""
         cipher = self._services.vault.cipher()
         assert cipher is not None  # It has signed the challenge.
         secret, *others = (
-            base64.b32encode(bytes.fromhex(cipher.sign(f"second factor {it} {challenge}"))).decode()
-            for it in range(1 + factors.RECOVERY_CODES)
+            base64.b32encode(
+                bytes.fromhex(cipher.sign(f"second factor {index} {challenge}"))
+            ).decode()
+            for index in range(1 + factors.RECOVERY_CODES)
         )
-        codes = ["-".join(it[at : at + 4] for at in range(0, 16, 4)).lower() for it in others]
+        codes = [
+            "-".join(encoded[at : at + 4] for at in range(0, 16, 4)).lower() for encoded in others
+        ]
         return secret[:32], codes
 
     def _record(self, holder: Holder, address: str, error: str) -> None:
+        """Record a failed second-factor login in the audit trail."""
         name = holder.user.name
         self._services.audit.login(name, address, via="console", way="totp", error=error)

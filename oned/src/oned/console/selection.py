@@ -1,7 +1,11 @@
-"""The objects of a pool that a user may see and that match a search, in order and kept current.
+"""Keeps a sorted list of the objects in a pool that a user may see and that match a search.
 
 The API's own list method decides what is visible. After one pass over the list's index, only
 objects that have changed are read again. A selection takes 17 bytes for each object.
+
+A *group* is a state or type by which the list can be filtered, such as "running". A *column* is a
+function that extracts one value from an object's XML, and a *row* is the dict that a page shows for
+an object.
 """
 
 from __future__ import annotations
@@ -28,9 +32,11 @@ from oned.model.tables.entry import Reader, Row
 from oned.transactions.fair_scheduling import pause
 
 INDEXED = 4000
+"""The most index entries that are read before other calls may run."""
 BATCH = 500
+"""The most objects that are read before other calls may run."""
 SEARCHED = 2**20
-"""Entries of the index, objects, and their characters that are read in one turn: milliseconds."""
+"""The characters of XML that are searched before other calls may run: milliseconds of work."""
 
 _DIGITS = re.compile("0*([0-9]+)")
 _LAST = "\U0010ffff"
@@ -40,10 +46,13 @@ Classifier = Callable[[int, Any], bool]
 
 
 def sort_key(value: str | float | None) -> str | float:
-    """Order text as people do: without case, web-9 before web-10, and empty text last."""
+    """Return a natural sort key: without case, web-9 before web-10, and empty text last.
+
+    A number is returned unchanged, and None becomes -1.
+    """
     if not isinstance(value, str):
         return -1 if value is None else value
-    return _DIGITS.sub(lambda it: f"{len(it[1]):03}{it[1]}", value.casefold()) or _LAST
+    return _DIGITS.sub(lambda digits: f"{len(digits[1]):03}{digits[1]}", value.casefold()) or _LAST
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,6 +86,8 @@ class Pool:
 
 
 class _Found(NamedTuple):
+    """A batch of matching objects, as parallel lists of IDs, groups and sort keys."""
+
     ids: list[int]
     groups: list[str]
     keys: list[Any]
@@ -115,11 +126,16 @@ class Selection:
         self._joined: Hashable = None
 
     def stamp(self) -> Hashable:
+        """Return a value that changes whenever the pool's objects or its joined tables do."""
         pool = self._pool
         return self._cache.journal.latest(pool.kind.table), self._viewer.versions(*pool.joined)
 
     async def refresh(self) -> None:
-        """Raises ``Failure`` if the API refuses the list, or if it has no such order."""
+        """Bring the selection up to date, rereading only the changed objects if possible.
+
+        Raises:
+            Failure: the API refuses the list, or the sort order is unknown.
+        """
         viewer = self._viewer
         pool = self._pool
         journal = self._cache.journal
@@ -143,6 +159,7 @@ class Selection:
             self._rows = {}
 
     def counts(self) -> dict[str, int]:
+        """Return the number of selected objects in each group."""
         return {name: self._groups.count(code) for code, name in enumerate(self._pool.groups)}
 
     async def values(self, column: Column) -> dict[int, Any]:
@@ -150,7 +167,7 @@ class Selection:
         return await self._values(column, list(self._ids))
 
     def ids(self, group: str, offset: int, limit: int) -> list[int]:
-        """Return a page of one group, or of all groups if ``group`` is empty."""
+        """Return one page of IDs in sort order, from ``group``, or from all if it is empty."""
         in_order = reversed if self._is_reversed else iter
         ids: Iterator[int] = in_order(self._order)
         if group:
@@ -159,61 +176,74 @@ class Selection:
         return list(islice(ids, offset, offset + limit))
 
     async def page(self, group: str, offset: int, limit: int) -> list[dict[str, Any]]:
-        """Return the rows of ``ids``."""
+        """Return the rows for one page of ``group`` ("" for all), and cache them for the next
+        call.
+        """
         wanted = self.ids(group, offset, limit)
         rows = {oid: self._rows[oid] for oid in wanted if oid in self._rows}
-        self._rows = rows = rows | await self._read_rows([it for it in wanted if it not in rows])
+        self._rows = rows = rows | await self._read_rows([oid for oid in wanted if oid not in rows])
         return [rows[oid] for oid in wanted if oid in rows]
 
     def _reader(self) -> Reader:
         return self._viewer.services.database.reader
 
     def _part(self, condition: str, most: int) -> Listing:
+        """Return the user's listing narrowed by an SQL condition, to its ``most`` lowest IDs."""
         chosen = self._listing.chosen
         narrowed = f"{chosen.condition or ' WHERE 1'} AND {condition}"
         chosen = chosen._replace(condition=narrowed, page=f" LIMIT {most}", order="ASC")
         return replace(self._listing, chosen=chosen)
 
     async def _bodies(self, ids: list[int], characters: int) -> AsyncIterator[list[Row]]:
-        """Yield the stored XML of those of these objects that still exist, a turn at a time."""
+        """Yield the ID and stored XML of these objects, in chunks of about ``characters``.
+
+        Deleted and invisible objects are skipped. Other calls run between the chunks.
+        """
         ids = sorted(ids)
-        at = 0
-        while batch := ids[at : at + BATCH]:
+        position = 0
+        while batch := ids[position : position + BATCH]:
             listing = self._part(f"oid IN ({numbers(frozenset(batch))})", BATCH)
-            found, _ = listings.first_rows(self._reader(), listing, characters)
-            if found:
-                yield found
-            at = bisect_left(ids, int(found[-1][0] or 0) if found else batch[-1]) + 1
+            rows, _ = listings.first_rows(self._reader(), listing, characters)
+            if rows:
+                yield rows
+            position = bisect_left(ids, int(rows[-1][0] or 0) if rows else batch[-1]) + 1
             await pause()
 
     async def _read_rows(self, ids: list[int]) -> dict[int, dict[str, Any]]:
+        """Read these objects, and return their rows by ID, without deleted or invisible ones."""
         pool = self._pool
         rows = {}
         show = Listing(self._listing.chosen).show if pool.is_stored else self._listing.show
-        async for found in self._bodies(ids, listings.CHUNK):
-            for element in parse(f"<POOL>{show(found)}</POOL>").iterfind(pool.kind.root):
+        async for bodies in self._bodies(ids, listings.CHUNK):
+            for element in parse(f"<POOL>{show(bodies)}</POOL>").iterfind(pool.kind.root):
                 rows[int(element.findtext("ID", ""))] = pool.row(element)
         return rows
 
     async def _values(self, column: Column, ids: list[int]) -> dict[int, Any]:
-        """Return a column's values of the objects that still exist."""
+        """Return a column's value by ID for those of the objects that still exist.
+
+        Values that are the same for all users come from the shared cache, or are added to it.
+        """
         listing = self._listing
-        known = dict[int, Any]()
+        cached = dict[int, Any]()
         # Without stored short forms, a VM is rendered for this user alone.
         is_shared = listing.chosen.source or callable(self._pool.group_of)
         if is_shared:
             snapshot = self._viewer.versions(rules.TABLE)
-            known = self._cache.column(self._pool.kind.table, column, snapshot)
-        values = {oid: known[oid] for oid in ids if oid in known}
-        async for found in self._bodies([oid for oid in ids if oid not in values], SEARCHED):
-            for row in found:
+            cached = self._cache.column(self._pool.kind.table, column, snapshot)
+        values = {oid: cached[oid] for oid in ids if oid in cached}
+        async for bodies in self._bodies([oid for oid in ids if oid not in values], SEARCHED):
+            for row in bodies:
                 oid = int(row[0] or 0)
                 text = str(row[1]) if is_shared else listing.show([row])
-                values[oid] = known[oid] = column(text)
+                values[oid] = cached[oid] = column(text)
         return values
 
     async def _matching(self, condition: str) -> AsyncIterator[_Found]:
-        """Yield the objects that pass the filters, in ascending order."""
+        """Yield the IDs, groups and sort keys of objects that pass ``condition`` and the filters.
+
+        ``condition`` is SQL. The objects come in batches, by ascending ID.
+        """
         pool = self._pool
         last = -1
         while groups := await self._next_groups(f"oid > {last} AND {condition}"):
@@ -234,6 +264,10 @@ class Selection:
             await pause()
 
     async def _next_groups(self, condition: str) -> dict[int, Any]:
+        """Return the group by ID of the first ``INDEXED`` visible objects that match the SQL.
+
+        The group is None for an object that the list leaves out.
+        """
         sql, parameters = self._part(condition, INDEXED).chosen.ids()
         group_of = self._pool.group_of
         if callable(group_of):
@@ -244,14 +278,15 @@ class Selection:
         return {row[0]: group_of.get(row[1:], "busy") for row in rows}
 
     async def _read_all(self) -> None:
+        """Rebuild the selection and its sort order from scratch, and drop the cached rows."""
         ids = array("i")
         keys = list[Any]()
         groups = bytearray()
         codes = {name: code for code, name in enumerate(self._pool.groups)}
-        async for found in self._matching("1"):
-            ids.extend(found.ids)
-            keys += found.keys
-            groups.extend(map(codes.__getitem__, found.groups))
+        async for matches in self._matching("1"):
+            ids.extend(matches.ids)
+            keys += matches.keys
+            groups.extend(map(codes.__getitem__, matches.groups))
         ranks = sorted(range(len(ids)), key=keys.__getitem__)
         self._ids = ids
         self._keys = keys
@@ -260,18 +295,21 @@ class Selection:
         self._groups = bytearray(map(groups.__getitem__, ranks))
 
     async def _read_again(self, changed: list[int]) -> None:
+        """Remove the changed objects from the selection, and insert those that match now."""
         for start in range(0, len(changed), BATCH):
             batch = changed[start : start + BATCH]
             for oid in batch:
                 self._remove(oid)
-            async for found in self._matching(f"oid IN ({numbers(frozenset(batch))})"):
-                for oid, group, key in zip(*found, strict=True):
+            async for matches in self._matching(f"oid IN ({numbers(frozenset(batch))})"):
+                for oid, group, key in zip(*matches, strict=True):
                     self._insert(oid, group, key)
 
     def _rank(self, oid: int) -> tuple[Any, int]:
+        """Return the pair by which a selected object is ordered: its sort key and its ID."""
         return self._keys[bisect_left(self._ids, oid)], oid
 
     def _remove(self, oid: int) -> None:
+        """Remove an object and its cached row from the selection, if it is there."""
         self._rows.pop(oid, None)
         at = bisect_left(self._ids, oid)
         if at < len(self._ids) and self._ids[at] == oid:
@@ -279,6 +317,7 @@ class Selection:
             del self._order[rank], self._groups[rank], self._ids[at], self._keys[at]
 
     def _insert(self, oid: int, group: str, key: Any) -> None:
+        """Insert an object into the selection, at the position that its sort ``key`` gives."""
         rank = bisect_left(self._order, (key, oid), key=self._rank)
         at = bisect_left(self._ids, oid)
         self._order.insert(rank, oid)

@@ -1,8 +1,9 @@
-"""Single sign-on by OpenID Connect: the code flow with PKCE.
+"""Single sign-on by OpenID Connect: the authorization code flow with PKCE.
 
-No server keeps an attempt. Its state, nonce and verifier are derived with ``one_key`` from its ID
-and a cookie, so any server can finish it, but only for the browser that began it. The provider
-sends the browser back to the console's page, whose script posts the answer.
+An *attempt* is one visit to the identity provider's login page. No server stores an open attempt.
+Its state, nonce and verifier are derived with ``one_key`` from its ID and a cookie, so any server
+can finish it, but only for the browser that began it. The provider sends the browser back to the
+console's page, whose script posts the answer.
 """
 
 from __future__ import annotations
@@ -44,7 +45,7 @@ ANSWERED_MAX = 4096
 """Finished attempts that a server remembers, because a standby cannot record them."""
 
 LOG_SECONDS = 5.0
-"""Strangers can cause failures, so one of each kind is logged in this time."""
+"""The minimum interval between log lines of one kind, since anybody can cause failures."""
 
 _BROWSER = re.compile("[0-9a-f]{32}")
 _STATE = re.compile(rf"({receipts.KEY})\.[0-9a-f]{{64}}")
@@ -75,10 +76,11 @@ class SignOn:
         self._logged_at: dict[str, float] = {}
 
     def stop(self) -> None:
+        """Cancel the provider's discovery, and close its HTTP client."""
         self._provider.stop()
 
     async def begin(self, request: web.BaseRequest) -> web.Response:
-        """Answer with the provider's URL for a new attempt."""
+        """Start an attempt: respond with the provider's login URL, and set the browser's cookie."""
         services = self._services
         sources = self._services.sources
         self._api.dispatcher.changes.read(provider_users.check_level)
@@ -100,7 +102,10 @@ class SignOn:
         return response
 
     async def finish(self, request: web.BaseRequest) -> web.Response:
-        """Check the provider's answer, and log its user in."""
+        """Verify the provider's answer, create or update the account, and log the user in.
+
+        A failed sign-on is audited, and raises ``Failure`` or ``Refusal``.
+        """
         answer = await guards.read_json(request, _Answer)
         services = self._services
         settings = self._settings
@@ -109,17 +114,15 @@ class SignOn:
         try:
             with self._place(address):
                 attempt, challenge = self._attempt(request, answer)
-                found = await self._provider.redeem(answer.code, challenge)
+                user_claims = await self._provider.redeem(answer.code, challenge)
                 self._note_answered(attempt)
                 await catch_up(self._api)  # The mapping of groups may be new.
-                reader, who = (
-                    services.database.reader,
-                    provider_users.identity(settings.issuer, found["sub"]),
-                )
-                name = known.name if (known := provider_users.find(reader, who)) else ""
-                claimed = claims.groups(found, settings)
+                reader = services.database.reader
+                identity = provider_users.identity(settings.issuer, user_claims["sub"])
+                name = account.name if (account := provider_users.find(reader, identity)) else ""
+                claimed = claims.groups(user_claims, settings)
                 gids = provider_users.map_groups(reader, claimed, settings.default_group)
-                person = Person(who, claims.user_name(found, settings)[:256], gids)
+                person = Person(identity, claims.user_name(user_claims, settings)[:256], gids)
                 user = await self._zone.record(person, attempt)
         except Failure as failure:
             self._log_failure("a single sign-on was refused", failure.text, user=name)
@@ -131,31 +134,41 @@ class SignOn:
         return self._logins.admit(request, Holder(user, None), WAY)
 
     def _challenge(self, request: web.BaseRequest, browser: str, attempt: str) -> Challenge:
+        """Derive an attempt's redirect URI, state, nonce and PKCE verifier.
+
+        ``browser`` is the cookie's value, and ``attempt`` the attempt's ID.
+        """
         # The origin is this console's, and the provider accepts only those that it knows.
         target = f"{request.headers['Origin'].lower()}{guards.PATH}/"
         facts = (self._settings.issuer, self._settings.client_id, target, browser, attempt)
         state, nonce, verifier = (
-            self._zone.sign(it, *facts) for it in ("state", "nonce", "verifier")
+            self._zone.sign(purpose, *facts) for purpose in ("state", "nonce", "verifier")
         )
         return Challenge(target, f"{attempt}.{state}", nonce, verifier)
 
     def _attempt(self, request: web.BaseRequest, answer: _Answer) -> tuple[str, Challenge]:
-        """Return the attempt that an answer with a code belongs to, or raise ``Rejected``."""
-        found = _STATE.fullmatch(answer.state)
+        """Validate the answer's state and issuer, and return its attempt's ID and challenge.
+
+        Raises:
+            Rejected: the attempt has expired or is another browser's, or the answer has another
+                issuer, an error or no code.
+        """
+        match = _STATE.fullmatch(answer.state)
         browser = request.cookies.get(COOKIE, "")
-        if found and not self._zone.is_open(found[1]):
+        if match and not self._zone.is_open(match[1]):
             raise Rejected("the login took too long")
-        is_formed = found and _BROWSER.fullmatch(browser)
-        challenge = self._challenge(request, browser, found[1]) if found and is_formed else None
-        if not (found and challenge and hmac.compare_digest(challenge.state, answer.state)):
+        is_formed = match and _BROWSER.fullmatch(browser)
+        challenge = self._challenge(request, browser, match[1]) if match and is_formed else None
+        if not (match and challenge and hmac.compare_digest(challenge.state, answer.state)):
             raise Rejected("this browser did not begin the login")
         if answer.iss not in {"", self._settings.issuer}:
             raise Rejected("the answer is from another provider")
         if answer.error or not answer.code:
             raise Rejected(f"the provider reports the error {error_code(answer.error)}")
-        return found[1], challenge
+        return match[1], challenge
 
     def _note_answered(self, attempt: str) -> None:
+        """Mark an attempt as used in this server's memory. Raise ``Failure`` if it already is."""
         if attempt in self._answered:
             raise provider_users.refusal(provider_users.USED)
         self._answered[attempt] = None
@@ -164,7 +177,13 @@ class SignOn:
 
     @contextmanager
     def _place(self, address: str) -> Iterator[None]:
-        """Count a login that waits, and turn the provider's faults into refusals."""
+        """Count a login as waiting inside the block, and translate the provider's errors.
+
+        Raises:
+            Refusal: too many logins are waiting, or the block raised ``Unavailable``, which is
+                logged.
+            Failure: the block raised ``Rejected``.
+        """
         waiting = self._waiting
         if waiting.total() >= WAITING_MAX or waiting[address] >= WAITING_EACH:
             raise Refusal(429, "Too many logins wait for the provider. Try again")
@@ -180,6 +199,7 @@ class SignOn:
             waiting -= Counter([address])
 
     def _log_failure(self, event: str, error: str, **more: str) -> None:
+        """Log a warning, at most once in ``LOG_SECONDS`` for each ``event``."""
         now = self._services.sources.now()
         if event not in self._logged_at or now - self._logged_at[event] >= LOG_SECONDS:
             self._logged_at[event] = now

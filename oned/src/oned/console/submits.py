@@ -1,7 +1,8 @@
-"""Describes a form to its page, and carries it out exactly once.
+"""Previews a form for its page, and carries it out exactly once.
 
-The page gives each submit a key, and sends it again until it has an answer. The leader stores a
-receipt for the key with the change: see ``oned.resources.accounts.receipts``.
+The page gives each submit an idempotency key, and sends it again until it has an answer. With the
+change, the leader stores a *receipt* that maps the key to the answer: see
+``oned.resources.accounts.receipts``.
 """
 
 from __future__ import annotations
@@ -52,6 +53,7 @@ class Submit(Filled, kw_only=True):
 
 
 def _open(viewer: Viewer, filled: Filled) -> Form:
+    """Create the named form with the user's answers. Raise ``Refusal`` if it is unknown."""
     if filled.form not in FORMS:
         raise Refusal(404, "The console has no such form")
     return FORMS[filled.form](viewer, filled.id, filled.item, filled.values, filled.seen)
@@ -64,7 +66,8 @@ async def describe(viewer: Viewer, filled: Filled) -> Json:
     try:
         await form.load()
         shown["fields"] = [
-            it.describe() | {"is_stored": it.name in form.stored} for it in form.asked.values()
+            field.describe() | {"is_stored": field.name in form.stored}
+            for field in form.asked.values()
         ]
         shown["warning"] = form.warning()
         shown["notes"] = form.notes()
@@ -98,7 +101,9 @@ def _is_premature(failure: Failure, refused: Refused, form: Form) -> bool:
 
 
 async def carry_out(viewer: Viewer, submit: Submit) -> Json:
-    """Return the ID that the API answered, with notes; or else the ``error`` and its field.
+    """Submit a form's call and its follow-up calls, and return the result for the page.
+
+    It has the ``id`` that the API answered and ``notes``, or else an ``error`` and its ``field``.
 
     With an error, ``is_unknown`` says that the form may have been carried out nevertheless, and
     ``can_retry`` that the page should send it again.
@@ -107,6 +112,7 @@ async def carry_out(viewer: Viewer, submit: Submit) -> Json:
     answer = None
 
     async def send(call: ApiCall) -> int:
+        """Send a follow-up call without an idempotency key, and return the answered ID."""
         return await viewer.write(call.method, *call.parameters)
 
     try:
@@ -116,16 +122,25 @@ async def carry_out(viewer: Viewer, submit: Submit) -> Json:
     except Failure as failure:
         # With the code ACTION, it is the receipt that is missing, and no repeat would find it.
         is_lost = failure.kind is FailureKind.UNKNOWN and failure.code is not Code.ACTION
-        is_passing = is_lost or failure.kind is FailureKind.TRANSIENT
+        is_retryable = is_lost or failure.kind is FailureKind.TRANSIENT
         refused = form.explain(failure)
-        if answer is not None and not is_passing:
+        if answer is not None and not is_retryable:
             return {"id": answer, "notes": [f"It was done only in part. {refused.text}"]}
         is_unknown = answer is not None or failure.kind is FailureKind.UNKNOWN
         problem = {"error": refused.text, "field": refused.field}
-        return problem | {"is_unknown": is_unknown, "can_retry": is_passing}
+        return problem | {"is_unknown": is_unknown, "can_retry": is_retryable}
 
 
 async def _send_once(form: Form, submit: Submit) -> int:
+    """Validate the form, send its call, and return the ID that the API answered.
+
+    A repeated submit returns the answer from its receipt, if there is one. An inquiry never sends
+    the call.
+
+    Raises:
+        Failure: the form or the call failed, an inquiry found no receipt, or the outcome of an
+            earlier attempt cannot be determined.
+    """
     viewer = form.viewer
     is_current = await catch_up(viewer.api)
     if submit.attempt != "first":
@@ -152,16 +167,29 @@ async def _send_once(form: Form, submit: Submit) -> int:
 
 
 def _no_receipt() -> Failure:
+    """Build the failure that says that an earlier attempt's outcome cannot be determined."""
     text = "The answer was lost. Check whether it took effect before you try again."
     return Failure(Code.ACTION, text, kind=FailureKind.UNKNOWN)
 
 
 def _has_receipts(viewer: Viewer, submit: Submit, *, at_master: bool) -> bool:
+    """Return True if this submit's call leaves a receipt, so that repeating it is safe.
+
+    It leaves none if the zone's level was too low, or if a slave zone passes it to the federation's
+    master.
+    """
     is_remote = at_master and viewer.services.membership.is_slave
     return submit.level >= receipts.RECEIPTS.level and not is_remote
 
 
 async def _checked_call(form: Form, *, is_current: bool) -> ApiCall:
+    """Load the form, validate its answers, and return its API call.
+
+    Raises:
+        Failure: an answer is unexpected, missing or invalid, or an edited value was changed
+            concurrently. A form that edits stored values also fails unless ``is_current``, which
+            says that this server has caught up.
+    """
     await form.load()
     if form.stored and not is_current:  # Old values would be written back.
         raise failures.transient(failures.NO_LEADER)

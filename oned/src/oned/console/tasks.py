@@ -29,7 +29,7 @@ _VERBS = {
     "addvnet": "Add network",
     "delvnet": "Remove network",
 }
-"""By the last part of a method's name."""
+"""Labels by the last part of a method's name, for methods that are not in ``_METHODS``."""
 
 _METHODS = {
     "acl.addrule": "Add ACL rule",
@@ -175,12 +175,15 @@ _HOST_STATUSES = {0: "Enable", 1: "Disable", 2: "Take offline"}
 
 
 def of_operation(name: str) -> str:
-    """Name an action of ``one.vm.action``, a kind of operation, or the action of an order."""
+    """Return the label for a VM action, an operation or a host's order, such as "Power off"."""
     return _OPERATIONS.get(name) or name.replace("-", " ").replace("_", " ").capitalize()
 
 
 def of_call(method: str, parameters: Mapping[str, Any]) -> str:
-    """Name the call of an audit record. A tenant's copy may lack parameters."""
+    """Return the label for the API call in an audit record, such as "Attach disk".
+
+    A non-administrator's copy of the record may lack parameters.
+    """
     method = method.removeprefix("one.")
     verb = method.rpartition(".")[2]
     if method == "vm.action":

@@ -9,7 +9,7 @@ TICK_SECONDS = 0.5
 
 
 class Ticks:
-    """The timer runs only while somebody waits for it."""
+    """A shared timer, which runs only while a task waits for it."""
 
     def __init__(self) -> None:
         self._coming: asyncio.Event | None = None
@@ -22,5 +22,6 @@ class Ticks:
         await self._coming.wait()
 
     def _tick(self, event: asyncio.Event) -> None:
+        """Wake all tasks that wait for this tick. The next waiter starts a new timer."""
         self._coming = None
         event.set()

@@ -51,6 +51,7 @@ class LoggedOut(Refusal):
 
 
 def parse(text: str) -> etree._Element:
+    """Parse XML from the API, allowing huge documents and resolving no entities."""
     return etree.fromstring(text, _PARSER)
 
 
@@ -81,6 +82,12 @@ class Viewer:
 
     @property
     def caller(self) -> Caller:
+        """The logged-in user, authenticated again whenever the login tables have changed.
+
+        Raises:
+            LoggedOut: the ticket is no longer valid.
+            Refusal: this server was removed from its zone.
+        """
         services = self.services
         database = self.services.database
         if database.is_removed:
@@ -101,7 +108,10 @@ class Viewer:
         return tuple(map(self.services.database.table_version, tables))
 
     def rights(self) -> Hashable:
-        """Return a value that changes with the user's groups and ACL rules, and at a snapshot."""
+        """Return a value that changes with the user's groups and ACL rules, and at a Raft snapshot.
+
+        Raises ``LoggedOut`` if the login has ended.
+        """
         return self.caller, self.versions(rules.TABLE)
 
     def every(self, seconds: float) -> int:
@@ -109,6 +119,7 @@ class Viewer:
         return int(self.services.sources.now() / seconds)
 
     def work(self) -> Work:
+        """Create a ``Work``, through which a task's CPU time is charged to this user."""
         account = self.services.turns.account(self.uid)
         return Work(account, address=self._address, is_authenticated=True)
 
@@ -117,11 +128,14 @@ class Viewer:
         return await self.services.turns.run(work or self.work(), coroutine)
 
     def call(self, method: str = "console") -> Call:
-        """Create a call that can check the user's rights."""
+        """Create the context for reading this server's tables and checking rights as this user."""
         return self.services.call(method, self.caller, Current(self.services))
 
     def note_refusal(self, name: str, oid: int, failure: Failure) -> None:
-        """Record that a view or form lacked a right. The API records the calls that reach it."""
+        """Audit the failure of the view or form ``name``, if it is an authorization failure.
+
+        The API itself audits the calls that reach it.
+        """
         if failure.code is Code.AUTHORIZATION:
             method = describing.action(f"{name.replace('-', '.')}.console", integer("id"))
             caller = replace(self.caller, address=self._address)
@@ -139,7 +153,7 @@ class Viewer:
         return method.handler(self.call(name), *method.bind(parameters))
 
     def document(self, name: str, *parameters: Any) -> etree._Element:
-        """Like ``read``, and parse the XML."""
+        """Run a read method as this user, and return its parsed XML. May raise ``Failure``."""
         return parse(self.read(name, *parameters))
 
     def vm(self, oid: int) -> etree._Element:
@@ -153,7 +167,11 @@ class Viewer:
         return parse(sealing.shown(call, Network, body))
 
     def has_password(self, password: str) -> bool:
-        """Check the user's own password, with the API's limit on guesses: ``TooManyGuesses``."""
+        """Return True if ``password`` authenticates this user.
+
+        A wrong one is audited and counts towards the login throttle, which raises
+        ``TooManyGuesses``.
+        """
         session = f"{self.caller.uname}:{password}"
         return self.services.caller(session, self._address, via="console") is not None
 
@@ -163,7 +181,10 @@ class Viewer:
         return parse(call.load_authorized(SecurityGroup, oid, Right.USE, lock=False).body())
 
     async def streamed(self, name: str, *parameters: Any) -> etree._Element:
-        """Like ``document``, for a method that computes its answer in parts."""
+        """Run a read method that answers in parts, and return the joined, parsed XML.
+
+        Other calls run between the parts.
+        """
         stream: Stream = self.read(name, *parameters)
         parts = []
         for part in stream.parts():
@@ -174,9 +195,10 @@ class Viewer:
     async def write(
         self, name: str, *parameters: str | int | tuple[int, ...], key: str = ""
     ) -> int:
-        """Send a call through the API's dispatcher, which forwards it to the leader.
+        """Run a write method through the API's dispatcher, and return the ID that it answers.
 
-        Of the calls with the same ``key``, only one takes effect.
+        A follower forwards the call to the leader. Of the calls with the same non-empty ``key``,
+        only one takes effect.
 
         Raises:
             Failure: as a client would see it, also if the outcome is unknown.

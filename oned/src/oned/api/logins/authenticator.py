@@ -83,10 +83,7 @@ class Accepted:
 
     @property
     def is_single_factor(self) -> bool:
-        """Whether the secret is a password, or a login token created without a second factor.
-
-        A password alone may have been enough to create or read such a token.
-        """
+        """Whether the secret is a password, or a token that a password alone could obtain."""
         return not (self.service or self.is_verified)
 
 

@@ -1,7 +1,7 @@
-"""Step 2: turns a call's session into a caller, who is charged for the rest of the call.
+"""Step 2: turns a call's session string into a caller, who is charged for the call's CPU time.
 
 A session is checked against this server's own tables. So a server that does not lead first catches
-up as far as the call needs, and tells the next step how far it got.
+up with the leader as far as the call needs, and tells the next step how current its ``Tables`` are.
 """
 
 from __future__ import annotations
@@ -44,7 +44,10 @@ class Authentication:
         self._database = services.database
 
     async def authenticate(self, request: Request) -> tuple[Caller, Tables]:
-        """Return the caller, and how recent this server's tables are."""
+        """Catch up if needed, and check the session. Return the caller and the tables' freshness.
+
+        May wait for the login throttle and for LDAP. Raises like ``check_session``.
+        """
         services = self._services
         database = self._database
         method = request.method
@@ -68,7 +71,11 @@ class Authentication:
             raise transient(failures.NO_DATABASE) from error
 
     async def authenticate_early(self, request: Request) -> None:
-        """Check the session of a call whose body has not been read to its end."""
+        """Check a long call's session before the rest of its body is read.
+
+        Sets the payer in ``request.envelope.work``, whose memory budget the body then uses. Raises
+        like ``check_session``.
+        """
         tables = Tables.UNASKED
         try:
             self._charge_known_user(request, self._database.table_version(*LOGIN_TABLES))
@@ -82,9 +89,14 @@ class Authentication:
             raise transient(failures.NO_DATABASE) from error
 
     def check_session(self, request: Request, known: Caller | None = None) -> Caller:
-        """Check the session without waiting. A write repeats this after each of its waits.
+        """Check the session without waiting, charge the call to its user, and return the caller.
 
-        ``known`` is its caller when the call arrived, if no user has changed since.
+        A write repeats this after each of its waits. ``known`` is the cached caller from the call's
+        arrival, if no user has changed since.
+
+        Raises:
+            Fault: the call has no session.
+            Failure: the session is invalid or throttled, or this server cannot check it.
         """
         services = self._services
         database = self._database
@@ -115,7 +127,7 @@ class Authentication:
         return caller
 
     async def _catch_up(self, request: Request) -> Tables:
-        """Wait until this server's tables are as recent as the call needs them."""
+        """Catch up with the leader as far as the call needs, and return the tables' freshness."""
         method = request.method
         freshness = self._services.freshness
         if self._database.is_removed:
@@ -134,7 +146,10 @@ class Authentication:
         return Tables.UNASKED
 
     def _charge_known_user(self, request: Request, version: int) -> Caller | None:
-        """Charge a cached session's user before the call waits: anonymous work is throttled."""
+        """If the session is cached, charge the call to its user and return the caller; else None.
+
+        This happens before the call waits, because anonymous work is throttled.
+        """
         services = self._services
         work = request.envelope.work
         if (session := request.session) is None:
@@ -147,7 +162,10 @@ class Authentication:
         return caller
 
     async def _catch_up_for_new_session(self, request: Request) -> Tables:
-        """Catch up before a follower checks a new session: its user or password may be new too."""
+        """On a follower, catch up if the session is not cached. Return the tables' freshness.
+
+        The user or the password of a new session may be new too.
+        """
         if request.envelope.work.is_authenticated:
             return Tables.UNASKED
         if self._database.status().role is Role.FOLLOWER:
@@ -155,7 +173,11 @@ class Authentication:
         return Tables.UNASKED if self._database.leads() else Tables.UNCONFIRMED
 
     async def _prepare_check(self, request: Request) -> None:
-        """Wait while guesses from the client's address are slowed down, and then for LDAP."""
+        """Wait for the address's login throttle, then have LDAP verify the session if needed.
+
+        Raises:
+            Failure: there were too many wrong passwords, or the LDAP login cannot be checked.
+        """
         services = self._services
         address = request.envelope.work.address
         if (session := request.session) is None:
@@ -169,17 +191,18 @@ class Authentication:
 
 
 def _too_many(error: TooManyGuesses) -> Failure:
+    """Convert a throttled login into a transient authentication failure."""
     return transient(f"{failures.UNAUTHENTICATED} {error}", Code.AUTHENTICATION)
 
 
 class CallsInProgress:
-    """Counts the calls of those who are no administrators, and enforces ``CALLS_EACH``."""
+    """Counts the running calls of non-administrators, and enforces ``CALLS_EACH``."""
 
     def __init__(self) -> None:
         self._shares = Shares(4 * CALLS_EACH, CALLS_EACH)
 
     def add(self, caller: Caller) -> None:
-        """Count a call, or raise ``Failure`` if its user or group has too many."""
+        """Count a running call, or raise ``Failure`` at the limit. Administrators are exempt."""
         if caller.is_admin:
             return
         if refusal := self._shares.refusal(payer := Payer.of(caller)):
@@ -189,5 +212,6 @@ class CallsInProgress:
         self._shares.add(payer)
 
     def remove(self, caller: Caller) -> None:
+        """Stop counting a finished call that ``add`` has counted."""
         if not caller.is_admin:
             self._shares.add(Payer.of(caller), -1)

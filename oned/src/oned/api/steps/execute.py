@@ -62,6 +62,10 @@ class Execution:
         return slicing.read(services, method.name, caller, attempt)
 
     async def _write_once(self, request: Request, arguments: list[Any], caller: Caller) -> bytes:
+        """Run a write with ``request.receipt`` as its idempotency key, and return the response.
+
+        If a call with this key has already succeeded, its stored answer is returned instead.
+        """
         method = receipts.once(request.method, request.receipt)
         check_session = partial(self._authentication.check_session, request)
         try:
@@ -70,6 +74,11 @@ class Execution:
             return write_success(done.answer)
 
     async def _read(self, request: Request, arguments: list[Any], call: Call) -> Response:
+        """Run a read method, and return its encoded response, or a stream if the answer is long.
+
+        Also publishes the call's event if a hook or subscriber wants it, and audits a read that
+        reveals secrets.
+        """
         method = request.method
         is_recorded = False
 
@@ -82,6 +91,7 @@ class Execution:
         call.reveal = reveal
 
         def read() -> Any:
+            """Run the handler and return its answer, with a list as a string or a stream."""
             answer = method.handler(call, *arguments)
             is_list = isinstance(answer, (Listing, Stream))
             return listings.read(answer, self._services.database.reader) if is_list else answer
@@ -103,7 +113,10 @@ class Execution:
         return await admission
 
     async def _report(self, event: call_events.CallEvent, request: Request, caller: Caller) -> None:
-        """Publish a read. Only the leader can queue its hooks, so a follower repeats it there."""
+        """Publish a read's event and have its hooks queued, ignoring failures and timeouts.
+
+        Only the leader can queue hooks, so a follower repeats the call there if it triggers one.
+        """
         is_follower = not self._services.database.leads()
         with suppress(Failure, TimeoutError):  # Reads work without a leader.
             async with asyncio.timeout(_REPORT_SECONDS):

@@ -11,7 +11,7 @@ from oned.resources.accounts import receipts
 from oned.transactions import slicing
 
 _STAND_INS = {MULTICALL: "one.system.version"}
-"""A multicall has no session of its own. Its first one is checked as if it called this method."""
+"""A multicall has no session. That of its first call is checked as if for this method."""
 
 _WITH_RECEIPT = re.compile(rf"(ticket[.0-9a-f-]+)/({receipts.KEY})")
 
@@ -43,8 +43,12 @@ def start(envelope: Envelope, registry: Registry) -> Request:
 
 
 def _request(call: xmlrpc.MethodCall, method: Method, envelope: Envelope) -> Request:
+    """Build a ``Request``, separating the session from the other parameters.
+
+    A console session of the form ``ticket/key`` is split into the ticket and the idempotency key.
+    """
     values = call.parameters
     session = values[0] if values and isinstance(values[0], str) else None
-    if session and (found := _WITH_RECEIPT.fullmatch(session)):
-        return Request(call.name, method, found[1], values[1:], envelope, found[2])
+    if session and (match := _WITH_RECEIPT.fullmatch(session)):
+        return Request(call.name, method, match[1], values[1:], envelope, match[2])
     return Request(call.name, method, session, values[1:], envelope)

@@ -42,7 +42,7 @@ class Request(Struct, frozen=True):
         name: as the client sent it. It differs from the method's only in ``parse.start``.
         session: the first parameter, if it is a string.
         parameters: the others.
-        receipt: the key by which a repeated call of the console is recognised, if it has one.
+        receipt: the idempotency key of a call from the console, or "".
     """
 
     name: str
@@ -54,7 +54,7 @@ class Request(Struct, frozen=True):
 
     @property
     def needs_linearizable_read(self) -> bool:
-        """Whether it must fail rather than read tables that no leader has confirmed."""
+        """Whether the call must fail rather than read tables that no leader has confirmed."""
         method = self.method
         return method.linearizable and (self.envelope.linearizable or method.where is Where.LEADER)
 

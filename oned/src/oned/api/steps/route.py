@@ -35,7 +35,11 @@ class Routing:
         self._heavy_seconds = services.config.raft.election_timeout_ms / 2000
 
     async def route(self, request: Request, caller: Caller, tables: Tables) -> bytes | None:
-        """Forward the call, or return None if it is to run here."""
+        """Forward the call and return the leader's response, or return None if it is to run here.
+
+        Raises:
+            Failure: the call needs a leader, and there is none or it does not answer.
+        """
         is_for_leader = request.method.where is Where.LEADER
         if tables is Tables.LEADING or (tables is Tables.CURRENT and not is_for_leader):
             return None
@@ -56,10 +60,11 @@ class Routing:
     async def forward_to_successor(
         self, request: Request, reason: NotLeader | PassToNewLeader
     ) -> bytes:
-        """Forward a call that changed nothing because this server stopped leading.
+        """Forward a call to the new leader after this server stepped down; return the response.
 
-        An expensive call is refused instead: it may be what cost this server its leadership.
-        Not so after a transfer: on a starved server, every call seems expensive.
+        The call must have changed nothing. One that used much CPU time raises ``Failure`` instead,
+        since it may have cost this server its leadership. That rule does not apply after a
+        deliberate transfer, because every call seems expensive on a CPU-starved server.
         """
         is_lost = isinstance(reason, NotLeader) and not self._database.hands_over()
         if is_lost and request.envelope.work.seconds > self._heavy_seconds:
@@ -67,7 +72,11 @@ class Routing:
         return await self.forward(request, wait=SUCCESSOR_TIMEOUT_SECONDS)
 
     async def forward(self, request: Request, *, wait: float) -> bytes:
-        """Forward the call, waiting up to ``wait`` seconds for a leader to be known."""
+        """Wait up to ``wait`` seconds for a leader, forward the call, and return its response.
+
+        Raises:
+            Failure: no leader is known or answers, or the call was forwarded too often.
+        """
         method = request.method
         envelope = request.envelope
         if envelope.hops >= HOPS_MAX or (endpoint := await self._leader.endpoint(wait)) is None:

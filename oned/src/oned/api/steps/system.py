@@ -34,7 +34,10 @@ class SystemMethods:
     is_stopping: bool = False
 
     def execute(self, request: SystemRequest) -> Response:
-        """Return the response, or raise ``Fault``."""
+        """Answer an introspection call, or return a multicall that runs while it is streamed.
+
+        Raises ``Fault`` if an introspection call is invalid.
+        """
         if request.name == MULTICALL:
             return _Multicall(self, request)
         return xmlrpc.write_answer(self.registry.introspect(request.name, request.parameters))
@@ -52,6 +55,7 @@ class _Multicall:
     request: SystemRequest
 
     async def write(self, send: Send) -> None:
+        """Run the calls in order, authenticating each separately, and stream their results."""
         work = self.request.envelope.work
         anonymous = self.system.turns.account(work.address)
         await send([xmlrpc.RESULTS_START])
@@ -72,6 +76,11 @@ class _Multicall:
         """Do nothing: no resource is held between calls."""
 
     async def _run(self, call: bytes | Fault) -> Response:
+        """Dispatch one call of the multicall, and return its response.
+
+        The response is a fault if the call is malformed or itself a multicall, or if the server is
+        stopping.
+        """
         if isinstance(call, Fault):
             return xmlrpc.write_fault(call)
         if self.system.is_stopping:

@@ -164,6 +164,7 @@ class Routes:
                 text = template.to_text()
 
                 def handler(call: Call, *_: object) -> object:
+                    """Merge the guest's attributes into the VM's user template."""
                     return update.handler(call, vm.oid, TemplateArgument(template), APPEND)
 
             case "2":
