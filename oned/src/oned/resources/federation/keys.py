@@ -51,7 +51,7 @@ def require_unreplaced(call: Call) -> None:
 
 
 def drafted(draft: Draft) -> Membership:
-    """Return the zone's membership with the changes of a draft."""
+    """Return the zone's membership as it will be once ``draft`` is committed."""
     row = draft.get(attributes.ROWS, membership.NAME)
     return msgspec.json.decode(row.body, type=Membership) if row else membership.ALONE
 
@@ -103,7 +103,8 @@ def learn(call: Call, heard: Iterable[Succession], *, is_from_member: bool) -> N
     """Store those of the received successions that extend a member's chain of certificates.
 
     A predecessor of a known certificate is accepted only from a member, because anyone can sign a
-    zone's present certificate. A standalone zone, or one whose level is too low, stores nothing.
+    zone's present certificate. A standalone zone, or one whose storage format is too old,
+    stores nothing.
 
     Raises:
         Failure: one of those successions is forged.
@@ -145,7 +146,10 @@ def _certificates(reader: Reader, own: Membership) -> list[str]:
 
 
 def _with(reader: Reader, own: Membership, accepted: Successions) -> Membership:
-    """Return a copy of ``own`` with those of the ``accepted`` successions that are worth keeping.
+    """Return a copy of ``own`` whose successions are taken from ``accepted``.
+
+    Only the most recent ones of this zone and of each trusted member are kept. During a snapshot,
+    those of unknown zones are kept too.
 
     Expulsions are first extended to all certificates of their zones, so that they stay complete
     when an expelled zone's successions are dropped.
@@ -158,9 +162,10 @@ def _with(reader: Reader, own: Membership, accepted: Successions) -> Membership:
 
 
 def carried(own: Membership, later: Membership) -> Membership:
-    """Return a restored zone's membership with the successions of a ``later`` copy of the zone.
+    """Merge the successions of ``later`` into the restored membership ``own``. Return the result.
 
-    The later credentials are taken too, if they succeed the restored ones.
+    ``later`` is from a copy of this zone that is newer than the backup. Its key and certificate are
+    taken too, if they are successors of the restored ones.
     """
     merged = later.successions
     for succession in own.successions:
@@ -174,7 +179,11 @@ def carried(own: Membership, later: Membership) -> Membership:
 
 
 def record(call: Call) -> None:
-    """In the master: put the newest certificates into the members' rows, and into the epoch."""
+    """In the master: store each trusted member's newest certificate in its member row.
+
+    If the master's own certificate has changed, a new epoch (term as the master) begins with it.
+    Nothing happens unless this zone may write shared rows.
+    """
     own = call.membership
     if own.epoch is None or not own.writes_shared:
         return

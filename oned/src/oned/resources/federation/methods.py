@@ -167,8 +167,9 @@ def _promote(call: Call, force: bool) -> int:
 
 
 def _check_settings(call: Call, role: Role) -> None:
-    """Raise ``Failure`` if oned.conf contradicts ``role``, so that this server could not
-    restart.
+    """Raise ``Failure`` if the FEDERATION settings in oned.conf contradict the new ``role``.
+
+    With such a contradiction, this server would refuse to start again.
     """
     if problem := settings.contradiction(call.config, call.zone_id, role):
         raise action_error(f"Edit oned.conf on all servers, and restart them first. {problem}")
@@ -220,7 +221,11 @@ def _why_inactive(call: Call) -> str:
 
 
 def _report(call: Call) -> str:
-    """Return as XML the lost shared writes, and the objects whose owner or group is gone."""
+    """Return as XML the lost writes, and the objects whose owner or group is gone.
+
+    A lost write is a change that this zone had and its new master lacks, as after a forced
+    promotion.
+    """
     lost = (xml.record("LOST_WRITE", write._asdict()) for write in status.lost_writes(call.reader))
     orphans = (xml.record("ORPHAN", orphan._asdict()) for orphan in status.orphans(call.reader))
     return f"<REPORT>{''.join(lost)}{''.join(orphans)}</REPORT>"

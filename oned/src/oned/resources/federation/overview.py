@@ -23,7 +23,11 @@ class ZoneLag(NamedTuple):
 
 
 def zones(report: Mapping[str, Any]) -> list[ZoneLag]:
-    """List the members from a server's section ``federation`` of ``/status``."""
+    """Return each member zone's ID, role, lag and seconds since its last contact, sorted by ID.
+
+    ``report`` is the section ``federation`` of a server's ``/status``. Values that it lacks are
+    None.
+    """
     known = {zone["zone_id"]: zone for zone in (report, *report.get("slaves", ()))}
     members = []
     for zone_id in sorted(report["members"]):

@@ -48,10 +48,10 @@ def highest(reader: Reader) -> tuple[int, int]:
 
 
 def check(reader: Reader, wanted: _Wanted) -> None:
-    """Check rows that are about to be copied.
+    """Raise ``Failure`` if copying the rows ``wanted`` would give a local object another owner.
 
-    Raises:
-        Failure: a local object would get another owner, now or with the master's next ID.
+    That happens if the ID of its user or group belongs to another account in ``wanted``, or is one
+    that the master has yet to assign.
     """
     if misowned := list(islice(_misowned(reader, wanted), _NAMED_MAX + 1)):
         more = " and more" if len(misowned) > _NAMED_MAX else ""
@@ -64,8 +64,10 @@ def check(reader: Reader, wanted: _Wanted) -> None:
 
 
 def _misowned(reader: Reader, wanted: _Wanted) -> Iterator[str]:
-    """Describe each local object whose owner's ID is another account's, or unused, in
-    ``wanted``.
+    """Yield a description of each local object that the copied rows would give another owner.
+
+    The ID of such an object's user or group either has another name in ``wanted``, or lies above
+    the ID counter in ``wanted``, so that a future account would get it.
     """
     for owner, column, name_in in _OWNERS:
         arriving: dict[int, str] = {}

@@ -87,8 +87,10 @@ def promote(call: Call, *, force: bool = False) -> None:
 
 
 def give_up(call: Call, asked_until: int, reason: str) -> None:
-    """Cancel the request for the master's role that ends at ``asked_until``, and store the
-    reason.
+    """Cancel this zone's request to become the master, and store ``reason`` as its error.
+
+    ``asked_until`` is the deadline of the request. Nothing happens if the stored request has
+    another.
     """
     if call.membership.promote_until == asked_until:
         _store(call, replace(call.membership, promote_until=0, promotion_error=reason))
@@ -216,10 +218,11 @@ def after_restore(
 
 
 def _gone_back(reader: Reader, own: Membership, recovery: Recovery) -> list[Statement]:
-    """Return the statements that store ``own`` for a restored zone, and request a snapshot.
+    """Return the statements that store the membership ``own`` after a restore.
 
-    A master enters ``recovery``. A pending promotion is cancelled. The invitations are deleted,
-    because a zone that is now expelled may have used them since the backup.
+    They also mark all shared rows as due to be compared again, give a master the state
+    ``recovery``, and cancel a pending promotion. They delete the invitations, because a zone that
+    is now expelled may have used them since the backup.
     """
     new = replace(own, recovery=None if own.is_slave else recovery, promote_until=0)
     return [
@@ -294,10 +297,11 @@ def next_block(reader: Reader, slot: int, used: int = 0) -> tuple[list[Statement
 
 
 def skip_ids(call: Call, seen: tuple[int, int]) -> None:
-    """In the master: raise the counters past the user ID and group ID that a slave has ``seen``.
+    """In the master: raise the ID counters to the user ID and group ID that a slave has ``seen``.
 
-    So an ID from another branch is never assigned again. If it lies in another block, all shared
-    counters move to a new block.
+    So an ID from another branch is never assigned again. If such an ID lies in a later block, all
+    shared counters move to a new block. Nothing happens if the counters are high enough, or this
+    zone may not write shared rows.
     """
     own = call.membership
     reader = call.reader

@@ -45,7 +45,10 @@ def noted(reader: Reader, endpoint: str | None) -> list[Statement]:
 
 
 def shared_admin(reader: Reader) -> Row | None:
-    """Return oneadmin's row from before a rebuild. None if none was saved at the log's head."""
+    """Return oneadmin's row as it was before a rebuild changed the password.
+
+    Returns None if no row was saved, or the federation's log has changed since then.
+    """
     saved_hash, _, body = (attributes.read(reader, ADMIN) or "").partition(" ")
     head = log.head(reader) if body else None
     return User.parse(body).row() if head and head.hash == saved_hash else None

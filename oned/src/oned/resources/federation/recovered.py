@@ -24,9 +24,10 @@ _TEXT_MAX = 4 * describing.TEXT_MAX
 
 
 def audit_records(call: Call, rows: Rows, source: int | None) -> Iterator[Statement]:
-    """Yield an audit record's INSERT for each row, except counters, taken from the zone ``source``.
+    """Yield the INSERT of an audit record for each of ``rows``, except ID counters.
 
-    Nothing is yielded if auditing is off or the zone's level is too low.
+    ``rows`` are the changes taken from the slave with the ID ``source``. Nothing is yielded if
+    auditing is off, or the zone's storage format has no audit table yet.
     """
     if not (call.has(RECORDS.level) and call.config.audit.enabled):
         return
@@ -51,8 +52,10 @@ def audit_records(call: Call, rows: Rows, source: int | None) -> Iterator[Statem
 
 
 def _subjects(part: Part, key: Row) -> Iterator[Subject]:
-    """Yield the type, ID and owner (always ``NOBODY``) of each object that a shared row
-    concerns.
+    """Yield the type, ID and owner (always ``NOBODY``) of the objects in a row's audit record.
+
+    ``part`` and ``key`` identify the row. Only pool objects, ACL rules and group memberships yield
+    any.
     """
     if part.model:
         yield describing.type_of(part.model.KIND), int(key[0] or 0), NOBODY

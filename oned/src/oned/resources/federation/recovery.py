@@ -48,9 +48,11 @@ LISTED_MAX = 1000
 
 
 def merge_expulsions(call: Call, found: Findings, heard: Sequence[str]) -> None:
-    """Store as expelled the digests in ``heard``, and the members that current slaves list as gone.
+    """Store the expulsions that a survey has found.
 
-    Below federation level 2, only the slaves' member rows show an expulsion.
+    These are the certificate digests in ``heard``, and each member that a slave lists as gone,
+    unless that slave's copy is older than this zone's. The second source is needed below federation
+    level 2, where only the member rows show an expulsion.
     """
     gone = {zone for slave in found.current for zone in found.answers[slave].former_members}
     certificates = [
@@ -60,9 +62,11 @@ def merge_expulsions(call: Call, found: Findings, heard: Sequence[str]) -> None:
 
 
 def compare(call: Call, scan: Scan, answer: Surveyed) -> tuple[Rows, Scan | None]:
-    """Return the changes that a slave's pages would make here, and the next scan position.
+    """Compare the pages of shared rows in a slave's ``answer`` with this zone's. Store nothing.
 
-    The position is None after the last page.
+    Returns:
+        The rows that would change here, and the position that follows ``scan``, at which to ask for
+        the next pages. The position is None after the last page.
     """
     sent, rest = copying.unpack(call, scan, answer)
     changes: Rows = {}
@@ -74,10 +78,11 @@ def compare(call: Call, scan: Scan, answer: Surveyed) -> tuple[Rows, Scan | None
 
 
 def _wanted(call: Call, part: Part, own: Row | None, sent: Row | None) -> Row | None:
-    """Merge this zone's version of a row with a slave's. Return the row to store, or None for none.
+    """Return the row to store, given this zone's version ``own`` and a slave's version ``sent``.
 
-    The slave's version wins, except for this zone's own ENDPOINT and member row, higher ID
-    counters, and members that joined later or were expelled.
+    None means that there is no row. The slave's version wins, except for this zone's own ENDPOINT
+    and member row, higher ID counters, the stored certificate of a member that has only replaced
+    its key, and members that joined later or were expelled.
     """
     if part.table is counters.ROWS:
         return max(own or (), sent or ()) or None
@@ -107,7 +112,8 @@ def _is_member(call: Call, zone_id: object) -> bool:
 def granting(call: Call, rows: Rows) -> set[Place]:
     """Return the part and key of each row that would grant rights if it were stored.
 
-    Undoing the password that a rebuild gave oneadmin grants none.
+    A restore gives oneadmin a temporary password. Changing it back does not count as granting
+    rights.
     """
     places = {
         (part, key)
@@ -135,9 +141,10 @@ def in_entries(rows: Rows) -> list[Rows]:
 
 
 def surplus_records(call: Call, version: Version) -> list[Record]:
-    """Return the next batch of log records to delete before the log can end at ``version.head``.
+    """Return the next batch of log records to delete, so that the log can end at ``version.head``.
 
-    Those are the newest records from its sequence number on, unless the log ends there already.
+    These are the newest records whose sequence number is at least that of ``version.head``. The
+    result is empty if the log already ends with exactly that record.
     """
     records = log.newest(call.reader, most=ROWS_EACH, characters=CHARACTERS_EACH)
     is_same = bool(records) and records[-1].position == version.head
@@ -151,10 +158,12 @@ def surplus_records(call: Call, version: Version) -> list[Record]:
 def take(
     call: Call, rows: Rows, version: Version, *, is_last: bool, source: int | None = None
 ) -> None:
-    """Store a batch of the slave ``source``'s rows with audit records, if the zone is recovering.
+    """Store one batch of ``rows`` taken from the slave ``source``, with audit records.
 
-    Log records that conflict with ``version`` are deleted in batches. The copy is marked as partial
-    until a call with ``is_last`` finds none left, and stores ``version`` as this zone's.
+    ``version`` is the slave's position in the federation's log. Each call also deletes a batch of
+    this zone's log records that conflict with it. This zone's copy stays marked as partial until
+    ``is_last`` is set and no such record is left. Then ``version`` becomes this zone's. Nothing
+    happens unless the zone is recovering.
 
     Raises:
         Failure: a local object would pass to another account.
@@ -180,14 +189,17 @@ def take(
 
 
 def finish(call: Call, found: Findings, kept: Rows | None = None) -> None:
-    """End the recovery: store the ``kept`` rows of a rollback, and begin an epoch as the master.
+    """End the recovery, and begin a new epoch as the master, with a new block of IDs.
 
-    Members without a zone row get one. If all slaves lag and this is no rollback, oneadmin's row
-    from before a rebuild is restored. Nothing happens if the zone is not recovering, or ``found``
-    is out of date.
+    ``kept`` is given only for a rollback: it has the slave's rows that are stored nevertheless.
+    Members without a zone row get a placeholder. If this is no rollback and all slaves that
+    answered lag behind this zone, oneadmin gets back the password that the restore replaced.
+    Nothing happens if the zone is not recovering, or its rows have changed since the survey
+    ``found``.
 
     Raises:
-        Failure: the federation's level is too high for this zone, or no epoch can be begun.
+        Failure: this zone must be upgraded first, its federation rows are incomplete, or no block
+            of IDs is left.
     """
     if call.membership.recovery is None or log.version(call.reader) != found.own:
         return
@@ -210,9 +222,10 @@ def finish(call: Call, found: Findings, kept: Rows | None = None) -> None:
 
 
 def _missing_zones(call: Call, kept: Rows) -> list[Statement]:
-    """Return an INSERT of a placeholder zone for each member without a row here or in ``kept``.
+    """Return an INSERT of a placeholder zone for each member that has no row in the zone pool.
 
-    Only a later copy of this zone had such members. One whose placeholder name is taken is skipped.
+    Such members joined after the backup. A member is skipped if ``kept`` has its zone row, or if
+    the name ``zone-ID`` is taken.
     """
     listed = {key[0] for part, key in kept if part.model is Zone}
     zones = [
@@ -285,7 +298,11 @@ def _of_members(call: Call, rows: Rows) -> Rows:
 
 
 def report(call: Call) -> str:
-    """Describe the survey as XML. Changes that grant rights come first."""
+    """Return the latest survey's findings as XML, with at most ``LISTED_MAX`` differences.
+
+    Changes that grant rights come first. Raises ``Failure`` unless this zone is an active,
+    recovering master with current findings.
+    """
     findings = _survey(call)
     master = findings.epoch.master.zone_id
     listed = sorted(

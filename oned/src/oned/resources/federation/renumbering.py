@@ -181,7 +181,9 @@ def _members(draft: Draft, move: Move) -> Iterator[tuple[int, int]]:
 
 
 def _rows(table: Table[Any], column: str, draft: Draft, move: Move) -> Iterator[tuple[int, int]]:
-    """Rewrite up to ``ROWS_MAX`` rows whose ``column`` has the old ID. Yield each size, and -1.
+    """Put the account's new ID and name into up to ``ROWS_MAX`` rows with its old ID in ``column``.
+
+    For each rewritten row of ``table``, yields its size in characters, and -1 in place of a cursor.
 
     No cursor is needed, because a rewritten row no longer matches.
     """
