@@ -176,11 +176,11 @@ class ZoneClock:
         self._readings[name] = _Reading(wall - now, error, now)
         if memory is not None and name in self._voters:
             theirs = Belief(memory, now - error)
-            if self._is_better(theirs, error):
+            if self._should_adopt(theirs, error):
                 self._belief = self._belief.adopt(theirs)
         self._judge()
 
-    def _is_better(self, theirs: Belief, error: float) -> bool:
+    def _should_adopt(self, theirs: Belief, error: float) -> bool:
         """Return True if this server should replace its belief with a voter's, ``theirs``.
 
         A new server's belief never wins, and a new or non-voting server adopts any other. Otherwise

@@ -1,6 +1,7 @@
-"""Compares a server's CPU and disk with those of its peers, at the same small job.
+"""Detects that a server's CPU or disk is much slower than its peers' at the same small job.
 
-A thread of the server feeds each probe with samples, and the event loop reads them.
+A thread of the server feeds each probe with samples. The event loop calls ``facts`` for the figure
+to send to the peers, and ``judge`` with the peers' figures by name.
 """
 
 from __future__ import annotations
@@ -21,7 +22,7 @@ WAKE_SECONDS = 0.1
 """The mean time for which the timer is set."""
 
 LATE_SECONDS = 0.03
-"""A smaller delay harms nobody, however quick the peers are."""
+"""The smallest timer delay that is reported, however quick the peers are."""
 
 OWN_WORK = 4
 """A delay must be this many times the CPU time that the server has used meanwhile.
@@ -34,7 +35,7 @@ PERIOD_SECONDS = 2.0
 """The CPU must be slow in each of the last two periods, so that one pause does not count."""
 
 SYNC_SECONDS = 0.05
-"""A quicker sync harms nobody."""
+"""The duration from which a sync counts as slow."""
 
 SHARED_SECONDS = 0.5
 """If no server syncs faster than this, the zone reports that its disks are slow."""
@@ -44,7 +45,7 @@ PAUSE_SECONDS = 1.5
 
 SYNCS = 4
 HANG_SECONDS = 3.0
-"""A sync that has not ended by then counts by itself."""
+"""A single sync that takes this long is enough for the disk to count as slow."""
 
 
 class _Wakeup(NamedTuple):
@@ -54,7 +55,10 @@ class _Wakeup(NamedTuple):
 
 
 def _slower(own: float, peers: Mapping[str, float]) -> str:
-    """Compare with the fastest peer. Return "" unless this server is far slower."""
+    """Return a phrase that compares the duration ``own`` with the fastest peer's, in ms.
+
+    Return "" if there is no peer, or this server is not ``TIMES_SLOWER`` times slower.
+    """
     name = min(peers, key=lambda it: (peers[it], it), default=None)
     if name is None or own < TIMES_SLOWER * peers[name]:
         return ""
@@ -76,16 +80,25 @@ class CpuProbe(Probe[float]):
         self._wakeups.append(_Wakeup(self._now(), max(late, 0.0), used))
 
     def facts(self) -> float | None:
+        """Return the higher mean timer delay of the last two periods, or None without samples."""
         return max(
-            (fmean([it.late for it in each]) for each in self._periods() if each), default=None
+            (fmean([wakeup.late for wakeup in period]) for period in self._periods() if period),
+            default=None,
         )
 
     def judge(self, peers: Mapping[str, float]) -> Iterator[Finding]:
-        delay = min(_unexplained(each) for each in self._periods())
+        """Yield a ``CPU`` finding if timers were far later than a peer's in the last two periods.
+
+        Delays that the server's own work explains do not count.
+        """
+        delay = min(_unexplained(period) for period in self._periods())
         if delay >= LATE_SECONDS and (comparison := _slower(delay, peers)):
             yield CPU.found(f"is starved of CPU: timers are late by {comparison}")
 
     def _periods(self) -> list[list[_Wakeup]]:
+        """Return two lists of wake-ups: of the last ``PERIOD_SECONDS``, and of the period
+        before.
+        """
         now = self._now()
         wakeups = tuple(self._wakeups)
         return [[it for it in wakeups if (now - it.at) // PERIOD_SECONDS == age] for age in (0, 1)]
@@ -110,6 +123,7 @@ class DiskProbe(Probe[float]):
         self._began: float | None = None
 
     def begin(self) -> None:
+        """Start timing a sync."""
         self._began = self._now()
 
     def cancel(self) -> None:
@@ -117,7 +131,10 @@ class DiskProbe(Probe[float]):
         self._began = None
 
     def end(self) -> float:
-        """Record the end of a sync, and return the pause: a slow one is repeated soon."""
+        """Record the duration of the sync, and return the seconds to pause before the next.
+
+        The pause is shorter after a slow sync.
+        """
         began = self._began
         self._began = None
         assert began is not None
@@ -125,12 +142,16 @@ class DiskProbe(Probe[float]):
         return 0.2 if seconds >= SYNC_SECONDS else PAUSE_SECONDS
 
     def facts(self) -> float | None:
+        """Return the seconds of the slowest recent or running sync, or None without data."""
         # The current sync counts at once, or a peer would take a shared fault for its own.
         seconds = tuple(self._seconds)
         waited = self.waited()
         return max([*seconds, waited]) if seconds or waited >= SYNC_SECONDS else None
 
     def judge(self, peers: Mapping[str, float]) -> Iterator[Finding]:
+        """Yield ``DISK_SPEED`` if this disk is far slower than a peer's, or else ``DISKS_SLOW``
+        if all servers' disks are slow.
+        """
         seconds = tuple(self._seconds)
         waited = self.waited()
         hanging = waited if waited >= HANG_SECONDS else 0.0

@@ -28,7 +28,10 @@ class FetchError(Exception):
 async def fetch(
     url: str, bytes_max: int, seconds: float, *, explain: Callable[[bytes], str] = lambda _: ""
 ) -> bytes:
-    """GET a URL through the environment's proxy. ``explain`` extracts the cause from an error body.
+    """GET a URL through the environment's proxy, and return the body of a 200 response.
+
+    ``bytes_max`` limits the body, and ``seconds`` the total time. ``explain`` extracts the cause
+    from the body of an error response.
 
     Raises:
         FetchError: the request failed, exceeded a limit, or was redirected to another site.
@@ -42,7 +45,9 @@ async def fetch(
 
 @asynccontextmanager
 async def limited(seconds: float) -> AsyncIterator[None]:
-    """Give requests a deadline, and raise ``FetchError`` for their failures."""
+    """Limit the block to ``seconds``, and turn its timeout or network errors into
+    ``FetchError``.
+    """
     try:
         async with asyncio.timeout(seconds):
             yield
@@ -59,6 +64,10 @@ async def limited(seconds: float) -> AsyncIterator[None]:
 
 
 async def _follow(session: aiohttp.ClientSession, url: URL, bytes_max: int) -> tuple[int, bytes]:
+    """GET ``url``, follow redirects within the site, and return the last status and body.
+
+    Raise ``FetchError`` for a redirect to another site, too many redirects, or too large a body.
+    """
     for _ in range(_REDIRECTS_MAX + 1):
         async with session.get(url, allow_redirects=False, ssl=system_context()) as response:
             location = response.headers.get("Location")
@@ -73,6 +82,7 @@ async def _follow(session: aiohttp.ClientSession, url: URL, bytes_max: int) -> t
 
 
 async def read(response: aiohttp.ClientResponse, bytes_max: int) -> bytes:
+    """Return a response's body, or raise ``FetchError`` if it exceeds ``bytes_max``."""
     body = bytearray()
     async for block in response.content.iter_chunked(1 << 16):
         body += block

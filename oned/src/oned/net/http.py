@@ -1,4 +1,4 @@
-"""What all HTTP ports do alike, and aiohttp does not: see ``Handler`` and ``continuing``."""
+"""Extends aiohttp for all HTTP ports: limits on memory, half-closed clients, and 100-continue."""
 
 from __future__ import annotations
 
@@ -24,9 +24,13 @@ Route: TypeAlias = Callable[[web.BaseRequest], Awaitable[web.StreamResponse]]
 
 
 def continuing(route: Route) -> Route:
-    """Answer ``Expect: 100-continue`` before ``route`` runs. An ``Application`` does so itself."""
+    """Return a wrapper of ``route`` that first answers ``Expect: 100-continue``.
+
+    An aiohttp ``Application`` does that itself.
+    """
 
     async def answer(request: web.BaseRequest) -> web.StreamResponse:
+        """Send "100 Continue" if the client expects it, and then return the route's response."""
         expects = request.headers.get("Expect", "").lower() == "100-continue"
         if expects and request.version >= HttpVersion11 and request.transport is not None:
             request.transport.write(b"HTTP/1.1 100 Continue\r\n\r\n")
@@ -36,7 +40,7 @@ def continuing(route: Route) -> Route:
 
 
 def can_half_close(transport: asyncio.BaseTransport) -> bool:
-    """Whether it can still send after its peer has stopped. The event loop's TLS cannot."""
+    """Return True if the transport can still send after its peer's EOF, which TLS cannot."""
     return transport.get_extra_info("sslcontext") is None
 
 
@@ -57,18 +61,23 @@ class Handler(web.RequestHandler):
         self._has_ended = False
 
     def _is_between_requests(self) -> bool:
+        """Return True if no request body is incomplete, and the protocol was not upgraded."""
         return not self._upgraded and (self._body is None or self._body.is_eof())
 
     def data_received(self, data: bytes) -> None:
+        """Parse the data, and close the connection if a request's head exceeds ``HEAD_MAX``.
+
+        The client gets status 431 first, unless an earlier request is still unanswered.
+        """
         is_head = self._is_between_requests()
         before = self._request_count
         super().data_received(data)
         if new := self._request_count - before:
             self._body = self._messages[-1][1]
             self._head_bytes = 0
-            longest = max(_size(self._messages[-1 - each][0]) for each in range(new))
+            longest = max(_size(self._messages[-1 - offset][0]) for offset in range(new))
         else:
-            longest = self._head_bytes = self._head_bytes + len(data) * is_head
+            longest = self._head_bytes = self._head_bytes + (len(data) if is_head else 0)
         if longest > HEAD_MAX and self.transport is not None:
             if self._responses == before:  # Otherwise it would pass for an earlier one's answer.
                 self.transport.write(_TOO_LARGE)
@@ -76,7 +85,10 @@ class Handler(web.RequestHandler):
             self.force_close()
 
     def eof_received(self) -> bool:  # type: ignore[override]
-        """Stay open if whole requests are unanswered."""
+        """Return True, which keeps the connection open, if complete requests await a response.
+
+        A TLS connection is never kept open.
+        """
         self._has_ended = (
             self._responses < self._request_count
             and self._is_between_requests()
@@ -86,6 +98,7 @@ class Handler(web.RequestHandler):
         return self._has_ended
 
     async def finish_response(self, *arguments: Any) -> tuple[web.StreamResponse, bool]:
+        """Finish a response, and close the connection if it was the last after the client's EOF."""
         try:
             return await super().finish_response(*arguments)
         finally:
@@ -95,6 +108,7 @@ class Handler(web.RequestHandler):
 
 
 def _size(message: object) -> int:
+    """Return the total length of a request's path and headers; 0 for any other message."""
     if not isinstance(message, RawRequestMessage):
         return 0
     return len(message.path) + sum(len(name) + len(value) for name, value in message.raw_headers)

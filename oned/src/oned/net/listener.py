@@ -60,6 +60,7 @@ def raise_descriptor_limit() -> int:
 
 
 def _is_dual_stack(host: str) -> bool:
+    """Return True if ``host`` is ``::``, which stands for all IPv6 and IPv4 addresses."""
     return ":" in host and ipaddress.IPv6Address(host).is_unspecified
 
 
@@ -153,14 +154,16 @@ class Listener:
             loop.add_reader(listening, self._accept, listening)
 
     async def share(self, *, wanted: bool) -> None:
-        """Join or leave the shared port. Leaving closes its idle connections.
+        """Start (``wanted``) or stop listening on the second, ``SO_REUSEPORT`` port, if any.
+
+        Stopping also closes that port's idle connections.
 
         Raises:
             OSError: the port cannot be bound.
         """
         loop = asyncio.get_running_loop()
         port = self._shared_port
-        shared = [each for each in self._sockets if each.getsockname()[1] == port]
+        shared = [sock for sock in self._sockets if sock.getsockname()[1] == port]
         if not port or wanted == bool(shared):
             return
         if wanted:
@@ -175,18 +178,22 @@ class Listener:
             loop.remove_reader(listening)
             self._sockets.remove(listening)
             listening.close()
-        for transport in [each.transport for each in self._idle if each.transport]:
+        for transport in [idle.transport for idle in self._idle if idle.transport]:
             if (address := transport.get_extra_info("sockname")) and address[1] == port:
                 transport.close()
 
     async def _listen(self, port: int, *, is_shared: bool = False) -> None:
+        """Bind a listening socket on ``port`` for each address of the configured host.
+
+        ``is_shared`` sets ``SO_REUSEPORT``. The caller starts accepting.
+        """
         if _is_dual_stack(self._host):
             self._bind_dual_stack(port, is_shared=is_shared)
             return
-        found = await asyncio.get_running_loop().getaddrinfo(
+        addresses = await asyncio.get_running_loop().getaddrinfo(
             self._host or None, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE
         )
-        for family, _, _, _, address in dict.fromkeys(found):
+        for family, _, _, _, address in dict.fromkeys(addresses):
             self._bind(family, address, is_shared=is_shared)
 
     def _bind_dual_stack(self, port: int, *, is_shared: bool) -> None:
@@ -246,11 +253,14 @@ class Listener:
 
     @property
     def has_connections(self) -> bool:
-        """Whether any is open, including those in their TLS handshake."""
+        """Whether any connection is open, including those in their TLS handshake."""
         return self._total > 0
 
     def set_busy(self, protocol: object, *, is_busy: bool) -> None:
-        """Mark a connection as busy with a request, or as idle. Only idle ones are evicted."""
+        """Mark a connection as busy with a request, or as idle. Only idle ones are evicted.
+
+        A request without TLS from another machine is also reported to ``on_cleartext``.
+        """
         connection = self._by_protocol.get(protocol)
         if connection is None or connection.address is None:
             return
@@ -262,14 +272,17 @@ class Listener:
             self._mark_idle(connection)
 
     def _mark_busy(self, connection: _Connection) -> None:
+        """Remove a connection from the queues of those that may be evicted."""
         self._idle.pop(connection, None)
         self._idle_by_address[connection.address].pop(connection, None)
 
     def _mark_idle(self, connection: _Connection) -> None:
+        """Add a connection to the queues of those that may be evicted."""
         self._idle[connection] = None
         self._idle_by_address[connection.address][connection] = None
 
     def _accept(self, listening: socket.socket) -> None:
+        """Accept up to ``ACCEPTS_IN_ROUND`` connections; pause if descriptors or memory run out."""
         for _ in range(ACCEPTS_IN_ROUND):
             try:
                 accepted, address = listening.accept()
@@ -291,12 +304,17 @@ class Listener:
         loop.remove_reader(listening)
 
         def resume() -> None:
+            """Accept connections again, unless the socket was closed during the pause."""
             if listening in self._sockets:
                 loop.add_reader(listening, self._accept, listening)
 
         loop.call_later(EXHAUSTED_PAUSE_SECONDS, resume)
 
     def _admit(self, accepted: socket.socket, address: Hashable) -> None:
+        """Count a new connection and start its task, evicting an idle one at a limit.
+
+        Refuse the new connection if none can be evicted.
+        """
         is_free = self._make_room(
             "connections_by_address",
             self._count[address] >= self._most_by_address,
@@ -317,9 +335,10 @@ class Listener:
     def _make_room(
         self, reason: str, is_full: bool, waiting: OrderedDict[_Connection, None] | None
     ) -> bool:
-        """Evict the oldest idle connection if the limit is reached.
+        """Return True if a new connection fits, after evicting one if the limit is reached.
 
-        Return whether there is room.
+        If ``is_full``, report ``reason`` to the ``rejected`` callback, and abort the oldest idle
+        connection in ``waiting``. Return False if there is none.
         """
         if not is_full:
             return True
@@ -331,6 +350,7 @@ class Listener:
         return True
 
     def _refuse(self, accepted: socket.socket) -> None:
+        """Close a new connection, after sending status 503 unless the port has TLS."""
         with suppress(OSError):
             accepted.setblocking(False)
             if self._context is None:
@@ -340,13 +360,14 @@ class Listener:
 
     async def _open(self, connection: _Connection, accepted: socket.socket) -> None:
         """Hand a connection to the HTTP server, after the TLS handshake if there is one."""
-        made: Handler | None = None
+        handler: Handler | None = None
 
         def protocol() -> Any:
-            nonlocal made
-            made = Handler(self._server)
-            self._by_protocol[made] = connection
-            return made if self._front is None else self._front(made)
+            """Create and register the connection's HTTP handler; return it, or its ``front``."""
+            nonlocal handler
+            handler = Handler(self._server)
+            self._by_protocol[handler] = connection
+            return handler if self._front is None else self._front(handler)
 
         loop = asyncio.get_running_loop()
         context = self._context
@@ -365,7 +386,7 @@ class Listener:
             )
         except (OSError, asyncio.CancelledError):  # as are SSLError and TimeoutError
             accepted.close()
-            self._by_protocol.pop(made, None)  # a failed handshake reports no lost connection
+            self._by_protocol.pop(handler, None)  # a failed handshake reports no lost connection
             self._forget(connection)
 
     def _close(self, connection: _Connection) -> None:
@@ -377,6 +398,7 @@ class Listener:
             self._opening.cancel(connection)
 
     def _connection_lost(self, protocol: Any, error: BaseException | None = None) -> None:
+        """Stop counting a closed connection, and pass the event on to the aiohttp server."""
         connection = self._by_protocol.pop(protocol, None)
         if connection is not None:
             self._forget(connection)

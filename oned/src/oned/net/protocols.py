@@ -21,7 +21,7 @@ _DEMAND = (
 
 
 async def begins_tls(connection: socket.socket) -> bool:
-    """Wait for the first byte, and leave it unread.
+    """Return True if the client's first byte starts a TLS handshake. The byte stays unread.
 
     Raises:
         OSError: the client has closed the connection, or stays silent.
@@ -41,7 +41,7 @@ async def begins_tls(connection: socket.socket) -> bool:
 
 
 async def demand_tls(connection: socket.socket) -> None:
-    """Tell a plain HTTP client that its request has not run, and why."""
+    """Send a plain HTTP client a 400 response that asks for HTTPS, and discard its request."""
     connection.send(_DEMAND)
     connection.shutdown(socket.SHUT_WR)
     # Closing a socket with unread data resets the connection, which would discard the answer.

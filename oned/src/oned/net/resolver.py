@@ -72,6 +72,7 @@ def is_address(host: str) -> bool:
 
 
 def _ask_system(host: str) -> tuple[str, ...]:
+    """Return the distinct IP addresses of ``host`` from ``getaddrinfo``, which blocks."""
     answers = socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)
     # Unlike the address itself, this includes the interface of a link-local one.
     flags = socket.NI_NUMERICHOST | socket.NI_NUMERICSERV
@@ -115,13 +116,15 @@ class Resolver:
         return self._names.get(host, _Name()).addresses
 
     def failure(self, host: str) -> str:
-        """Say why the latest lookup of a name has failed, or return ""."""
+        """Return the reason why the latest lookup of a name failed or hangs, or "" if none."""
         name = self._names.get(host, _Name())
         hangs = name.lookup is not None and time.monotonic() - name.asked_at > HANG_SECONDS
         return name.failure or ("DNS does not answer" if hangs else "")
 
     def failing(self, seconds: float) -> list[str]:
-        """Return the known names that were looked up in vain within the last ``seconds``."""
+        """Return the names with remembered addresses whose lookup in the last ``seconds``
+        failed.
+        """
         since = time.monotonic() - seconds
         hosts = []
         with self._lock:
@@ -133,7 +136,7 @@ class Resolver:
         return hosts
 
     def learn(self, host: str, address: str) -> None:
-        """Remember an address that a name's owner has reported, unless DNS answers for the name."""
+        """Replace a name's addresses with one that its owner reported, if its DNS lookup fails."""
         with self._lock:
             if self.failure(host) and is_address(address):
                 self._remember(self._names[host], (address,))
@@ -180,7 +183,10 @@ class Resolver:
         return name.addresses
 
     def _start(self, host: str) -> _Name:
-        """Queue a lookup, unless the name has one already."""
+        """Queue a lookup of ``host``, unless one is pending, and return the name's cache entry.
+
+        Start a worker thread if the limit allows, and evict the oldest entry of a full cache.
+        """
         with self._lock:
             name = self._names.get(host, _Name())
             if name.lookup is not None:
@@ -199,6 +205,7 @@ class Resolver:
             return name
 
     def _work(self) -> None:
+        """Run queued lookups in this thread, storing each result, until the queue is empty."""
         while True:
             with self._lock:
                 if not self._queue:
@@ -216,7 +223,7 @@ class Resolver:
             lookup.set_result(None)
 
     def _outcome(self, host: str) -> tuple[tuple[str, ...], str]:
-        """Look up a name. Return its addresses, or the reason why there are none."""
+        """Look up a name, and return (its addresses, "") or ((), the reason for the failure)."""
         try:
             return self._ask(host), ""
         except ValueError:
@@ -235,6 +242,10 @@ class Resolver:
             self._is_saving = True
 
     def _save(self, file: Path) -> None:
+        """Write all remembered addresses to ``file``, repeating while there are unsaved changes.
+
+        A failed write is logged, and retried after the next lookup.
+        """
         while True:
             with self._lock:
                 self._is_saving = self._is_unsaved
@@ -258,6 +269,7 @@ SERVERS = Resolver(threads=64)
 """For the servers of this zone, and of its federation."""
 
 HOSTS = Resolver(threads=8)
+"""For the hosts that run VMs or hold datastores."""
 
 
 class ServerResolver(AbstractResolver):
@@ -281,6 +293,11 @@ class ServerResolver(AbstractResolver):
         port: int = 0,
         family: socket.AddressFamily = socket.AF_UNSPEC,  # noqa: ARG002
     ) -> list[ResolveResult]:
+        """Return the addresses of ``host`` from ``SERVERS``, in aiohttp's format.
+
+        If DNS has not confirmed them and there is a ``confirmed`` callback, return its addresses
+        instead, or wait for DNS if it has none.
+        """
         addresses, is_remembered = await SERVERS.resolve(host, max_age=self._max_age)
         if is_remembered and self._confirmed is not None:
             addresses = tuple(self._confirmed(host)) or await SERVERS.look_up(host)

@@ -1,4 +1,7 @@
-"""What Linux knows about the other end of a TCP connection, whatever the process there does."""
+"""Reads a TCP connection's state from Linux, to tell whether the other machine still answers.
+
+The other machine's kernel acknowledges data whatever the process there does.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +21,7 @@ class TcpState:
     Attributes:
         received: how many segments have arrived.
         silence: the time since the last data or acknowledgement arrived.
-        is_owed: whether the other machine owes an acknowledgement. It owes none for data that
+        is_owed: whether an acknowledgement is outstanding. None is expected for data that
             waits because its receive window is full.
         round_trip: the smoothed time until data is acknowledged.
         deviation: the mean deviation of that time.

@@ -76,6 +76,7 @@ class Renewable(ssl.SSLContext):
     current: ssl.SSLContext
 
     def wrap_bio(self, *arguments: Any, **options: Any) -> ssl.SSLObject:
+        """Create the TLS object of a new connection from the ``current`` context."""
         return self.current.wrap_bio(*arguments, **options)
 
 
@@ -133,7 +134,7 @@ class Certificates:
         return self._material.not_after <= datetime.now(UTC)
 
     def track(self, transport: asyncio.Transport) -> None:
-        """Close this connection if a CA that was trusted in its handshake is removed.
+        """Register a connection, to be closed if a CA trusted in its handshake is removed later.
 
         Raises:
             PeerError: such a CA has already been removed.
@@ -144,6 +145,7 @@ class Certificates:
         self._tracked[transport] = trusted
 
     def _close_revoked(self) -> None:
+        """Abort the tracked connections that trusted a removed CA, and forget the closed ones."""
         current = _trusted(self._material.server)
         for transport, trusted in list(self._tracked.items()):
             if transport.is_closing():
@@ -152,7 +154,10 @@ class Certificates:
                 transport.abort()
 
     def look(self) -> None:
-        """Reload the files if they have changed."""
+        """Reload the certificate if its files have changed, or were rejected last time.
+
+        If they are invalid, the previous certificate stays in use.
+        """
         signature = self._signature()
         if signature == self._seen and not self._refused:  # a refusal may be the clock's fault
             return
@@ -177,34 +182,42 @@ class Certificates:
         )
 
     def _load_valid(self) -> Material:
+        """Load the files, and return the certificate with its TLS contexts.
+
+        Raise ``PeerError`` if they are invalid, or if the new certificate's validity has not begun
+        while the current one's has.
+        """
         material = self._load()
         if self._material.not_before <= datetime.now(UTC) < material.not_before:
             raise PeerError(f"it is valid only from {material.not_before}. {pki.clock_advice()}")
         return material
 
     def _refuse(self, signature: tuple[object, ...], reason: str) -> None:
+        """Record why the files were rejected, and log it once for each version (``signature``)."""
         if signature != self._seen:
             _log.error("certificate refused, the one before stays", which=self.which, error=reason)
         self._seen = signature
         self._refused = reason
 
     def _use(self, material: Material) -> None:
+        """Make new handshakes use the TLS contexts of ``material``."""
         self.server.current = material.server
         self.client.current = material.client
 
     def _signature(self) -> tuple[object, ...]:
         """Return a value that changes when a file is written or replaced, or a link moves."""
-        found: list[object] = []
+        stats: list[object] = []
         for path in self._files:
             try:
                 stat = path.stat()
             except OSError:
-                found.append(None)
+                stats.append(None)
             else:
-                found.append((stat.st_dev, stat.st_ino, stat.st_mtime_ns, stat.st_size))
-        return tuple(found)
+                stats.append((stat.st_dev, stat.st_ino, stat.st_mtime_ns, stat.st_size))
+        return tuple(stats)
 
     async def _watch(self) -> None:
+        """Periodically reload changed files, and close connections that trusted a removed CA."""
         loop = asyncio.get_running_loop()
         while True:
             await asyncio.sleep(until_tick(RELOAD_SECONDS))
@@ -214,6 +227,7 @@ class Certificates:
 
 
 def _trusted(context: ssl.SSLContext) -> set[bytes]:
+    """Return the CA certificates that a context trusts, in DER."""
     return set(context.get_ca_certs(binary_form=True))
 
 
@@ -301,7 +315,11 @@ def load_issuer(directory: Path) -> Material:
 def load_chain_from_memory(
     context: ssl.SSLContext, chain: bytes, directory: Path | None = None
 ) -> None:
-    """Load a certificate and its key, in PEM. OpenSSL reads keys only from files."""
+    """Load a certificate and its key, both in the PEM ``chain``, into ``context``.
+
+    OpenSSL reads keys only from files, so they pass through an unnamed one: in memory if possible,
+    and otherwise in ``directory``.
+    """
     with _anonymous_file(directory) as file:
         file.write(chain)
         file.flush()
@@ -322,6 +340,7 @@ def _material(
     authorities: Sequence[x509.Certificate],
     chain: Sequence[x509.Certificate] = (),
 ) -> Material:
+    """Bundle two TLS contexts with the fingerprints and dates of a certificate and its CAs."""
     return Material(
         server=server,
         client=client,
@@ -353,6 +372,10 @@ def _first_to_expire(
 
 
 def _build_context(protocol: int, authority_path: Path | None) -> ssl.SSLContext:
+    """Return a TLS 1.2+ context that trusts the CAs in ``authority_path``, if that is given.
+
+    Raise ``PeerError`` if the file is missing or unusable.
+    """
     context = ssl.SSLContext(protocol)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
     if authority_path is not None:
@@ -366,6 +389,7 @@ def _build_context(protocol: int, authority_path: Path | None) -> ssl.SSLContext
 
 
 def _load_chain(context: ssl.SSLContext, certificate_path: Path, key_path: Path) -> None:
+    """Load a certificate and its unencrypted key into ``context``, or raise ``PeerError``."""
     try:
         context.load_cert_chain(str(certificate_path), str(key_path), password=_no_password)
     except (OSError, ssl.SSLError) as error:
@@ -373,5 +397,6 @@ def _load_chain(context: ssl.SSLContext, certificate_path: Path, key_path: Path)
 
 
 def _no_password() -> str:
+    """Raise ``PeerError``. OpenSSL calls this when it needs the password of an encrypted key."""
     # Without a callback OpenSSL would ask on the terminal, and a daemon would hang there.
     raise PeerError("the private key is encrypted: store it unencrypted with mode 0600")

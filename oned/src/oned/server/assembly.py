@@ -1,4 +1,10 @@
-"""Composition root: wires the parts of one server, and starts and stops them in order."""
+"""Composition root: wires the parts of one server, and starts and stops them in order.
+
+The *node* runs Raft with the database. The *feed* passes applied row changes to subscribers.
+*Probes* are a server's checks of itself. *Leader hooks* move the zone's address to the leader. The
+*revert check* verifies that the zone's data has not gone back in time, and starts and stops the
+leader's background work.
+"""
 
 from __future__ import annotations
 
@@ -86,6 +92,7 @@ class Parts:
     reverts: RevertCheck
 
     async def start(self) -> None:
+        """Open the admin and API ports, and start the node and the background services."""
         await self.admin.start()
         await self.api.start()
         await self.node.start(self.peers)
@@ -97,7 +104,11 @@ class Parts:
         self.audit.start()
 
     async def stop(self) -> None:
-        """Transfer leadership first, so that clients find the new leader while this one answers."""
+        """Stop all parts, and close the database.
+
+        A leader first transfers leadership, so that clients find the new leader while this server
+        still answers.
+        """
         await self.node.hand_over()
         await self.hooks.close()
         await self.reverts.close()
@@ -116,6 +127,7 @@ class Parts:
 
 
 def node_settings(config: Config, environment: Environment) -> Settings:
+    """Return the node's Raft and log settings, from oned.conf and the environment."""
     raft = config.raft
     wanted = config.federation.server_id
     return Settings(
@@ -134,8 +146,12 @@ def node_settings(config: Config, environment: Environment) -> Settings:
     )
 
 
-def build(config: Config, environment: Environment, store: Store) -> Parts:
-    """Wire the parts together. None of them is started."""
+def build(config: Config, environment: Environment, store: Store) -> Parts:  # noqa: PLR0915
+    """Create and wire all parts of a server, and return them unstarted.
+
+    This also verifies that the database belongs to this server, or may create a zone in an empty
+    one: see ``database.settle_identity``.
+    """
     metrics = telemetry.Metrics(environment.server_name)
     kubernetes = KubernetesHook(environment)
     metrics.route_seconds = kubernetes.unconfirmed_seconds
@@ -155,18 +171,25 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:
     )
 
     def follow_activation(_changes: object = None) -> None:
+        """Suspend the leader hooks unless the zone is active, and update the zone ID in logs."""
         hooks.hold(is_held=api.changes.services.phase is not Phase.ACTIVE)
         logs.set_zone_id(api.changes.services.zone_id)
 
     def installed() -> None:
+        """Refresh the leader hooks, the logged zone ID and the services' credential files.
+
+        Called at startup, and after the database was replaced.
+        """
         follow_activation()
         _provide_service_files(node, environment)
 
     def leading(term: Term) -> None:
+        """Tell the leader hooks and the revert check that this server has become the leader."""
         hooks.became_leader(term)
         reverts.leading(term)
 
     def following(term: Term) -> None:
+        """Tell the leader hooks and the revert check that this server has become a follower."""
         hooks.became_follower(term)
         reverts.following(term)
 
@@ -205,13 +228,16 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:
     archiver = Archiver(node, config.archive, Keyring.of(config.path))
     ArchiveMetrics(metrics.registry, archiver.report)
     api_certificates = _api_certificates(config)
-    certificates = [each for each in (peers and peers.certificates, api_certificates) if each]
+    certificates = [
+        watched for watched in (peers and peers.certificates, api_certificates) if watched
+    ]
 
     def report() -> dict[str, object]:
+        """Return the content of ``/status``, collected from all parts."""
         return {
             **node.report(),
             **reverts.report(),
-            "certificates": {each.which: each.report() for each in certificates},
+            "certificates": {watched.which: watched.report() for watched in certificates},
             "floating_addresses": floating.report(),
             "archive": archiver.report(),
             "zone_id": api.changes.services.zone_id if node.database == "ok" else None,
@@ -274,6 +300,7 @@ def build(config: Config, environment: Environment, store: Store) -> Parts:
 
 
 def _build_samples(api: ApiServer, node: Node, environment: Environment) -> SampleRelay:
+    """Create the relay of monitoring samples, and have the node deliver peers' samples to it."""
     sample_file = SampleFile(environment.var / "monitoring.db")
     samples = SampleRelay(api.changes.services, node.samples, sample_file)
     node.samples.deliver = samples.received
@@ -283,7 +310,10 @@ def _build_samples(api: ApiServer, node: Node, environment: Environment) -> Samp
 def _build_address_probes(
     api: ApiServer, node: Node, peers: Peers | None, config: Config, environment: Environment
 ) -> list[Probe[Any]]:
-    """Load the addresses that this server knows, and create the probes that maintain them."""
+    """Load the cached addresses of servers and hosts, and return the probes that maintain them.
+
+    The probes are also connected to the API's forwarder and the node's settings.
+    """
     resolver.SERVERS.keep_in(environment.var / "server-addresses.json")
     resolver.HOSTS.keep_in(environment.var / "host-addresses.json")
     dialled = peers.dialled if peers else lambda _name: []
@@ -297,12 +327,17 @@ def _build_address_probes(
 def _build_problem_displays(
     node: Node, api: ApiServer, feed: Feed, status: Callable[[], dict[str, object]]
 ) -> Console:
-    """Add the probes of the zone's own problems. Return the console, which shares their sources."""
+    """Register the probes of status, objects and identity providers, and return the web console.
+
+    The console shares their status report and their index of objects with problems.
+    """
 
     def report() -> dict[str, object]:
+        """Return ``/status`` with the recent elections added."""
         return status() | node.roles.elections.report(time.monotonic())
 
     def is_readable() -> bool:
+        """Return True if the database works and contains a zone."""
         return node.database == "ok" and node.core.initialised
 
     shared = api.changes.services
@@ -313,13 +348,21 @@ def _build_problem_displays(
 
 
 def _build_cloud_scrapes(api: ApiServer, node: Node, feed: Feed, config: Config) -> CloudScrapes:
+    """Return the handler of Prometheus scrapes about VMs, hosts and other objects.
+
+    Unless these metrics are off, subscribe their collector to row changes and snapshots.
+    """
     shared = api.changes.services
 
     def may_export() -> bool:
-        """A deposed leader, a standby or an inactive copy would double another server's series."""
+        """Return True if this server is the confirmed leader of an active zone.
+
+        A deposed leader, a standby or an inactive copy would duplicate another server's series.
+        """
         return node.leads() and _is_confirmed(node) and shared.phase is Phase.ACTIVE
 
     def installed() -> None:
+        """Call the previous ``installed`` observer, and prepare the collector in the background."""
         notify_others()
         node.spawn(collector.prepare())
 
@@ -334,9 +377,14 @@ def _build_cloud_scrapes(api: ApiServer, node: Node, feed: Feed, config: Config)
 def _build_federation(
     api: ApiServer, node: Node, feed: Feed, environment: Environment, metrics: telemetry.Metrics
 ) -> Port:
+    """Create the federation port, register its metrics, and subscribe it to row changes."""
+
     def follow_services(changes: Sequence[RowChange]) -> None:
-        """A slave gets the password of OpenNebula's services from its master."""
-        if any(each.key == services.ATTRIBUTE for each in changes):
+        """Update the credential files of OpenNebula's services if their password has changed.
+
+        A slave zone gets that password from its master.
+        """
+        if any(change.key == services.ATTRIBUTE for change in changes):
             _provide_service_files(node, environment)
 
     port = Port(api.changes, is_readable=lambda: node.database == "ok")
@@ -347,6 +395,7 @@ def _build_federation(
 
 
 def _provide_service_files(node: Node, environment: Environment) -> None:
+    """Write the credential files of OpenNebula's services, in a background thread."""
     node.spawn(asyncio.to_thread(service_files.provide, environment.var, node.store))
 
 
@@ -362,6 +411,7 @@ def _is_confirmed(node: Node) -> bool:
 
 
 def _api_certificates(config: Config) -> tls.Certificates | None:
+    """Load the API port's reloadable certificate, or return None if the port has no TLS."""
     files = config.api_tls
     if files is None:
         return None

@@ -1,4 +1,4 @@
-"""Wires the controller to its drivers."""
+"""Wires the controller, which runs the leader's work on hosts and VMs, to its drivers."""
 
 from __future__ import annotations
 
@@ -26,6 +26,11 @@ def build(
     environment: Environment,
     metrics: telemetry.Metrics,
 ) -> Controller:
+    """Create the controller with its drivers, and return it unstarted.
+
+    Also give the API its SSH driver, add the probe of hosts to the node, and register the
+    controller's metrics.
+    """
     own_files = (
         environment.var,
         environment.auth_file,
@@ -69,7 +74,10 @@ def build(
 def build_revert_check(
     node: Node, api: ApiServer, cluster: ClusterWitness, *work: LeaderWork
 ) -> RevertCheck:
-    """Create what starts and stops the leader's ``work``. Call ``build`` first."""
+    """Create the check that detects whether the zone's data has gone back in time.
+
+    The check also starts and stops the leader's ``work``. Call ``build`` first.
+    """
     ssh = api.changes.services.streams
     assert isinstance(ssh, SshDriver)
     witnesses = Witnesses(node, api.changes, ssh.run_script)

@@ -1,4 +1,7 @@
-"""Recognises an original zone that runs a release before 0.4, which has no ``/history``."""
+"""Recognises an original zone that runs a release before 0.4, which has no ``/history``.
+
+The *original* is the zone from whose data this one was restored or copied.
+"""
 
 from __future__ import annotations
 
@@ -10,6 +13,9 @@ ANONYMOUS_CALL = xmlrpc.client.dumps(("",), "one.zone.raftstatus")
 
 
 def read_refusal(body: bytes) -> Answer | None:
-    """Interpret the answer to ``ANONYMOUS_CALL``. Only a server with a zone looks up the user."""
+    """Return an ``Answer`` for a live zone if ``body`` is an authentication failure; else None.
+
+    ``body`` is the response to ``ANONYMOUS_CALL``. Only a server with a zone looks up the user.
+    """
     has_zone = b"be authenticated, aborting call" in body
     return Answer(history=None, has_leader=True) if has_zone else None

@@ -1,6 +1,6 @@
 """Detects a database that was put here without a rebuild: a copied file, or a MySQL dump.
 
-A note beside the database records the machine, inode and disk ID with which it last ran. This
+A *note*, the file ``<database>.home``, has the machine, inode and disk ID of the last run. This
 matters only for a server that leads alone, because the members of a larger zone reject each other's
 copies.
 """
@@ -37,8 +37,9 @@ def note_restored(database: Path) -> None:
 
 
 def settle(store: Store, *, solo: bool, config: Config | None = None) -> None:
-    """Mark a database that last ran elsewhere as a copy, and record that it runs here.
+    """Mark a database that last ran elsewhere as a copy, and write the note that it runs here.
 
+    It is marked only if this server is the zone's only one, and the zone is not inactive already.
     Call this before a new zone is created in an empty database.
     """
     if not store.path.exists():  # It is in memory, as in the simulator.
@@ -59,11 +60,17 @@ def settle(store: Store, *, solo: bool, config: Config | None = None) -> None:
 
 
 def _leads_alone(store: Store, *, solo: bool) -> bool:
-    members = [it.server_id for it in store.configurations()[-1][1].members]
+    """Return True if the database has a zone, and this server is solo or its only member."""
+    members = [member.server_id for member in store.configurations()[-1][1].members]
     return store.state.initialised and (solo or members == [store.state.server_id])
 
 
 def _mark(store: Store, config: Config, *, solo: bool) -> None:
+    """Mark the database as a copy, so that the zone looks for its original before it acts.
+
+    Apply the log, and restart it with one change: the mark, the precautions of a restore, an audit
+    record and, on a solo server, a new history ID.
+    """
     store.apply_all()
     # A member keeps its history: a new one would stop the servers that have joined its zone since.
     history = [zone_history.rebuilt(store, int(time.time()), SYSTEM.token)] if solo else []
@@ -82,10 +89,12 @@ def _mark(store: Store, config: Config, *, solo: bool) -> None:
 
 
 def _note(database: Path) -> Path:
+    """Return the path of the note beside ``database``."""
     return database.with_name(f"{database.name}.home")
 
 
 def _read(path: Path) -> str | None:
+    """Return a file's text without surrounding white space, or None if it cannot be read."""
     try:
         return path.read_text(errors="replace").strip()
     except OSError:

@@ -1,4 +1,8 @@
-"""The server's process: it serves, or idles as a fenced server, until a signal or a failure."""
+"""Runs the server's process until a signal or a failure.
+
+A *fenced* server stays out of its zone, and serves only the admin port. It is fenced by an
+administrator's fence file, or while it may be a copy of a server that runs elsewhere.
+"""
 
 from __future__ import annotations
 
@@ -91,9 +95,12 @@ def release(config: Config) -> None:
 
 
 def _floating(config: Config) -> list[Floating]:
+    """Return the distinct floating IPs in the arguments of the leader and follower hooks."""
     hooks = (config.leader_hook, config.follower_hook)
-    found = [each for hook in hooks if hook for each in named_addresses(hook.arguments.split())]
-    return list(dict.fromkeys(found))
+    addresses = [
+        address for hook in hooks if hook for address in named_addresses(hook.arguments.split())
+    ]
+    return list(dict.fromkeys(addresses))
 
 
 def init(config: Config, environment: Environment) -> int:
@@ -120,6 +127,11 @@ def init(config: Config, environment: Environment) -> int:
 
 
 async def _serve(config: Config, environment: Environment) -> int:
+    """Run the server, or stay fenced, as the fence file demands, and return the exit code.
+
+    First log oned.conf's warnings, let left-over floating IPs expire, install the signal handlers,
+    and wait while this server may be a copy.
+    """
     shown = len(config.slips) + WARNINGS_SHOWN  # slips come first, and each one is logged
     for warning in config.warnings[:shown]:
         _log.warning("oned.conf", warning=warning)
@@ -146,10 +158,14 @@ async def _serve(config: Config, environment: Environment) -> int:
 async def _wait_until_placed(
     config: Config, environment: Environment, stop_events: StopEvents
 ) -> bool:
-    """Stay fenced for as long as this server may be a copy. Return False on a signal."""
+    """Stay fenced while this server may be a copy, and return True once it may start.
+
+    Return False if a signal ends the wait.
+    """
 
     async def open_store() -> Store:
-        # Without its mirror: the schema in MySQL may be the original's.
+        """Open the database without its MySQL mirror, retrying while the disk fails."""
+        # The schema in MySQL may be the original's.
         return await database.wait_until_open(config, environment, lambda path, _: Store(path))
 
     read_members = partial(identity.members, environment)
@@ -233,7 +249,10 @@ async def _stay_fenced(
 async def _serve_as_fenced(
     config: Config, environment: Environment, store: Store
 ) -> AsyncIterator[None]:
-    """Close the database, and serve the facts from it on the admin port."""
+    """Close ``store``, and serve its last status on the admin port while the block runs.
+
+    This also tells systemd that the service is ready.
+    """
     metrics = telemetry.Metrics(environment.server_name)
     node = Node(
         store,
@@ -261,13 +280,20 @@ async def _serve_as_fenced(
 
 
 def _freeze_gc() -> None:
-    """Exclude the objects from startup from garbage collection, to shorten its pauses."""
+    """Exclude the objects from startup from garbage collection, and raise its thresholds.
+
+    This shortens its pauses.
+    """
     gc.collect()
     gc.freeze()
     gc.set_threshold(*GC_THRESHOLDS)
 
 
 async def _until_stopped(parts: assembly.Parts, stop_events: StopEvents) -> int | None:
+    """Wait until the server must stop, and return the exit code, or None if it was fenced.
+
+    The code is 0 after a signal, and ``EXIT_FAILED`` if the node has failed.
+    """
     failed = asyncio.Event()
     parts.node.failed.add_done_callback(lambda _failed: failed.set())
     await background.first(

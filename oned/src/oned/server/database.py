@@ -55,6 +55,7 @@ async def wait_until_open(
     pauses = iter(Backoff(*OPEN_PAUSE_SECONDS))
 
     def opened() -> Store:
+        """Open and return the store, with its MySQL mirror if one is configured. This blocks."""
         return kind(path, mysql_copy.build(config, environment))
 
     while True:
@@ -71,7 +72,11 @@ async def wait_until_open(
 
 
 def bootstrap(store: Store, config: Config, environment: Environment, *, zone_uuid: str) -> None:
-    """Create a zone with this server as its only voter, or a solo zone without members."""
+    """Create a zone with this server as its only voter, or a solo zone without members.
+
+    Also write the services' credential files, and create the encryption key and the SSH key for
+    hosts if they are missing.
+    """
     solo = config.federation.solo
     server = None
     if not solo:
@@ -108,6 +113,7 @@ def _write_key(path: Path) -> None:
 
 
 def _write_secret(path: Path, text: str) -> None:
+    """Create a file with mode 0600 and this text. Raise ``FileExistsError`` if it exists."""
     descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
     with open(descriptor, "w") as file:  # noqa: PTH123 (a descriptor)
         file.write(text)
@@ -116,7 +122,11 @@ def _write_secret(path: Path, text: str) -> None:
 def settle_identity(
     store: Store, config: Config, environment: Environment, zone_uuid: str | None
 ) -> None:
-    """Bootstrap or adopt the database for this server, or refuse it.
+    """Create a zone in an empty database, or verify that an existing one is this server's.
+
+    If this server may not create a zone, the database stays empty until a leader sends a snapshot.
+    An existing database gets this server's zone UUID and ID, and may be marked as a copy if it has
+    moved. One that does not fit the settings raises an ``OnedError``.
 
     ``zone_uuid`` is the zone in this server's certificate; None for a solo server.
     """

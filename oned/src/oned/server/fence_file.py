@@ -42,7 +42,10 @@ class FenceFile:
     _is_up: bool = False
 
     def is_up(self) -> bool:
-        """Read the file. If it is unreadable, keep the previous state."""
+        """Read the file, and return True if it fences the server.
+
+        If it is unreadable, log a warning and return the previous result.
+        """
         try:
             with self.path.open("rb") as file:
                 self._is_up = file.read(_CONTENT_MAX).strip() == FENCED.encode()

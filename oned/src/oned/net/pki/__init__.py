@@ -1,4 +1,4 @@
-"""A zone's CA, and the certificates of its servers.
+"""Creates a zone's CA (*authority*), and issues and validates its servers' certificates.
 
 ``oned.net.tls`` reads certificates here, ``oned.node.transport`` identifies its peers here, and
 ``oned pki`` and a local zone issue certificates here. The operator issues the same certificates
@@ -9,6 +9,9 @@ Its identity is ``URI:onezone://<zone uuid>/<server name>``, which only the zone
 which ``verify`` checks after the handshake. DNS names and addresses in the certificate are for
 people, and for tools that require them.
 
+The *CA's port* (*issuer*) is the service from which servers request their certificates. Begin
+with ``authority`` and ``issuing``.
+
 - ``files``: file names, and safe reading and writing
 - ``peer``: the identity in a certificate
 - ``authority``: the zone's CA and its key
@@ -16,6 +19,8 @@ people, and for tools that require them.
 - ``issuing``: certificates for servers and for the API port
 - ``validation``: checks of a server's own files
 - ``rotation``: replacing the CA without downtime
+- ``successions``: each CA's signature of its successor
+- ``latest_keys``: the CA's record of each server's latest key
 - ``ssh``: the key with which servers log in to hosts
 """
 

@@ -57,16 +57,16 @@ class Authority:
     @property
     def trusted_pem(self) -> bytes:
         """The content of ``ca.crt`` for servers and clients."""
-        return b"".join(each.public_bytes(serialization.Encoding.PEM) for each in self.trusted)
+        return b"".join(ca.public_bytes(serialization.Encoding.PEM) for ca in self.trusted)
 
     @property
     def issuing_first_pem(self) -> bytes:
-        """Like ``trusted_pem``, with the issuing CA first."""
+        """The trusted CAs in PEM, with this CA moved to the front unless it ``is_waiting``."""
         if self.is_waiting:
             return self.trusted_pem
-        others = [each for each in self.trusted if each != self.certificate]
+        others = [ca for ca in self.trusted if ca != self.certificate]
         return self.certificate_pem + b"".join(
-            each.public_bytes(serialization.Encoding.PEM) for each in others
+            ca.public_bytes(serialization.Encoding.PEM) for ca in others
         )
 
 
@@ -131,7 +131,7 @@ def load_authority(directory: Path) -> Authority:
     trusted = load_certificates(directory / AUTHORITY_CERTIFICATE)
     path = directory / AUTHORITY_KEY
     key = load_key(path)
-    own = [each for each in trusted if each.public_key() == key.public_key()]
+    own = [ca for ca in trusted if ca.public_key() == key.public_key()]
     if not own:
         raise PeerError(f"{path} is not the key of {directory / AUTHORITY_CERTIFICATE}")
     return Authority(zone_of(own[0]), own[0], key, trusted, (directory / WAITING).exists())
@@ -152,6 +152,7 @@ def zone_of(certificate: x509.Certificate) -> str:
 
 
 def _zone_uuid(text: str) -> str:
+    """Return ``text`` unchanged if it is a UUID, and otherwise raise ``PeerError``."""
     try:
         uuid.UUID(text)
     except (ValueError, AttributeError) as error:
@@ -160,11 +161,13 @@ def _zone_uuid(text: str) -> str:
 
 
 def validity(days: int) -> tuple[datetime, datetime]:
+    """Return the start and end of a new certificate: an hour ago, and ``days`` from now."""
     now = datetime.now(UTC).replace(microsecond=0)
     return now - BACKDATED, now + timedelta(days=days)
 
 
 def key_usage(*, authority: bool) -> x509.KeyUsage:
+    """Return the KeyUsage extension of a CA (``authority``), or of a certificate that it issues."""
     return x509.KeyUsage(
         digital_signature=not authority,
         content_commitment=False,

@@ -26,6 +26,7 @@ PUBLIC = 0o644
 
 
 def load_certificates(path: Path) -> tuple[x509.Certificate, ...]:
+    """Return all certificates in a PEM file. Raise ``PeerError`` if none can be read."""
     try:
         return tuple(x509.load_pem_x509_certificates(path.read_bytes()))
     except FileNotFoundError as error:
@@ -37,10 +38,12 @@ def load_certificates(path: Path) -> tuple[x509.Certificate, ...]:
 
 
 def load_certificate(path: Path) -> x509.Certificate:
+    """Return the first certificate in a PEM file. Raise ``PeerError`` if none can be read."""
     return load_certificates(path)[0]
 
 
 def load_key(path: Path) -> ec.EllipticCurvePrivateKey:
+    """Return the unencrypted elliptic curve key in a PEM file, or raise ``PeerError``."""
     try:
         key = serialization.load_pem_private_key(path.read_bytes(), password=None)
     except FileNotFoundError as error:
@@ -55,6 +58,7 @@ def load_key(path: Path) -> ec.EllipticCurvePrivateKey:
 
 
 def key_pem(key: ec.EllipticCurvePrivateKey) -> bytes:
+    """Return a private key as unencrypted PKCS #8 in PEM."""
     return key.private_bytes(
         serialization.Encoding.PEM,
         serialization.PrivateFormat.PKCS8,
@@ -63,7 +67,10 @@ def key_pem(key: ec.EllipticCurvePrivateKey) -> bytes:
 
 
 def read_file(path: Path) -> bytes:
-    """Read a file of the server's user. Safe for root: links to other users' files are refused."""
+    """Return the content of a file of the server's user, or raise ``PeerError``.
+
+    This is safe for root, because that user's symbolic links to other users' files are refused.
+    """
     try:
         with resolved(path) as file:
             return file.read_bytes()
@@ -85,6 +92,10 @@ def write(path: Path, content: bytes, mode: int) -> None:
 
 
 def _replace(path: Path, content: bytes, mode: int) -> None:
+    """Write and sync a temporary file, and rename it to ``path``.
+
+    If root writes it, the file gets the owner of its directory.
+    """
     temporary = path.with_name(f".{path.name}.{secrets.token_hex(4)}")
     descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode)
     try:
@@ -111,17 +122,20 @@ def resolved(path: Path) -> Iterator[Path]:
     with contextlib.ExitStack() as stack:
 
         def look_up(name: str, directory: int | None, flags: int = 0) -> int:
+            """Return an ``O_PATH`` descriptor of ``name`` in ``directory``, closed after the
+            block.
+            """
             descriptor = os.open(name, os.O_PATH | flags, dir_fd=directory)
             stack.callback(os.close, descriptor)
             return descriptor
 
-        found = look_up(path.anchor or ".", None)
+        current = look_up(path.anchor or ".", None)
         for name in path.relative_to(path.anchor).parts:
-            parent = found
-            found = look_up(name, found, os.O_NOFOLLOW)
-            if stat.S_ISLNK(os.fstat(found).st_mode):
-                found = look_up(name, parent)
-                if os.fstat(parent).st_uid not in (0, os.geteuid(), os.fstat(found).st_uid):
+            parent = current
+            current = look_up(name, current, os.O_NOFOLLOW)
+            if stat.S_ISLNK(os.fstat(current).st_mode):
+                current = look_up(name, parent)
+                if os.fstat(parent).st_uid not in (0, os.geteuid(), os.fstat(current).st_uid):
                     reason = f"{name} is a symbolic link to another user's file: use a copy"
                     raise PermissionError(errno.EACCES, reason)
-        yield Path(f"/proc/self/fd/{found}")
+        yield Path(f"/proc/self/fd/{current}")

@@ -146,9 +146,9 @@ def sign_api(
 
 
 def sign_issuer(authority: Authority, key: ec.EllipticCurvePublicKey) -> bytes:
-    """Return a certificate (PEM) for the CA's port.
+    """Return a certificate (PEM) for the port on which the CA serves signing requests.
 
-    A server's certificate is not accepted there.
+    That port's clients do not accept a server's certificate in its place.
     """
     names = [x509.UniformResourceIdentifier(f"{ISSUER_SCHEME}://{authority.zone_uuid}")]
     usages = [ExtendedKeyUsageOID.SERVER_AUTH]
@@ -156,7 +156,7 @@ def sign_issuer(authority: Authority, key: ec.EllipticCurvePublicKey) -> bytes:
 
 
 def named_hosts(authority: Authority, text: str) -> tuple[str, ...]:
-    """Return the hosts in an API certificate, or none if this CA did not issue it."""
+    """Return the hosts in the PEM certificate ``text``; () unless a trusted CA issued it."""
     try:
         certificate = x509.load_pem_x509_certificate(text.encode())
     except ValueError:
@@ -186,6 +186,7 @@ def why_not_issuing(authority: Authority) -> str:
 
 
 def _require_issuing(authority: Authority) -> None:
+    """Raise ``PeerError`` if the CA has expired, or must not issue yet during a rotation."""
     if reason := why_not_issuing(authority):
         raise PeerError(reason)
 
@@ -200,6 +201,11 @@ def _sign(
     key: ec.EllipticCurvePublicKey,
     is_lasting: bool = False,
 ) -> bytes:
+    """Return a certificate (PEM) for ``key``, signed by the CA, with ``names`` as its SANs.
+
+    It is valid for ``days``, but no longer than the CA. With ``is_lasting``, its validity begins
+    with the CA's. Raise ``PeerError`` if ``days`` is less than 1.
+    """
     if days < 1:
         raise PeerError(f"a certificate is valid for at least 1 day, not {days}")
     start, end = validity(days)
@@ -236,12 +242,18 @@ def _write_pair(
     certificate_path: Path,
     key_path: Path,
 ) -> None:
-    """Write a key and its certificate. Between the two writes, readers see a mismatched pair."""
-    ours = certificate_path.with_name(AUTHORITY_CERTIFICATE)
-    if ours.exists() and not set(authority.trusted) & set(load_certificates(ours)):
-        raise PeerError(f"{ours} is another CA's: choose another directory")
-    if not ours.exists() or ours.read_bytes() != authority.trusted_pem:
-        write(ours, authority.trusted_pem, PUBLIC)
+    """Write a key and its certificate, and create or update ``ca.crt`` beside them.
+
+    Raise ``PeerError`` if that ``ca.crt`` belongs to another CA. Between the writes, readers see a
+    mismatched pair.
+    """
+    authority_path = certificate_path.with_name(AUTHORITY_CERTIFICATE)
+    if authority_path.exists() and not set(authority.trusted) & set(
+        load_certificates(authority_path)
+    ):
+        raise PeerError(f"{authority_path} is another CA's: choose another directory")
+    if not authority_path.exists() or authority_path.read_bytes() != authority.trusted_pem:
+        write(authority_path, authority.trusted_pem, PUBLIC)
     write(key_path, key_pem(key), PRIVATE)
     write(certificate_path, certificate, PUBLIC)
 
@@ -261,6 +273,7 @@ def server_name(name: str) -> str:
 
 
 def _general_name(host: str) -> x509.GeneralName:
+    """Convert an IP address or DNS name to a subject alternative name, or raise ``PeerError``."""
     try:
         return x509.IPAddress(ipaddress.ip_address(host.strip("[]")))
     except ValueError:

@@ -48,7 +48,11 @@ class LatestKeys:
         server_id: int | None = None,
         replaced: x509.Certificate | None = None,
     ) -> None:
-        """Record a new certificate, which the holder of ``replaced`` has asked for."""
+        """Store the key of a new certificate as the latest of the server ``name``.
+
+        ``replaced`` is the certificate with which the server asked. Its key stays acceptable until
+        the new one is used.
+        """
         former = _key_of(replaced) if replaced else ""
         latest = _Latest(_key_of(certificate), _end(certificate), server_id, former)
         if latest != self._read(name):
@@ -61,7 +65,7 @@ class LatestKeys:
             self.note_issued(name, certificate, server_id)
 
     def is_latest(self, name: str, key: ec.EllipticCurvePublicKey, server_id: int) -> bool:
-        """Whether this is on record as the member's latest key."""
+        """Return True if ``key`` is the member's latest, or preceded a latest key not yet used."""
         latest = self._read(name)
         return (
             latest is not None
@@ -70,20 +74,24 @@ class LatestKeys:
         )
 
     def _read(self, name: str) -> _Latest | None:
+        """Return a server's record, or None if its file is missing, unreadable or damaged."""
         try:
             return msgspec.json.decode(self._path(name).read_bytes(), type=_Latest)
         except (OSError, msgspec.MsgspecError):
             return None
 
     def _path(self, name: str) -> Path:
+        """Return the path of a server's record. Raise ``PeerError`` if the name is invalid."""
         return self._folder / f"{server_name(name)}.json"
 
 
 def _key_of(certificate: x509.Certificate) -> str:
+    """Return the SHA-256 of a certificate's public key. Raise ``PeerError`` unless it is EC."""
     if not isinstance(key := certificate.public_key(), ec.EllipticCurvePublicKey):
         raise PeerError("a server's certificate must have an elliptic curve key")
     return key_fingerprint(key)
 
 
 def _end(certificate: x509.Certificate) -> int:
+    """Return when a certificate expires, in seconds since the epoch."""
     return int(certificate.not_valid_after_utc.timestamp())

@@ -44,15 +44,15 @@ def identity(certificate: Path | Mapping[str, Any]) -> PeerIdentity:
     """
     if isinstance(certificate, Path):
         where = str(certificate)
-        found = identities(load_certificate(certificate))
+        named = identities(load_certificate(certificate))
     else:
         where = "the peer's certificate"
-        found = [
+        named = [
             parsed
             for kind, value in certificate.get("subjectAltName", ())
             if kind == "URI" and (parsed := _parse_uri(value)) is not None
         ]
-    servers = [PeerIdentity(zone_uuid, name) for zone_uuid, name in found if name]
+    servers = [PeerIdentity(zone_uuid, name) for zone_uuid, name in named if name]
     if len(servers) != 1:
         raise PeerError(
             f"{where} names {len(servers)} servers, not one, as "
@@ -64,7 +64,7 @@ def identity(certificate: Path | Mapping[str, Any]) -> PeerIdentity:
 def verify(
     peercert: Mapping[str, Any] | None, *, zone_uuid: str, name: str | None = None
 ) -> PeerIdentity:
-    """Check that the peer is in this zone, and is the server ``name`` if that is given.
+    """Return the peer's identity, after checking its zone, and its ``name`` if that is given.
 
     Both ends must call this after the handshake. The chain alone does not distinguish two zones
     that share a CA, or one server from another.
@@ -86,12 +86,13 @@ def verify(
 
 
 def is_issuer(certificate: Mapping[str, Any]) -> bool:
-    """Whether a certificate, whose chain was verified, belongs to the CA's port."""
+    """Return True if a verified certificate is that of the port on which the CA serves requests."""
     names = certificate.get("subjectAltName", ())
     return any(kind == "URI" and value.startswith(f"{ISSUER_SCHEME}://") for kind, value in names)
 
 
 def identities(certificate: x509.Certificate) -> list[tuple[str, str]]:
+    """Return (zone UUID, server name) for each ``onezone://`` URI. A CA's has an empty name."""
     try:
         names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     except x509.ExtensionNotFound:
@@ -101,6 +102,7 @@ def identities(certificate: x509.Certificate) -> list[tuple[str, str]]:
 
 
 def _parse_uri(uri: str) -> tuple[str, str] | None:
+    """Split ``onezone://<zone uuid>/<server name>`` into those two; None for any other URI."""
     parts = urlsplit(uri)
     if parts.scheme != SCHEME or not parts.netloc or parts.query or parts.fragment:
         return None

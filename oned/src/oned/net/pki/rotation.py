@@ -56,11 +56,11 @@ def rotate(directory: Path) -> Stage:
         except OSError as error:
             raise PeerError(f"{directory / WAITING} cannot be deleted: {error.strerror}") from error
         return Stage.ISSUING
-    others = [each for each in authority.trusted if each != authority.certificate]
+    others = [ca for ca in authority.trusted if ca != authority.certificate]
     key_path = directory / NEXT_KEY
     if key_path.exists():
-        following = load_key(key_path).public_key()
-        if any(each.public_key() == following for each in others):
+        next_key = load_key(key_path).public_key()
+        if any(ca.public_key() == next_key for ca in others):
             try:
                 key_path.replace(directory / AUTHORITY_KEY)
             except OSError as error:
@@ -77,17 +77,22 @@ def rotate(directory: Path) -> Stage:
 
 
 def endorse_next(directory: Path) -> None:
-    """In the first stage, sign the next CA. Call this before ``rotate`` deletes the old key."""
+    """Sign the next CA with the current CA's key, and store the signature in ``directory``.
+
+    Do nothing outside the first stage. Call this before ``rotate`` deletes the old key.
+    """
     authority = load_authority(directory)
     if (directory / NEXT_KEY).exists():
-        following = load_key(directory / NEXT_KEY).public_key()
+        next_key = load_key(directory / NEXT_KEY).public_key()
         for certificate in authority.trusted:
-            if certificate.public_key() == following:
+            if certificate.public_key() == next_key:
                 successions.endorse(directory, authority, certificate)
 
 
 def replace_lost(directory: Path, lost: Path) -> Stage:
-    """Reach the first stage without the old key. ``lost`` has the CAs that the servers trust.
+    """Create a CA in ``directory`` to replace one whose key is lost, and return the first stage.
+
+    ``lost`` is a file with the CA certificates that the servers trust now.
 
     Raises:
         PeerError: the directory has a key, or a file is invalid or cannot be written.

@@ -50,7 +50,7 @@ def read(directory: Path) -> dict[str, bytes]:
 
 
 def differing(directory: Path, files: Mapping[str, bytes]) -> list[str]:
-    """The names of another server's files that are missing or different here."""
+    """Return the names of those SSH ``files`` that are missing or different in ``directory``."""
     own = read(directory)
     return [name for name in FILES if name in files and files[name] != own.get(name)]
 

@@ -49,7 +49,7 @@ def read(directory: Path) -> list[Succession]:
 
 
 def endorse(directory: Path, former: Authority, successor: x509.Certificate) -> None:
-    """Sign the next CA with the key of the current one, and store that."""
+    """Sign the next CA with the current one's key, and add the result to the successions file."""
     text = successor.public_bytes(serialization.Encoding.PEM)
     signed = Succession(former.certificate_pem, text, former.key.sign(_PURPOSE + text, _ALGORITHM))
     write(directory / FILE, msgspec.json.encode([*read(directory), signed][-KEPT:]), PUBLIC)
@@ -58,7 +58,10 @@ def endorse(directory: Path, former: Authority, successor: x509.Certificate) -> 
 def follow(
     trusted: Iterable[x509.Certificate], successions: list[Succession]
 ) -> list[x509.Certificate]:
-    """Return the trusted CAs, and all that descend from them. The successions may be anyone's."""
+    """Return the ``trusted`` CAs, and all to which a chain of signed successions leads from them.
+
+    The signatures are verified, so the successions may come from an untrusted source.
+    """
     known = list(trusted)
     for succession in successions[-KEPT:]:
         if any(_has_signed(authority, succession) for authority in known):
@@ -67,6 +70,7 @@ def follow(
 
 
 def _has_signed(authority: x509.Certificate, succession: Succession) -> bool:
+    """Return True if the succession's signature was made with the key of ``authority``."""
     if isinstance(key := authority.public_key(), ec.EllipticCurvePublicKey):
         with suppress(InvalidSignature):
             key.verify(succession.signature, _PURPOSE + succession.successor, _ALGORITHM)

@@ -58,18 +58,20 @@ def read_server(
     peer = identity(certificate_path)
     if peer.name != name:
         raise PeerError(f"{certificate_path} is of server {peer.name}, not of {name}")
-    issuer = next((each for each in authorities if has_issued(each, certificate)), None)
+    issuer = next((ca for ca in authorities if has_issued(ca, certificate)), None)
     if issuer is None:
         raise PeerError(
             f"{certificate_path} was not issued by {authority_path}: both must be of one zone"
         )
-    for path, each in ((authority_path, issuer), (certificate_path, certificate)):
-        if each.not_valid_after_utc <= datetime.now(UTC):
+    for path, checked in ((authority_path, issuer), (certificate_path, certificate)):
+        if checked.not_valid_after_utc <= datetime.now(UTC):
             advice = (
-                reissue_advice(name) if each is certificate else f"{ROTATE_ADVICE} {clock_advice()}"
+                reissue_advice(name)
+                if checked is certificate
+                else f"{ROTATE_ADVICE} {clock_advice()}"
             )
             raise PeerError(
-                f"{path} expired at {each.not_valid_after_utc}: issue a new one. {advice}"
+                f"{path} expired at {checked.not_valid_after_utc}: issue a new one. {advice}"
             )
     if load_key(key_path).public_key() != certificate.public_key():
         raise PeerError(f"{key_path} is not the key of {certificate_path}")
@@ -77,7 +79,7 @@ def read_server(
 
 
 def reissue_advice(name: str) -> str:
-    """Say how to replace a server's expired certificate."""
+    """Return instructions for replacing a server's expired certificate."""
     return (
         f"Run 'oned pki renew' here. If the CA refuses: {manual_advice(name)}"
         f" On Kubernetes, the operator does this. {clock_advice()}"
@@ -85,7 +87,7 @@ def reissue_advice(name: str) -> str:
 
 
 def manual_advice(name: str) -> str:
-    """Say how to give a certificate to a server that the CA's port does not recognize."""
+    """Return instructions for issuing a certificate by hand, if the CA refuses a renewal."""
     return (
         f"on the machine with the CA's key, run 'oned pki server {name} --out DIRECTORY'. Copy the"
         " three files into this server's PEER/DIRECTORY (/etc/one/peers), readable by oneadmin, and"
