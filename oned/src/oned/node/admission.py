@@ -1,8 +1,9 @@
 """Admits only members of the zone to the peer port.
 
-A peer's certificate gives its name. A name in the Raft configuration is admitted; any other needs a
-proof of membership: see ``oned.model.tables.recognition``. An empty server knows no members yet,
-and accepts data from the first server with a certificate from its CA.
+A peer's certificate gives its name. A name in the Raft configuration is admitted. Any other peer
+needs a proof of membership, which is derived from a *member key*, a secret in the zone's tables:
+see ``oned.model.tables.recognition``. An empty server has no list of members yet, and accepts data
+from the first server with a certificate from its CA.
 """
 
 from __future__ import annotations
@@ -25,7 +26,10 @@ _log = structlog.get_logger()
 
 
 def not_a_member(name: str) -> str:
-    """The reason given to a refused peer. Peers compare this text, so it must not change."""
+    """Return the reason for refusing a peer that is not a member.
+
+    Peers compare this text, so it must not change.
+    """
     return f"{name} is not a member of this zone"
 
 
@@ -106,11 +110,12 @@ class Admission:
         return link.hello
 
     def reconcile(self) -> None:
-        """On the leader, create a member key if the zone has none."""
+        """Start a task that creates a member key, if the zone has none. Only for the leader."""
         if not self.keys and not self._tasks.count:
             self._tasks.spawn("member key", self._begin())
 
     async def _begin(self) -> None:
+        """Propose the zone's first member key. A failed proposal is only logged."""
         try:
             first = recognition.renewed((), self._token(recognition.KEY_BYTES))
             await self._propose(Change(first), term=self._replica.core.term)

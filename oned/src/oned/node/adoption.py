@@ -1,4 +1,8 @@
-"""Applies the leader's instruction to take a server id or to discard foreign data."""
+"""Applies the leader's ``Adopt`` frame, which assigns a server ID or discards foreign data.
+
+Data is *foreign* if the leader does not accept it as the zone's: see ``lineage``. A *history*
+identifies a zone's data, and changes when the zone is rebuilt.
+"""
 
 from __future__ import annotations
 
@@ -49,7 +53,11 @@ class Adoption:
         self._declined: Link | None = None
 
     async def received(self, link: Link, adopt: Adopt) -> None:
-        """Validate an ``Adopt`` frame and apply it."""
+        """Store the server ID that the frame assigns, or discard the database if it says so.
+
+        An outdated frame is ignored, as is one that does not come from the leader that it names. An
+        ID that conflicts with oned.conf, or cannot be stored, is logged as an error.
+        """
         state = self._replica.store.state
         fixed = self._fixed_id
         if link.hello is None or link.hello.server_id != adopt.leader:
@@ -76,7 +84,7 @@ class Adoption:
         _log.info("adopted", server_id=adopt.server_id, term=adopt.term, leader=link.name)
 
     async def _take(self, adopt: Adopt) -> None:
-        """Store the identity that the leader has assigned.
+        """Store the assigned zone UUID, server ID and vote, and rebuild the Raft core.
 
         Raises:
             ForeignDatabase: this database belongs to another zone.
@@ -86,6 +94,7 @@ class Adoption:
             raise ForeignDatabase(f"this database is of zone {store.state.zone_uuid}")
 
         def work() -> None:
+            """Write the zone UUID, the server ID and a vote for the leader to the database."""
             store.adopt(
                 zone_uuid=adopt.zone_uuid,
                 server_id=adopt.server_id,
@@ -97,9 +106,10 @@ class Adoption:
             self._restart()
 
     def _discard(self, link: Link, adopt: Adopt) -> None:
-        """Replace the database with an empty one, because the leader rejects its data.
+        """Start replacing the database with an empty one, because the leader rejects its data.
 
-        The leader counts none of this server's acknowledgements, so the zone loses nothing.
+        The leader counts none of this server's acknowledgements, so the zone loses nothing. The
+        database is kept if the frame is outdated, or if ``_may_join`` refuses the leader's history.
         """
         own = self._lineage.history
         if adopt.discard != self._replica.store.state.disk:
@@ -118,12 +128,16 @@ class Adoption:
         self._replace(ForeignDatabase(f"the data is not that of the zone which {link.name} leads"))
 
     def _may_join(self, link: Link, own: str, others: str) -> bool:
-        """Whether this server can safely give up its history for the leader's."""
+        """Return True if this server may give up its history ``own`` for the leader's ``others``.
+
+        It may if the leader's descends from its own. If neither descends from the other, the leader
+        must be a voter in this server's configuration, or this server must not be one.
+        """
         if zone_history.is_older(own, than=others):
             return True
         core = self._replica.core
         leader = core.configuration.named(link.name)
-        is_fellow = leader is not None and leader.voter
+        leader_is_voter = leader is not None and leader.voter
         return not zone_history.is_older(others, than=own) and (
-            is_fellow or core.server_id not in core.voters
+            leader_is_voter or core.server_id not in core.voters
         )

@@ -20,7 +20,7 @@ class Connections:
         self.peers: Peers | None = None
 
     def link(self, name: str) -> Link | None:
-        """Return the newest connection to this peer."""
+        """Return the newest connection to this peer with a completed handshake, or None."""
         return None if self.peers is None else self.peers.link(name)
 
     def greeted(self) -> Sequence[Link]:
@@ -29,7 +29,11 @@ class Connections:
 
 
 def is_bound(link: Link, member: Member) -> bool:
-    """Whether the peer at ``link`` is this member, with its registered disk."""
+    """Return True if the peer at ``link`` has this member's server ID, and is not refused.
+
+    A voter must also report the disk ID (the identity of its database) that is registered for it,
+    if there is one.
+    """
     hello = link.hello
     if hello is None or hello.server_id != member.server_id or link.refused:
         return False

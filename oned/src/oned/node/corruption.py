@@ -63,6 +63,7 @@ class _Round:
     is_over: asyncio.Event = field(default_factory=asyncio.Event)
 
     def take(self, server: ServerId, digest: str) -> None:
+        """Record an asked server's digest, and set ``is_over`` once all have answered."""
         if server in self.asked:
             self.digests[server] = digest
             if self.digests.keys() == self.asked:
@@ -79,7 +80,7 @@ class _Awaited:
 
 
 class CorruptionCheck:
-    """One server's part in the comparison.
+    """Answers digest requests and, on the leader, runs the comparisons.
 
     Args:
         pass_seconds: the minimum duration of a pass over all tables; 0 disables the check.
@@ -119,10 +120,14 @@ class CorruptionCheck:
     # --- as any server ---------------------------------------------------------------------
 
     def write(self, write: Write) -> Applied:
-        """Apply a write, stopping at each index for which a digest was requested."""
+        """Commit a write to the store, and return what it applied.
+
+        The write is split at each index for which a digest was requested, to open a read snapshot
+        there.
+        """
         store = self._replica.store
         applied = Applied()
-        for index in sorted({each.request.index for each in self._awaited}):
+        for index in sorted({awaited.request.index for awaited in self._awaited}):
             if store.state.applied < index < write.apply_to:
                 applied.add(store.write(replace(write, apply_to=index)))
                 self._reached()
@@ -132,7 +137,11 @@ class CorruptionCheck:
         return applied
 
     def received(self, link: Link, frame: DigestRequest | DigestReply | DigestVerdict) -> None:
-        """Handle a digest frame. Requests and verdicts are accepted only from the leader."""
+        """Record a digest reply, queue a request, or carry out a verdict.
+
+        A verdict replaces this server's database or sets ``disagreement``. Requests and verdicts
+        are accepted only from the leader.
+        """
         core = self._replica.core
         member = core.configuration.named(link.name)
         if member is None or link.refused:
@@ -149,13 +158,20 @@ class CorruptionCheck:
                 self._note(frame.text)
 
     def _wait_for(self, request: DigestRequest, link: Link | None) -> None:
+        """Queue a digest request, to be answered as soon as its index is applied.
+
+        The request is dropped if too many are waiting. ``link`` is None for the leader's own.
+        """
         if len(self._awaited) < AWAITED_MAX:
             expires = self._now() + ANSWER_SECONDS
             self._awaited.append(_Awaited(request, link, expires))
             self._reached()
 
     def _reached(self) -> None:
-        """Answer the requests whose index has been reached or passed."""
+        """Answer the queued requests whose index is applied, and drop the expired ones.
+
+        A request whose index was already passed gets an empty digest.
+        """
         if not self._awaited:
             return
         now = self._now()
@@ -171,6 +187,10 @@ class CorruptionCheck:
                 self._reply(each, "")
 
     async def _answer(self, awaited: _Awaited, back: ReadBack) -> None:
+        """Compute the requested digest from the read snapshot ``back``, and reply with it.
+
+        Nothing is sent after a storage error.
+        """
         request = awaited.request
         which = Range(request.table, request.after, request.until)
         with suppress(StorageError):  # recovery handles it
@@ -184,6 +204,7 @@ class CorruptionCheck:
         """
 
         def timed() -> Found:
+            """Return the result of ``work``, add its duration to ``_cost``, and close ``back``."""
             with back:
                 started = self._now()
                 try:
@@ -198,6 +219,7 @@ class CorruptionCheck:
             raise
 
     def _reply(self, awaited: _Awaited, digest: str) -> None:
+        """Send a digest to the leader, or record it in the current round for a local request."""
         reply = DigestReply(awaited.request.number, digest)
         if awaited.link is not None:
             awaited.link.send(reply)
@@ -205,9 +227,11 @@ class CorruptionCheck:
             self._round.take(self._replica.core.server_id, digest)
 
     def _replace_database(self, why: str) -> None:
+        """Report this server's database as damaged, so that recovery replaces it."""
         self._database_failed(DatabaseDamaged(why))
 
     def _note(self, text: str) -> None:
+        """Set ``disagreement`` to ``text``, and log a change. "" means that the servers agree."""
         if text != self.disagreement:
             self.disagreement = text
             if text:
@@ -228,6 +252,10 @@ class CorruptionCheck:
             self._steps.spawn(self._compare_next())
 
     async def _compare_next(self) -> None:
+        """Compare the next range, and set the time at which the next comparison is due.
+
+        If too few servers answer, that comparison retries the same range.
+        """
         started = self._now()
         self._cost = 0.0
         pause = self._pass_seconds / self._ranges_before
@@ -258,17 +286,26 @@ class CorruptionCheck:
             self._has_mismatch = False
 
     async def _compare(self, which: Range) -> bool:
-        """Compare one range, and return whether enough servers answered."""
-        found = await self._ask(which)
-        if found is not None and found[1].differing:
-            again = await self._ask(which)  # rule out a transient read error
-            if again is not None and again[1] == found[1] and self._leads():
+        """Compare one range across the voters, and return True if enough of them answered.
+
+        A mismatch that a second request confirms is repaired or reported by ``_act_on_mismatch``.
+        """
+        result = await self._ask(which)
+        if result is not None and result[1].differing:
+            second_result = await self._ask(which)  # rule out a transient read error
+            if second_result is not None and second_result[1] == result[1] and self._leads():
                 self._has_mismatch = True
-                self._act_on_mismatch(which, *again)
-        return found is not None
+                self._act_on_mismatch(which, *second_result)
+        return result is not None
 
     async def _ask(self, which: Range) -> tuple[Index, Judgement] | None:
-        """Ask all voters for a range's digest, at an index that none of them has passed."""
+        """Ask the connected voters for a range's digest, and compare their answers.
+
+        If too few can answer because some had passed the chosen log index, retry with a later one.
+
+        Returns:
+            The log index and the judgement; None if too few answered or leadership was lost.
+        """
         for margin in MARGINS:
             core = self._replica.core
             if not self._leads():
@@ -290,7 +327,7 @@ class CorruptionCheck:
             with suppress(TimeoutError):
                 async with asyncio.timeout(ANSWER_SECONDS):
                     await self._round.is_over.wait()
-            digests = {server: each for server, each in self._round.digests.items() if each}
+            digests = {server: digest for server, digest in self._round.digests.items() if digest}
             judgement = judge(digests, core.voters)
             if judgement is not None:
                 return index, judgement
@@ -299,7 +336,11 @@ class CorruptionCheck:
         return None
 
     def _act_on_mismatch(self, which: Range, index: Index, judgement: Judgement) -> None:
-        """Replace one differing database, the leader's first. Without a majority, only report."""
+        """Report a mismatch, and have one database replaced that differs from the majority.
+
+        The leader's own comes first. A follower's is replaced only while all members are voters. If
+        no majority agrees, nothing is replaced.
+        """
         core = self._replica.core
         where = f"table {which.table} at log entry {index}"
         names = {member.server_id: member.name for member in core.configuration.members}
@@ -324,6 +365,7 @@ class CorruptionCheck:
         self._send(DigestVerdict(self._replica.core.term, NO_SERVER, text))
 
     def _send(self, verdict: DigestVerdict) -> None:
+        """Send a verdict to every connected member that supports digests."""
         for member in self._replica.core.configuration.members:
             link = self._connections.link(member.name)
             if link is not None and link.supports(DIGESTS):

@@ -27,6 +27,11 @@ class _WriterThread(Executor):
         self._is_closed = False
 
     def submit(self, work: Callable[[], Found], /) -> asyncio.Future[Found]:  # type: ignore[override]
+        """Queue ``work``, start the thread if needed, and return a future for the result.
+
+        Raises:
+            RuntimeError: the thread was closed.
+        """
         if self._is_closed:
             raise RuntimeError("the writer thread has stopped")
         if self._thread.ident is None:
@@ -36,11 +41,13 @@ class _WriterThread(Executor):
         return job
 
     def _serve(self) -> None:
+        """Run the queued jobs in order until ``close``. This is the thread's main loop."""
         while queued := self._queue.get():
             self._run(*queued)
             del queued  # or an idle thread would keep the last job's result
 
     def _run(self, work: Callable[[], Any], job: asyncio.Future[Any]) -> None:
+        """Run ``work`` unless ``job`` is cancelled, and resolve ``job`` on the event loop."""
         if job.cancelled():
             return
         result = None
@@ -61,6 +68,9 @@ class _WriterThread(Executor):
 
 
 def _finish(job: asyncio.Future[Any], result: object, error: BaseException | None) -> None:
+    """Set the future's result, or its exception if there is an ``error``, unless it is
+    cancelled.
+    """
     if job.cancelled():
         return
     if error is None:
@@ -86,6 +96,10 @@ class DatabaseJobs:
         return self._begin(None, work)
 
     def _begin(self, thread: Executor | None, work: Callable[[], Found]) -> asyncio.Future[Found]:
+        """Submit ``work`` to an executor, and return its future, which ``ended`` waits for.
+
+        If ``thread`` is None, the default thread pool is used.
+        """
         job = self._loop.run_in_executor(thread, work)
         self._jobs.add(job)
         job.add_done_callback(self._jobs.discard)

@@ -1,4 +1,8 @@
-"""Watches this server's waits for its disk, and acts on the rules of ``oned.fitness.stalls``."""
+"""Detects a slow or stuck disk, and acts on the rules of ``oned.fitness.stalls``.
+
+A *wait* is a sync or other disk work in progress that blocks this server's writes. The *core* is
+the Raft state machine, which extends its timeouts while disks are slow.
+"""
 
 from __future__ import annotations
 
@@ -54,7 +58,11 @@ class DiskWatch(Probe[float]):
         self._progressed_at = steps.now()
 
     def step(self, now: float) -> None:
-        """Update the core's view of the disks. Call it before the core gets its input."""
+        """Set the core's disk state (quick, slow or stuck) and its expected sync time.
+
+        A wait that exceeds its limit is marked as stuck, which fails all pending reads. Call this
+        before the core gets its input.
+        """
         core = self._replica.core
         wait = self._status.wait
         if wait is None or now - wait.began < SYNC_SECONDS:
@@ -71,7 +79,11 @@ class DiskWatch(Probe[float]):
         core.disk = Disk.STUCK if wait.is_stuck else Disk.SLOW
 
     def compare(self, now: float) -> None:
-        """On a leader that waits for its disk, test the followers' disks, or step down for them."""
+        """Make a leader that waits for its disk step down if its followers sync much faster.
+
+        To time their disks, it first appends an empty entry. This does nothing on other servers, or
+        during a leadership transfer.
+        """
         core = self._replica.core
         wait = self._status.wait
         if wait is None or core.leadership is None or core.leadership.transfer is not None:
@@ -90,12 +102,20 @@ class DiskWatch(Probe[float]):
             )
 
     def deadline(self, now: float) -> float:
-        """Return when the patience for the current wait runs out, if that is still to come."""
+        """Return the time at which the current wait exceeds ``PATIENCE_SECONDS`` per sync.
+
+        Return ``NEVER`` if there is no wait, or that time has passed.
+        """
         wait = self._status.wait
         due = NEVER if wait is None else wait.began + wait.syncs * stalls.PATIENCE_SECONDS
         return due if due > now else NEVER
 
     def judge(self, peers: Mapping[str, float]) -> Iterator[Finding]:
+        """Yield ``WRITES_STALLED`` if this server leads and its log has stopped being applied.
+
+        A stall also fails all pending reads. Each call records ``peers``, the sync seconds by
+        server name, and updates the core's expected sync time and the status's ``stalled_seconds``.
+        """
         core = self._replica.core
         now = self._steps.now()
         voters = [member.name for member in core.configuration.members if member.voter]
@@ -118,6 +138,11 @@ class DiskWatch(Probe[float]):
             )
 
     def _set_expectation(self, now: float, *, waited: float) -> None:
+        """Set ``core.sync_seconds`` to the sync time of the fastest majority with this server.
+
+        This server counts with the seconds ``waited`` so far, or with its last sync if that was
+        recent and longer.
+        """
         core = self._replica.core
         status = self._status
         if now - status.last_sync_at < stalls.MEMORY_SECONDS:
@@ -127,6 +152,7 @@ class DiskWatch(Probe[float]):
         )
 
     def _successors(self, now: float, leadership: Leadership) -> list[ServerId]:
+        """Return the voters that have synced all entries, and are electable without this leader."""
         core = self._replica.core
         reports = self._fitness.exchange.fresh()
         ids = {}

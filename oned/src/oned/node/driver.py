@@ -25,7 +25,7 @@ from oned.storage.applying import Applied
 
 RECONCILE_SECONDS = 0.02
 RECONCILE_STEPS = 16
-"""While entries are in flight, members, levels and snapshots are checked only after either."""
+"""While entries are in flight, ``_reconcile`` runs only after this many seconds or steps."""
 
 
 class Driver:
@@ -106,7 +106,11 @@ class Driver:
             self._write(now)
 
     def _reconcile(self, now: float) -> None:
-        """Run the parts that start from the current state, and so may skip a step."""
+        """Run the periodic checks of this server's peer connections and of its removal.
+
+        A leader also starts any due change of members, member key or zone level, corruption check
+        or snapshot stream. All of these start from the current state, so a step may skip them.
+        """
         core = self._replica.core
         self._next_reconcile = now + RECONCILE_SECONDS
         self._steps_left = RECONCILE_STEPS
@@ -125,7 +129,10 @@ class Driver:
         self._peer_handler.tell_news(now)
 
     def _write(self, now: float) -> None:
-        """Finish a step: start a write, and release the reads that are ready."""
+        """Finish a step: start the next write, send messages, and release the ready reads.
+
+        Also start a log purge if one is due, and set the timer for the next step.
+        """
         core = self._replica.core
         self._commits.begin()
         if messages := core.take_messages():
@@ -138,7 +145,10 @@ class Driver:
         self._steps.schedule_at(min(core.deadline(), self._disks.deadline(now)), now)
 
     def written(self, write: Write, applied: Applied, seconds: float) -> None:
-        """Report a completed write to the core, and to the callers that waited for it."""
+        """Report a completed write to the core, the metrics and the waiting proposals.
+
+        Also send the messages that had to wait for it, and schedule a step if work remains.
+        """
         core = self._replica.core
         before = core.applied
         core.written(self._steps.now(), write)

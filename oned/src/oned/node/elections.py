@@ -17,15 +17,15 @@ class Elections:
         self.has_followed = False
 
     def note(self, term: Term, leader: ServerId, now: float, *, is_own: bool) -> None:
-        """Record the leader if it is new. Called in each step."""
+        """Record the leader of a new term. ``is_own`` means that this server is that leader."""
         if leader != NO_SERVER and (not self._seen or self._seen[-1][0] != term):
             self._seen.append((term, leader, now, is_own or bool(self._seen)))
             self.has_followed |= not is_own
 
     def report(self, now: float) -> dict[str, object]:
-        """Report the elections.
+        """Return the recorded elections, each with its term, leader and age.
 
-        The first one's age is inexact: it may predate this server's start.
+        The first one's age may be inexact, because it may predate this server's start.
         """
         return {
             "elections": [

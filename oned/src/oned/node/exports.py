@@ -17,6 +17,14 @@ KEEP_SECONDS = 300.0
 
 @dataclass(slots=True)
 class _File:
+    """A snapshot file that is being written or is in use.
+
+    Attributes:
+        made: the export that writes it.
+        streams: the number of its users.
+        forget: the timer that deletes it while it is unused.
+    """
+
     path: Path
     made: asyncio.Future[Export]
     streams: int = 0
@@ -47,7 +55,10 @@ class Exports:
             left_over.unlink()
 
     async def take(self, oldest: Index) -> tuple[Path, Export]:
-        """Return a snapshot at index ``oldest`` or later. Release it with ``give_back``.
+        """Return the path and metadata of a snapshot file. Release it with ``give_back``.
+
+        The current file is reused if it is still being written, or is at index ``oldest`` or later.
+        Otherwise a new one is exported.
 
         Raises:
             StorageError: the export failed.
@@ -67,7 +78,11 @@ class Exports:
             raise
 
     def give_back(self, path: Path, *, whole: bool) -> None:
-        """Release the file. After an incomplete stream, keep it for a while."""
+        """Release a file from ``take``, and delete it if it is now unused or superseded.
+
+        If the stream was interrupted (``whole`` is False), the current file is kept for
+        ``KEEP_SECONDS``, so that the stream can resume.
+        """
         file = self._file
         if file is None or file.path != path:
             path.unlink(missing_ok=True)  # a newer file has replaced it
@@ -82,11 +97,13 @@ class Exports:
             file.forget = loop.call_later(KEEP_SECONDS, self._forget, file)
 
     def _make(self) -> _File:
+        """Start exporting the database to a new file, and return that file's record."""
         self._count += 1
         path = self._directory / f"{self._kind}-{self._count}.gz"
         return _File(path, self._tasks.awaited("export", self._export(self._database, path)))
 
     def _fits(self, file: _File, oldest: Index) -> bool:
+        """Return True if the export is still running, or succeeded at index ``oldest`` or later."""
         if not file.made.done():
             return True
         return (
@@ -96,6 +113,7 @@ class Exports:
         )
 
     def _forget(self, file: _File) -> None:
+        """Cancel a file's export and expiry timer, delete the file, and stop tracking it."""
         if file.forget is not None:
             file.forget.cancel()
         file.made.cancel()
@@ -104,5 +122,6 @@ class Exports:
             self._file = None
 
     def close(self) -> None:
+        """Cancel the current export, if any, and delete its file."""
         if self._file is not None:
             self._forget(self._file)

@@ -27,7 +27,7 @@ from oned.storage.applying import Applied
 
 REMAINDER_SYNCS = 2
 CHECKPOINT_SYNCS = 6
-"""How much longer than a sync writes may wait for the rest of a checkpoint, and for a whole one."""
+"""The time allowed for the rest of a checkpoint and for a full one, as multiples of one sync."""
 
 SLOW_SECONDS = 0.25
 """With slower syncs, no checkpoint runs alongside writes.
@@ -125,7 +125,10 @@ class GroupCommit:
         self._under_way.add_done_callback(lambda done: self._ended(write, applied, started, done))
 
     def _sync(self, queued: float) -> None:
-        """Make the last write durable. Runs in the writer thread."""
+        """Sync the database, record the duration, and clear the status's disk wait.
+
+        This runs in the writer thread. ``queued`` is the time at which the sync was requested.
+        """
         store = self._replica.store
         started = self._now()
         store.sync()
@@ -142,6 +145,11 @@ class GroupCommit:
     def _ended(
         self, write: Write, applied: Applied, started: float, done: asyncio.Future[None]
     ) -> None:
+        """Finish a write after its sync: call ``written``, and schedule the next step.
+
+        Also start a checkpoint or a log purge if one is due. If the sync (``done``) has failed,
+        report the error instead.
+        """
         self._under_way = None
         now = self._now()
         self._status.wait = None
@@ -169,17 +177,18 @@ class GroupCommit:
             if not store.wants_checkpoint:
                 return
             try:
-                is_whole = True
+                is_complete = True
                 for _ in range(CHECKPOINT_PASSES):
                     if self._status.state is not State.RUNNING:
                         return
                     if self._status.last_sync_seconds >= SLOW_SECONDS:
                         break
-                    is_whole = await self._jobs.beside(store.checkpoint)
-                    if is_whole and store.is_nearly_checkpointed:
+                    is_complete = await self._jobs.beside(store.checkpoint)
+                    if is_complete and store.is_nearly_checkpointed:
                         break
-                # A reader may hold back any amount, and release it at any moment.
-                if is_whole:
+                # After an incomplete checkpoint, a reader may have held back any amount of data and
+                # release it at any moment, so writes must not wait for the rest.
+                if is_complete:
                     syncs = REMAINDER_SYNCS if store.is_nearly_checkpointed else CHECKPOINT_SYNCS
                     await self.exclusively(store.rewind, syncs=syncs)
             except StorageError as error:
@@ -210,7 +219,11 @@ class GroupCommit:
 
     @asynccontextmanager
     async def _idle(self) -> AsyncIterator[None]:
-        """Wait for the current write, and block new ones. Raises the database's error, if any."""
+        """Wait for the current write to finish, and keep new ones from starting inside the block.
+
+        If the database has already failed, raise its error. A database failure inside the block is
+        reported to ``database_failed`` and raised again.
+        """
         with self.pause():
             async with self._exclusive:
                 while self._under_way is not None:
@@ -224,7 +237,13 @@ class GroupCommit:
                     raise
 
     def _run(self, work: Callable[[], Found], *, syncs: float) -> asyncio.Future[Found]:
+        """Queue ``work`` for the writer thread, and record it as a disk wait in the status.
+
+        It may take ``syncs`` times as long as a sync before the disk counts as stuck.
+        """
+
         def bounded() -> Found:
+            """Return the result of ``work``, and clear the status's disk wait even if it fails."""
             try:
                 return work()
             finally:
@@ -248,6 +267,10 @@ class GroupCommit:
             self._purging = False
 
     async def _purge(self, limit: int) -> None:
+        """Delete up to ``limit`` log records beyond the retention, in batches between writes.
+
+        The Raft core's log is compacted to match.
+        """
         store = self._replica.store
         retention = store.retained(max(self._settings.log_retention, self._observers.unarchived()))
         if not store.has_records_beyond(retention):

@@ -81,6 +81,7 @@ class Leaderless:
             )
 
     def _reach(self) -> Reach:
+        """Return which voters are connected, which are not, and which have lost their database."""
         links = self._connections.greeted()
         disks = {link.name: link.hello.disk for link in links if link.hello}
         voters = {m.name: m.disk for m in self._replica.core.configuration.members if m.voter}

@@ -1,4 +1,7 @@
-"""Raises the zone's level once all members support it: see ``oned.model.tables.levels``."""
+"""Raises the zone's level once all members support the new one.
+
+The *level* is the version of the stored formats: see ``oned.model.tables.levels``.
+"""
 
 from __future__ import annotations
 
@@ -67,12 +70,17 @@ class Levels:
             self._tasks.spawn("zone level", self._raise_in(self._replica.core.term), key="raise")
 
     def _may_raise(self) -> bool:
+        """Return True if all members support a higher level, and nothing blocks the change.
+
+        It is blocked by an administrator's hold, a pending membership change, the pause after a
+        failed attempt, and in a read-only standby zone.
+        """
         store = self._replica.store
         latest = self._settings.latest_level
         if store.state.level >= latest or self._replica.core.change_pending:
             return False
         is_due = asyncio.get_running_loop().time() >= self._retry_at
-        # A standby's level rises with its primary's entry.
+        # A standby gets a new level only by copying the entry that raised its primary's.
         return is_due and not (self._held() or self.lagging(latest) or standby.is_read_only(store))
 
     def report(self, *, serves: bool) -> dict[str, Any]:
@@ -84,6 +92,7 @@ class Levels:
         }
 
     def _held(self) -> bool:
+        """Return True if an administrator has pinned the level. Cached until its table changes."""
         store = self._replica.store
         version = store.table_versions["system_attributes"]
         if version != self._version:
@@ -92,6 +101,10 @@ class Levels:
         return self._is_held
 
     async def _raise_in(self, term: Term) -> None:
+        """Wait for pending proposals, then propose the latest level in ``term``, if still allowed.
+
+        A failed proposal is logged, and delays the next attempt.
+        """
         # The change rewrites rows that calls write too, such as the default cluster. New calls wait
         # for this task, and it waits for the changes that are in flight.
         await self._proposals.wait_until_decided()

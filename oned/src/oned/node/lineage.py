@@ -1,4 +1,8 @@
-"""Verifies that a peer's disk has this zone's history and everything that it acknowledged.
+"""Verifies that a peer's database belongs to this zone, and has all that it acknowledged.
+
+A *disk* is a server's database, identified by a random ID. A *position* is a term and a log index;
+a server has *promised* one if its disk must never fall behind it. A *run* lasts from one start of
+the Raft core to the next.
 
 In the handshake, each server reports its own disk's state and the last state it saw of the peer's.
 Both sides check these before any vote or append counts. A peer is refused if its data
@@ -70,8 +74,8 @@ def has_diverged(core: Raft, holds: Holdings) -> bool:
 
 def data_checksum(core: Raft, index: Index) -> int | None:
     """Return the CRC-32 of an entry's data, or None if it is compacted."""
-    found = core.log.slice(index, 1, 1)
-    return zlib.crc32(found[0].data) if found else None
+    entries = core.log.slice(index, 1, 1)
+    return zlib.crc32(entries[0].data) if entries else None
 
 
 class Lineage:
@@ -95,7 +99,7 @@ class Lineage:
     # --- this server's disk ----------------------------------------------------------
 
     def begin(self) -> None:
-        """Start a new run from the state on disk."""
+        """Start a run: generate its ID, record the durable position, and reload the history."""
         self.run = self._token(4)
         self._opened = self._held
         self.read_history()
@@ -109,11 +113,13 @@ class Lineage:
 
     @property
     def _held(self) -> Position:
+        """The term and the last log index that are durable on this server's disk."""
         writes = self._replica.core.writes
         return writes.durable_term, writes.durable
 
     @property
     def _promised(self) -> Position:
+        """The durable term, and the last log index that is both durable and committed."""
         # Uncommitted entries may be truncated within the same term.
         term, last = self._held
         return term, min(last, self._replica.core.commit)
@@ -123,6 +129,10 @@ class Lineage:
         return Holdings(self.run, self._opened, self._promised, self._last_applied())
 
     def _last_applied(self) -> AppliedEntry:
+        """Return the index, term and checksum of the last applied entry, and cache them.
+
+        After a read error, return index 0 without a checksum.
+        """
         core = self._replica.core
         if self._applied is None or self._applied.index != core.applied:
             try:
@@ -134,7 +144,10 @@ class Lineage:
         return self._applied
 
     def has_news(self, now: float) -> bool:
-        """Whether it is time to send the peers this disk's state."""
+        """Return True if the promised position has changed, and mark it as announced to peers.
+
+        This returns True at most once in ``GREETING_SECONDS``.
+        """
         if now < self._next_announcement or self._promised == self._announced:
             return False
         self._next_announcement, self._announced = now + GREETING_SECONDS, self._promised
@@ -143,13 +156,18 @@ class Lineage:
     # --- the peers' disks -------------------------------------------------------------
 
     def remembers(self, name: str) -> Remembered | None:
+        """Return the highest position that the peer ``name`` has promised; None if unknown."""
         return self._remembered.get(name)
 
     def greeted(self, link: Link) -> None:
-        """Check a peer's handshake, and check this server's disk against the peer's record of it.
+        """Check a peer's handshake, set ``link.refused``, and record the peer's position.
 
         This is repeated when the local database is replaced, which also covers handshakes that
         arrived while it was unusable.
+
+        Raises:
+            ForeignDatabase: the peer's record shows that this server's own disk was rolled back.
+            Superseded: the zone was rebuilt without this server.
         """
         hello = link.hello
         assert hello is not None
@@ -176,6 +194,11 @@ class Lineage:
             self._remember(link, hello.holds.promised)
 
     def _judge(self, link: Link, hello: Hello) -> Refusal:
+        """Return the reason to refuse a peer's data, or ``Refusal.NONE`` to accept it.
+
+        Raises:
+            Superseded: the zone was rebuilt without this server.
+        """
         if not (hello.initialised and self.history):
             return Refusal.NONE
         if not self._is_of_this_history(link.name, hello):
@@ -191,6 +214,15 @@ class Lineage:
         return Refusal.DIVERGED if has_diverged(self._replica.core, hello.holds) else Refusal.NONE
 
     def _is_of_this_history(self, name: str, hello: Hello) -> bool:
+        """Return True if the peer's data has this server's history.
+
+        A peer that reports no history passes if the zone was never rebuilt, or if its disk is
+        registered or was seen empty.
+
+        Raises:
+            Superseded: the peer is a member with a newer history, so this server's data is
+                obsolete.
+        """
         if hello.history == self.history:
             return True
         if hello.history:
@@ -224,6 +256,10 @@ class Lineage:
         self._remember(link, (message.term, index))
 
     def _remember(self, link: Link, promised: Position) -> None:
+        """Record a peer's promised position, both on ``link`` and under the peer's name.
+
+        A higher position that is already recorded for the same disk is kept.
+        """
         hello = link.hello
         if hello is None or hello.holds is None:
             return

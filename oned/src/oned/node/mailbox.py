@@ -56,10 +56,13 @@ class Mailbox:
                 link.send(message)
 
     def route(self, server_id: ServerId, *, counts: bool = True) -> Link | None:
-        """Return a server's connection: by member name, or else the one that it last used.
+        """Return the connection on which to send to a server, or None if there is none.
 
-        With ``counts``, return None if the server has an unregistered disk or is too old for the
-        zone's level, since its replies would not count.
+        The member's newest connection is preferred to the one on which its last message came.
+
+        ``counts`` means that the reply would be a vote or an acknowledgement. Then also return None
+        if the server has another database than its registered one, or a release that is too old for
+        the zone, since that reply would be ignored.
         """
         member = self._replica.core.configuration.get(server_id)
         peers = self._connections.peers
@@ -71,7 +74,10 @@ class Mailbox:
         return link or self._routes.get(server_id)
 
     def _may_follow(self, link: Link, member: Member) -> bool:
-        """Whether the peer has its registered disk and supports the zone's level."""
+        """Return True if the peer may vote and acknowledge entries as this member.
+
+        It must pass ``is_bound``, and support the zone's level (the version of its stored formats).
+        """
         hello = link.hello
         level = self._replica.core.configuration.level
         is_current = level == levels.FIRST or (

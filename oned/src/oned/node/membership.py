@@ -94,7 +94,10 @@ class Membership:
             self._replica.core.forget_progress(member.server_id)
 
     def reconcile(self, now: float) -> None:
-        """Check every member once. At most one change is proposed at a time."""
+        """Demote, adopt or promote each connected member that needs it. Only for the leader.
+
+        At most one configuration change is proposed at a time.
+        """
         core = self._replica.core
         configuration = core.configuration
         for member in configuration.members:
@@ -117,17 +120,18 @@ class Membership:
                 )
 
     def _adopt(self, link: Link, member: Member, now: float) -> None:
-        """Send a learner its id, once the configuration that makes it a learner is committed.
+        """Send a member an ``Adopt`` frame with its server ID, at most every ``ADOPT_SECONDS``.
 
-        A server with foreign data is first told to discard it.
+        If its data is refused, the frame tells it to discard its database. Nothing is sent while a
+        configuration change is uncommitted.
         """
         core = self._replica.core
         hello = link.hello
         assert hello is not None
         if core.change_pending:
             return
-        told = self._told.get(member.name)
-        if told is not None and told[0] is link and now < told[1] + ADOPT_SECONDS:
+        last_sent = self._told.get(member.name)
+        if last_sent is not None and last_sent[0] is link and now < last_sent[1] + ADOPT_SECONDS:
             return
         self._told[member.name] = (link, now)
         link.send(
@@ -142,12 +146,17 @@ class Membership:
         )
 
     def _propose(self, configuration: Configuration, why: str, member: Member) -> None:
+        """Start a task that proposes ``configuration``, unless another change is in progress.
+
+        ``why`` and ``member`` are only logged.
+        """
         if self._replica.core.change_pending or self._tasks.count:
             return
         _log.info("member changes", member=member.name, server_id=member.server_id, reason=why)
         self._tasks.spawn("member change", self._change_to(configuration))
 
     async def _change_to(self, configuration: Configuration) -> None:
+        """Propose ``configuration``, and wait for the outcome. A failure is only logged."""
         try:
             term = self._replica.core.term
             await self._replicate(Change(), term=term, configuration=configuration)
@@ -177,6 +186,10 @@ class Membership:
         return None if link is None else link.refused or None
 
     def _progress(self, server_id: ServerId, now: float) -> dict[str, Any]:
+        """Return a member's match index, lag and seconds since its last reply, for ``/status``.
+
+        Unknown values are None, as all of them are unless this server leads.
+        """
         core = self._replica.core
         unknown = {"match": None, "lag": None, "last_contact_seconds": None}
         if core.leadership is None or core.server_id == NO_SERVER:
@@ -187,9 +200,9 @@ class Membership:
         progress = core.leadership.progress.get(server_id)
         if progress is None:
             return unknown
-        heard = progress.last_reply
+        last_reply = progress.last_reply
         return {
             "match": progress.match,
             "lag": last - progress.match,
-            "last_contact_seconds": None if heard is None else round(now - heard, 3),
+            "last_contact_seconds": None if last_reply is None else round(now - last_reply, 3),
         }

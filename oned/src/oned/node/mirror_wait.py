@@ -46,6 +46,7 @@ class MirrorWait:
         done: asyncio.Future[None] = self._loop.create_future()
 
         def decided(_proposal: asyncio.Future[None]) -> None:
+            """Pass the proposal's error to ``done``, or on success make ``done`` wait for MySQL."""
             if (error := proposal.exception()) is None:
                 self._add(done)
             elif not done.done():
@@ -55,6 +56,7 @@ class MirrorWait:
         return done
 
     def _add(self, done: asyncio.Future[None]) -> None:
+        """Queue ``done``, to be resolved when MySQL has the current applied index, or is late."""
         self._waiting.append((self._applied(), self._loop.time() + WAIT_SECONDS, done))
         self._release()
 
@@ -65,7 +67,11 @@ class MirrorWait:
                 self._loop.call_soon_threadsafe(self._release)
 
     def _release(self) -> None:
-        """Release, in order, the callers that need not wait any longer."""
+        """Resolve, in order, the futures that need not wait for MySQL any longer.
+
+        If one has timed out, mark the mirror as behind, which releases all. Otherwise set a timer
+        for the next deadline.
+        """
         while self._waiting:
             index, deadline, done = self._waiting[0]
             if self._mirror.is_awaited(index):
@@ -78,5 +84,6 @@ class MirrorWait:
                 done.set_result(None)
 
     def _timed_out(self) -> None:
+        """Clear the expired timer, and release the callers whose wait is over."""
         self._timer = None
         self._release()

@@ -72,6 +72,7 @@ class Node:
         metrics: Metrics | None = None,
         runtime: Runtime | None = None,
     ) -> None:
+        """Create and connect all parts of the node. This needs a running event loop."""
         runtime = runtime or Runtime()
         self.settings = settings
         self.observers = observers or Observers()
@@ -281,7 +282,10 @@ class Node:
         self._steps.schedule()
 
     def restart(self) -> None:
-        """Rebuild the Raft core from the database, which must be idle."""
+        """Rebuild the Raft core from the database, which must be idle.
+
+        Pending reads fail, and all peers get a new handshake.
+        """
         self._replica.restart()
         self._reads.fail()
         self.lineage.begin()
@@ -334,6 +338,7 @@ class Node:
         return self.settings.relocated(self._replica.core.configuration)
 
     def table_version(self, table: str, *others: str) -> int:
+        """Return a counter that grows whenever one of the tables changes, to validate caches."""
         versions = self._replica.store.table_versions
         total = versions[table]
         for other in others:
@@ -341,13 +346,18 @@ class Node:
         return total
 
     def status(self) -> RaftStatus:
+        """Return this server's Raft role, term, log indexes and members."""
         return self._report.of_raft()
 
     def serves(self) -> bool:
+        """Return True if this server may answer calls from its tables."""
         return self._report.serves()
 
     def leads(self, *, is_confirmed: bool = False) -> bool:
-        """See ``oned.transactions.database.ReplicatedDatabase.leads``."""
+        """Return True if this server is the leader and ready for calls.
+
+        With ``is_confirmed``, also require that ``read_barrier`` would return without waiting.
+        """
         core = self._replica.core
         if is_confirmed and not (core.applied >= core.commit and core.lease_read(self._now())):
             return False
@@ -362,17 +372,27 @@ class Node:
 
     @property
     def is_removed(self) -> bool:
+        """Whether this server has detected that it was removed from its zone."""
         return self._removal.is_removed
 
     @property
     def database(self) -> str:
-        """``ok``, or what is wrong with it: see ``ServerStatus``."""
+        """The database's health: ``ok``, or a word such as ``full``. See ``ServerStatus``."""
         return self._status.database
 
     def propose(
         self, change: Change, *, term: Term, configuration: Configuration | None = None
     ) -> asyncio.Future[None]:
-        """See ``oned.transactions.database.ReplicatedDatabase.propose``."""
+        """Queue a change for the log, and return a future that is done once it is applied here.
+
+        ``configuration`` is the new set of members, if that changes. For the future's errors, see
+        ``oned.transactions.database.ReplicatedDatabase.propose``.
+
+        Raises:
+            NotLeader: this server does not lead in ``term``, or its database has failed.
+            MembershipPending: too few voters of ``configuration`` are reachable.
+            Busy: too many proposals are waiting.
+        """
         core = self._replica.core
         if not core.is_leading or core.term != term:
             raise NotLeader("this server does not lead")
@@ -388,16 +408,28 @@ class Node:
         return self._mirror.after(done) if self._mirror else done
 
     async def wait_until_mirrored(self) -> None:
-        """See ``oned.transactions.database.ReplicatedDatabase.wait_until_mirrored``."""
+        """Wait until the MySQL mirror, if there is a healthy one, has all changes applied here."""
         if self._mirror:
             await self._mirror.copied()
 
     async def read_barrier(self) -> None:
-        """See ``oned.transactions.database.ReplicatedDatabase.read_barrier``."""
+        """Wait until ``reader`` shows every change that was acknowledged before this call.
+
+        Then wait for the MySQL mirror, if there is a healthy one.
+
+        Raises:
+            NotLeader: no leader confirmed the read, or the database has failed.
+            Busy: too many reads are waiting, or this server is too far behind.
+        """
         await self._confirm_read()
         await self.wait_until_mirrored()
 
     async def _confirm_read(self) -> None:
+        """Wait until a read of the local tables is linearizable. Raises like ``read_barrier``.
+
+        A leader uses its lease or a round of heartbeats. A follower asks the leader for the read
+        index, and waits until that is applied.
+        """
         now = self._now()
         core = self._replica.core
         if core.lease_read(now):
@@ -426,45 +458,54 @@ class Node:
             raise NotLeader("this server cannot show in time what is true now") from None
 
     async def transfer_leadership(self, to: ServerId | None = None) -> bool:
-        """Transfer leadership to ``to`` or the best follower. Return False on a timeout."""
+        """Transfer leadership to ``to`` or the best follower; return True once stepped down.
+
+        Return False on a timeout, or if no transfer is possible.
+        """
         return await self.roles.transfer(to)
 
     def hands_over(self) -> bool:
-        """See ``oned.transactions.database.ReplicatedDatabase.hands_over``."""
+        """Return True if this server is transferring leadership, or last lost it that way."""
         return self.roles.hands_over()
 
     def backup(self) -> AbstractAsyncContextManager[tuple[Path, Export]]:
-        """See ``oned.transactions.database.ReplicatedDatabase.backup``."""
+        """Return a context manager that yields a temporary backup file's path and metadata.
+
+        Entering it raises ``StorageError`` if this server has no zone, or cannot export it.
+        """
         return self.snapshots.backup()
 
     def successor(self) -> ServerId | None:
-        """See ``oned.transactions.database.ReplicatedDatabase.successor``."""
+        """Return the best server to take over leadership; None if none can, or on a non-leader."""
         return self.fitness.successor()
 
     def overview(self) -> Overview:
-        """See ``oned.transactions.database.ReplicatedDatabase.overview``."""
+        """Return this server's view of each member's fitness to lead."""
         return self.fitness.overview()
 
     def accept_clock(self) -> bool:
-        """See ``oned.transactions.database.ReplicatedDatabase.accept_clock``."""
+        """Make this server's clock the zone's time, and tell the peers.
+
+        Return False if a majority of the servers contradicts that clock.
+        """
         is_accepted = self.fitness.clock.accept()
         self.fitness.exchange.broadcast()  # so that it outlasts this leader
         return is_accepted
 
     def lagging(self, level: int) -> tuple[str, ...]:
-        """See ``oned.transactions.database.ReplicatedDatabase.lagging``."""
+        """Return the names of the members that lack support for a zone level, or a connection."""
         return self._levels.lagging(level)
 
     def level_change(self) -> asyncio.Future[None] | None:
-        """See ``oned.transactions.database.ReplicatedDatabase.level_change``."""
+        """Return the task that is raising the zone's level, or None. Writes must wait for it."""
         return self._levels.change
 
     def follower(self, server_id: ServerId) -> Follower | None:
-        """See ``oned.transactions.database.ReplicatedDatabase.follower``."""
+        """Return a follower's lag and silence; None if unknown, or if this server does not lead."""
         return self._report.of_follower(server_id)
 
     def troubles(self) -> list[str]:
-        """See ``oned.transactions.database.ReplicatedDatabase.troubles``."""
+        """Describe problems of this server or its peers, as phrases to follow the server's name."""
         return list(self._report.of_troubles())
 
     async def reset_server(self, server_id: ServerId) -> None:
@@ -484,18 +525,23 @@ class Node:
     # --- callbacks of the parts ---------------------------------------------------
 
     def _step(self, now: float) -> None:
+        """Run one step of the driver: feed the Raft core its input, and carry out its output."""
         self._driver.step(now)
 
     def _written(self, write: Write, applied: Applied, seconds: float) -> None:
+        """Report a completed database write to the driver, and its row changes to the observers."""
         self._driver.written(write, applied, seconds)
         if applied.rows:
             self.observers.changed(applied.rows)
 
     def _installed(self) -> None:
-        """React to a snapshot that has replaced this server's tables."""
+        """Reload the zone's history, repeat the handshakes and notify observers after a
+        snapshot.
+        """
         self.lineage.read_history()
         self._peer_handler.meet_again()
         self.observers.installed()
 
     def _database_failed(self, error: StorageError) -> None:
+        """Step down after a storage error, and start the database's recovery."""
         self._recovery.begin(error)

@@ -1,4 +1,8 @@
-"""Handles the events of the peer port."""
+"""Handles the events of the peer port: handshakes, frames, snapshots and lost connections.
+
+A *link* is one connection to a peer. The *lineage* check verifies that a server's database belongs
+to this zone, and has lost nothing that it acknowledged.
+"""
 
 from __future__ import annotations
 
@@ -98,6 +102,7 @@ class PeerHandler:
     # --- incoming events ----------------------------------------------------------
 
     def hello(self, name: str) -> Hello:
+        """Build this server's handshake for the peer ``name``."""
         state = self._replica.store.state
         lineage = self._lineage
         return Hello(
@@ -115,19 +120,29 @@ class PeerHandler:
         )
 
     def _members(self) -> Configuration:
+        """Return the Raft configuration, with any newer addresses from ``oned move``."""
         return self._settings.relocated(self._replica.core.configuration)
 
     def _addresses(self, peer: str) -> whereabouts.Addresses:
+        """Return the configured addresses of this server and ``peer``, which handshakes compare."""
         disk = self._replica.store.state.disk
         return whereabouts.believed(self._members(), own=self._settings.name, disk=disk, peer=peer)
 
     def remembers(self, name: str) -> Remembered | None:
+        """Return the highest log position that a peer has acknowledged; None if unknown."""
         return self._lineage.remembers(name)
 
     def is_listed(self, name: str) -> bool:
+        """Return True if the Raft configuration lists the name, or is still empty."""
         return self._admission.is_listed(name)
 
     def link_opened(self, link: Link) -> None:
+        """Validate a peer's first or updated handshake, and pass it to the node's parts.
+
+        Raises:
+            PeerError: the peer is not a member, disagrees about an address, or has connected with a
+                release that is too old for the zone.
+        """
         if not self._admission.admits(link) and self._is_inactive_copy():
             # The original's servers would stop if they saw this history.
             raise Untold("this server is an inactive copy of the zone")
@@ -144,11 +159,16 @@ class PeerHandler:
         self._check_peer(link)
 
     def _is_inactive_copy(self) -> bool:
+        """Return True if this zone is a copy of another and not activated, or on a read error."""
         with suppress(StorageError):  # the store has reported it
             return activation.inactive_copy(self._replica.store) is not None
         return True
 
     def _check_peer(self, link: Link) -> None:
+        """Check an admitted peer's lineage, and report it to membership, fitness and Raft.
+
+        This does nothing while the database is unusable.
+        """
         if self._status.trouble is not None:
             return
         self._check_lineage(link)
@@ -161,7 +181,11 @@ class PeerHandler:
         self._steps.schedule()
 
     def _check_lineage(self, link: Link) -> None:
-        """Check the lineage of the peer and of this server."""
+        """Mark ``link`` as refused if the peer's database fails the lineage check.
+
+        If this server's own database fails it, start recovery. A peer whose database was rolled
+        back is sent a new handshake, so that it detects this too.
+        """
         try:
             self._lineage.greeted(link)
         except StorageError as error:
@@ -171,6 +195,10 @@ class PeerHandler:
             link.send(self.hello(link.name))  # lets the peer detect its own rollback
 
     def link_closed(self, link: Link) -> None:
+        """Drop a closed connection's routes and calls, and report the peer to Raft as unreachable.
+
+        If the peer closed it because this server was removed from the zone, record that.
+        """
         self._removal.link_closed(link)
         self._mailbox.forget(link)
         self._calls.link_closed(link)
@@ -181,6 +209,7 @@ class PeerHandler:
             self._steps.schedule()
 
     def peer_gone(self, name: str) -> None:
+        """Tell Raft that a member seems dead. If it is the leader, an election starts early."""
         core = self._replica.core
         member = core.configuration.named(name)
         if member is not None:
@@ -188,14 +217,21 @@ class PeerHandler:
             self._steps.schedule()
 
     def leader(self) -> str | None:
+        """Return the name of the leader that this server follows, or None if it follows none."""
         core = self._replica.core
         member = None if core.is_leading else core.configuration.get(core.leader_id)
         return None if member is None else member.name
 
     def timers(self) -> Options:
+        """Return Raft's timing options, such as the heartbeat interval and election timeout."""
         return self._settings.options
 
     def frame_received(self, link: Link, frame: Frame) -> None:
+        """Dispatch a frame by its type. A Raft message is queued for the next step.
+
+        Raft messages are dropped if the queue is full, or the sender or recipient is wrong. While
+        the database is unusable, only adoptions, fitness reports and calls are dispatched.
+        """
         if isinstance(frame, Adopt):
             self._steps.spawn(self._adoption.received(link, frame))
         elif isinstance(frame, FitnessReport):
@@ -219,12 +255,22 @@ class PeerHandler:
             self._steps.schedule()
 
     def snapshot_offset(self, name: str, checksum: str) -> int:
+        """Return how many bytes of the snapshot with this checksum were already received.
+
+        Raises:
+            PeerError: the sender ``name`` is not an accepted member.
+        """
         self._check_sender(name)
         return self._snapshots.offset(name, checksum)
 
     async def snapshot_received(
         self, name: str, headers: Mapping[str, str], offset: int, blocks: AsyncIterator[bytes]
     ) -> int:
+        """Store and install a snapshot from the peer ``name``, and return the index reached.
+
+        Raises:
+            PeerError: the sender or the snapshot is refused, or the database is unusable.
+        """
         if self._status.trouble is not None:
             raise PeerError("the database cannot be written")
         if headers.get("leader") != str(self._check_sender(name)):
@@ -261,7 +307,7 @@ class PeerHandler:
                     self._check_peer(link)
 
     def tell_news(self, now: float) -> None:
-        """Send peers this disk's state, if an update is due."""
+        """Send all peers a new handshake with this server's log position, if an update is due."""
         peers = self._connections.peers
         if peers is not None and self._lineage.has_news(now):
             peers.greet_again()

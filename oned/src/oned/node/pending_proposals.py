@@ -58,11 +58,12 @@ class Proposal(Struct, eq=False):
     since: float
 
     def refuse(self, error: ProposalError) -> None:
+        """Fail the caller's future with ``error``, unless it is already done."""
         if not self.done.done():
             self.done.set_exception(error)
 
     def tell(self, refusal: Rejected | None) -> None:
-        """Report that the entry was applied, or that the database rejected it."""
+        """Resolve the caller's future: with success, or with the database's ``refusal`` if any."""
         if refusal is not None:
             self.refuse(refusal)
         elif not self.done.done():
@@ -96,7 +97,11 @@ class PendingProposals:
         return done
 
     def is_gathering(self, now: float) -> bool:
-        """Whether the batch should wait: several proposals have arrived since the last check."""
+        """Return True if the next batch should wait to grow, and reset the count of arrivals.
+
+        It should if several proposals have arrived since the last call, within the limits
+        ``GATHER_ENTRIES`` and ``GATHER_SECONDS``.
+        """
         arrivals = self._arrivals
         self._arrivals = 0
         is_growing = arrivals > 1 and 0 < len(self._queue) < GATHER_ENTRIES
@@ -104,7 +109,7 @@ class PendingProposals:
 
     async def wait_until_decided(self) -> None:
         """Return when each change that is queued or in flight now has an outcome."""
-        if waiting := [each.done for each in (*self._queue, *self._in_flight.values())]:
+        if waiting := [proposal.done for proposal in (*self._queue, *self._in_flight.values())]:
             await asyncio.wait(waiting)
 
     def append_to(self, core: Raft) -> None:
@@ -130,7 +135,10 @@ class PendingProposals:
                 proposal.refuse(error)
 
     def _batches(self, term: Term) -> list[list[Proposal]]:
-        """Drain the queue into batches. A membership change gets its own, to fail alone."""
+        """Empty the queue into batches, and refuse the proposals of another term.
+
+        A membership change gets its own batch, so that its refusal fails no other proposal.
+        """
         batches: list[list[Proposal]] = []
         open_batch = False
         while self._queue:
@@ -204,11 +212,15 @@ class PendingProposals:
             self._queue.popleft().refuse(NotLeader("this server does not lead"))
 
     def give_up(self, in_flight: ProposalError) -> None:
-        """Fail all proposals at once, on shutdown or after a database failure."""
+        """Fail all proposals immediately, on shutdown or after a database failure.
+
+        Those in the log fail with ``in_flight``, and queued ones with ``NotLeader``.
+        """
         self.fail(in_flight)
         self._expire([p for waiting in self._undecided.values() for p in waiting], in_flight)
 
     def _expire(self, undecided: list[Proposal], in_flight: ProposalError) -> None:
+        """Fail these proposals with ``in_flight`` unless they are done, and stop tracking them."""
         for proposal in undecided:
             proposal.refuse(in_flight)
         self._undecided = {

@@ -1,4 +1,9 @@
-"""Tracks linearizable reads until they can be served."""
+"""Tracks linearizable reads until they can be served.
+
+On a leader, a read waits until a quorum has answered a round of heartbeats. On a follower, an
+*index read* waits until the leader's commit index is applied locally. A *ticket* identifies the
+request for that index, which several reads may share.
+"""
 
 from __future__ import annotations
 
@@ -49,7 +54,10 @@ class PendingReads:
         self._index_count = 0
 
     def add(self, number: int, index: Index) -> asyncio.Future[None]:
-        """Wait for a round and an index; the future fails when leadership is lost.
+        """Register a leader's read, and return a future that is done when it may be served.
+
+        That is when a quorum has answered heartbeat round ``number``, and ``index`` is applied. The
+        future fails if leadership is lost.
 
         Raises:
             Busy: too many reads are waiting.
@@ -59,7 +67,7 @@ class PendingReads:
         return done
 
     def add_index_read(self, ticket: int) -> asyncio.Future[None]:
-        """Wait until the leader's read index is applied.
+        """Register a follower's read, and return a future that is done when it may be served.
 
         The future fails if the leader does not answer. It fails with ``TimeoutError`` when the
         first read with this ticket has waited for ``READ_SECONDS``.
@@ -76,6 +84,7 @@ class PendingReads:
         return done
 
     def _new_read(self) -> asyncio.Future[None]:
+        """Return a new future for a read, or raise ``Busy`` if too many reads are waiting."""
         if len(self._reads) + self._index_count >= MAX_READS:
             raise Busy("too many reads wait already, try again")
         return self._loop.create_future()
@@ -103,6 +112,7 @@ class PendingReads:
                 self._end(ticket, None if outcome else _UNCONFIRMED)
 
     def _end(self, ticket: int, error: Callable[[], Exception] | None) -> None:
+        """Remove the reads with this ticket, and release them, or fail them with ``error()``."""
         reads = self._index_reads.pop(ticket)
         reads.timer.cancel()
         self._index_count -= len(reads.waiting)
@@ -115,7 +125,7 @@ class PendingReads:
                 done.set_exception(error())
 
     def fail(self) -> None:
-        """Fail all waiting reads after a role change or restart."""
+        """Fail all waiting reads with ``NotLeader``, as after a role change or a restart."""
         reads = self._reads
         self._reads = []
         for read in reads:

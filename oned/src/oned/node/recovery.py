@@ -76,7 +76,12 @@ class Recovery:
         self._closing = asyncio.Event()
 
     def begin(self, error: StorageError) -> None:
-        """Step down after a database failure, and start recovery."""
+        """Mark the database as unusable, step down, and start reopening or replacing it.
+
+        The server fails instead if it needs a newer release, or if no other server has its lost
+        data. If the zone was rebuilt without it, the database is only closed. Calls during a
+        recovery are ignored.
+        """
         status = self._status
         if status.trouble is not None or status.failed.done():
             return
@@ -92,7 +97,10 @@ class Recovery:
             self._steps.spawn_essential(self._reopen_until_it_works())
 
     def recall(self) -> None:
-        """At startup, restore a recorded finding that the zone was rebuilt without this server."""
+        """Take the database out of service if a marker file says that it is superseded.
+
+        This runs at startup. The file records that the zone was rebuilt without this server.
+        """
         with suppress(OSError, UnicodeError):
             history, _, text = self._superseded.read_text().partition("\n")
             if history == self._lineage.history:
@@ -100,10 +108,15 @@ class Recovery:
 
     @property
     def _superseded(self) -> Path:
+        """The path of the file that records that the zone was rebuilt without this server."""
         path = self._replica.store.path
         return path.with_name(f"{path.name}.superseded")
 
     def _note(self, error: Superseded) -> None:
+        """Write the marker file that says that the zone was rebuilt without this server.
+
+        ``recall`` reads it at the next start. A failed write is ignored.
+        """
         text = f"{self._lineage.history}\n{error}"
         with suppress(StorageError):
             backup.write_whole(self._superseded, text.encode())
@@ -121,20 +134,21 @@ class Recovery:
     def _fail_if_unrecoverable(self, error: StorageError) -> bool:
         """Fail the server and return True if its data is lost and no other server has a copy."""
         core = self._replica.core
-        is_with_others = isinstance(error, ForeignDatabase)  # a peer reported it
-        if not _is_lost(error) or is_with_others or core.voters - {core.server_id}:
+        peer_has_data = isinstance(error, ForeignDatabase)  # a peer reported it
+        if not _is_lost(error) or peer_has_data or core.voters - {core.server_id}:
             return False
         self._status.fail(error)
         return True
 
     async def _close_database(self) -> None:
-        """Close the database."""
+        """Stop readers, wait for running jobs, and close the database without a checkpoint."""
         # An open reader would keep cached pages alive, and be the last connection to close.
         await self._release()
         await self._jobs.ended()
         self._replica.store.abandon()
 
     async def _reopen_until_it_works(self) -> None:
+        """Close the database, and retry opening it until that works, is hopeless or is stopped."""
         pauses = iter(Backoff(*PAUSE_SECONDS))
         await self._close_database()
         while not await self._is_closing_within(next(pauses)):
@@ -142,6 +156,7 @@ class Recovery:
                 return
 
     async def _is_closing_within(self, seconds: float) -> bool:
+        """Wait up to ``seconds`` for a call of ``close``, and return True if there was one."""
         try:
             async with asyncio.timeout(seconds):
                 await self._closing.wait()
@@ -150,7 +165,10 @@ class Recovery:
         return True
 
     async def _try_to_reopen(self) -> bool:
-        """Try once to reopen the database. Return whether to stop retrying."""
+        """Try once to reopen the database and rebuild the Raft core, and update the status.
+
+        Return True to stop retrying: the database works again, or the server has failed for good.
+        """
         status = self._status
         trouble = self._status.trouble
         assert trouble is not None
@@ -168,6 +186,9 @@ class Recovery:
         return True
 
     def _reopen(self, trouble: StorageError) -> None:
+        """Reopen the database, or start an empty one if ``trouble`` makes its data
+        untrustworthy.
+        """
         foreign = isinstance(trouble, ForeignDatabase)
         self._replica.store.reopen(put_aside=_is_lost(trouble), foreign=foreign)
 

@@ -54,7 +54,10 @@ class Removal:
         return self._replica.core.applied < self._index and self._database == self._identity()
 
     def _identity(self) -> str:
-        """Identify the database: a removal does not apply to a new one or to a rebuilt zone."""
+        """Return a text that identifies this database by its disk ID and the zone's history.
+
+        It is stored with a removal, which does not apply to a new database or a rebuilt zone.
+        """
         return f"{self._replica.store.state.disk} {self._lineage.history}"
 
     def link_closed(self, link: Link) -> None:
@@ -80,7 +83,7 @@ class Removal:
         self._changed()
 
     def reconcile(self) -> None:
-        """Forget a removal that no longer applies."""
+        """Delete the record of a removal that no longer applies, and then call ``changed``."""
         if self._index and not self.is_removed:
             self._index = 0
             with suppress(OSError):

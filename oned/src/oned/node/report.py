@@ -57,7 +57,7 @@ class Report:
         return core.serving and is_usable and not self._removal.is_removed
 
     def of_raft(self) -> RaftStatus:
-        """See ``oned.transactions.database.ReplicatedDatabase.status``."""
+        """Return this server's Raft role, term, log indexes and members."""
         core = self._replica.core
         return RaftStatus(
             server_id=core.server_id,
@@ -76,7 +76,7 @@ class Report:
         )
 
     def of_troubles(self) -> Iterator[str]:
-        """See ``oned.transactions.database.ReplicatedDatabase.troubles``."""
+        """Yield problems of this server or its peers, as phrases to follow the server's name."""
         database = self._status.database
         if database == "stuck":
             yield "waits for its disk: its database is stuck"
@@ -91,13 +91,16 @@ class Report:
         yield from self._observers.troubles()
 
     def of_follower(self, server_id: ServerId) -> Follower | None:
-        """See ``oned.transactions.database.ReplicatedDatabase.follower``."""
+        """Return a follower's lag in entries, and the seconds since its last reply.
+
+        Return None if the follower is unknown, or this server does not lead.
+        """
         core = self._replica.core
         progress = core.leadership.progress.get(server_id) if core.leadership else None
         if progress is None:
             return None
-        heard = progress.last_reply
-        silence = None if heard is None else self._now() - heard
+        last_reply = progress.last_reply
+        silence = None if last_reply is None else self._now() - last_reply
         return Follower(core.log.last_index - progress.match, silence)
 
     def of_all(self) -> dict[str, Any]:

@@ -1,4 +1,4 @@
-"""How a server gains and loses leadership, and notifies callers, hooks and metrics."""
+"""Transfers or gives up leadership, and reports role changes to callers, hooks and metrics."""
 
 from __future__ import annotations
 
@@ -69,7 +69,11 @@ class RoleChanges:
         self._noted: tuple[object, ...] = ()
 
     def note(self) -> None:
-        """Notify callers and hooks if this server has gained or lost leadership."""
+        """Detect a change of role or leader, and report it to observers, the log and metrics.
+
+        Gaining or losing leadership also fails the pending reads and queued proposals. Called in
+        each step.
+        """
         core = self._replica.core
         seen = core.role, core.term, core.leader_id, core.serving
         if seen == self._noted and core.leader_id != NO_SERVER:
@@ -102,13 +106,17 @@ class RoleChanges:
             self._observers.following(core.term)
 
     def hands_over(self) -> bool:
-        """See ``oned.transactions.database.ReplicatedDatabase.hands_over``."""
+        """Return True if this server is transferring leadership, or last lost it that way."""
         if (leadership := self._replica.core.leadership) is not None:
             return leadership.transfer is not None
         return self._ending is Ending.TRANSFERRED
 
     def _log_end(self, leadership: Leadership) -> None:
-        """Log why this server stepped down. Late heartbeats mean that it was too busy to lead."""
+        """Log why this server stepped down, and keep the reason for ``hands_over``.
+
+        The line says how late the heartbeats were, which reveals a server that was too busy to
+        lead.
+        """
         ending = self._ending = leadership.ending
         log = _log.info if ending in (Ending.TRANSFERRED, Ending.REMOVED) else _log.warning
         log(
@@ -120,7 +128,9 @@ class RoleChanges:
         )
 
     def _note_election(self, *, won: bool) -> None:
-        """Record the start or the end of this server's candidacy."""
+        """Start timing this server's candidacy, or if one is timed, count its outcome in
+        metrics.
+        """
         now = self._now()
         since = self._candidate_since
         if since is None:
@@ -130,7 +140,10 @@ class RoleChanges:
         self._metrics.election("won" if won else "lost", now - since if won else None)
 
     async def transfer(self, to: ServerId | None) -> bool:
-        """See ``oned.transactions.database.ReplicatedDatabase.transfer_leadership``."""
+        """Transfer leadership to ``to`` or the best follower; return True once stepped down.
+
+        Return False on a timeout, if this server does not lead, or if no voter can take over.
+        """
         core = self._replica.core
         try:
             core.transfer(self._now(), self._successor() if to is None else to)
@@ -158,9 +171,10 @@ class RoleChanges:
             _log.info("leadership transferred" if taken else "nobody took over leadership")
 
     def resign(self, to: ServerId | None = None) -> None:
-        """Step down because the database cannot be written, and ask a successor to campaign.
+        """Step down because the database cannot be written, and fail pending reads and proposals.
 
-        The message promises nothing about this server's disk, so it is safe to send.
+        A leader asks ``to``, or else the best follower, to campaign. That message promises nothing
+        about this server's disk, so it is safe to send.
         """
         core = self._replica.core
         if core.leadership is not None:

@@ -1,4 +1,4 @@
-"""The health of a server, which decides whether it takes part in its zone."""
+"""Tracks the health of a server and its database. Raft runs only while the state is RUNNING."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from oned.raft.timing import NOT_YET
 
 
 class State(Enum):
-    """A server's state. It takes part in its zone only while ``RUNNING``."""
+    """A server's state. It runs Raft only while ``RUNNING``."""
 
     RUNNING = auto()
     RECOVERING = auto()
@@ -60,7 +60,7 @@ class ServerStatus:
 
     @property
     def database(self) -> str:
-        """``ok``, or what is wrong with it, as ``/status`` reports it."""
+        """The database's health for ``/status``: ok, stuck, full, failed, foreign or damaged."""
         match self.trouble:
             case None:
                 return "stuck" if self.is_stuck else "ok"
@@ -80,7 +80,10 @@ class ServerStatus:
         return wait is not None and wait.is_stuck
 
     def begin_wait(self, syncs: float = 1) -> DiskWait:
-        """Record that writes wait for the disk from now on."""
+        """Record that writes now wait for disk work, and return that record.
+
+        ``syncs`` is the size of the work, as a multiple of one sync.
+        """
         self.wait = wait = DiskWait(self._now(), syncs)
         return wait
 
@@ -91,6 +94,7 @@ class ServerStatus:
             self.state = State.RECOVERING
 
     def database_works(self) -> None:
+        """Clear the database's error, and return a recovering server to ``RUNNING``."""
         self.trouble = None
         if self.state is State.RECOVERING:
             self.state = State.RUNNING

@@ -78,13 +78,18 @@ class Snapshots:
         self._received_bytes = 0
 
     async def close(self) -> None:
+        """Cancel the outgoing streams, and delete the current snapshot and backup exports."""
         await self._streams.stop()
         self._exports.close()
         self._backups.close()
 
     @asynccontextmanager
     async def backup(self) -> AsyncIterator[tuple[Path, Export]]:
-        """See ``oned.transactions.database.ReplicatedDatabase.backup``."""
+        """Export the database to a temporary file, and yield its path and metadata.
+
+        Raises:
+            StorageError: this server has no zone, its database is unhealthy, or the export failed.
+        """
         core = self._replica.core
         if not core.initialised:
             raise StorageError("this server holds no zone yet")
@@ -120,6 +125,10 @@ class Snapshots:
             self._streams.spawn("snapshot stream", stream, key=server_id, by=member.name)
 
     async def _stream(self, member: Member, term: Term) -> None:
+        """Send a member a snapshot, and report the outcome to the Raft core and the metrics.
+
+        A failure is logged, and delays the next attempt. A damaged local database starts recovery.
+        """
         index: Index | None = None
         self._sending_since[member.name] = self._now()
         try:
@@ -163,6 +172,7 @@ class Snapshots:
     # --- as the receiver ----------------------------------------------------------
 
     def _incoming(self, checksum: str) -> Path:
+        """Return the path at which the incoming snapshot with this checksum is stored."""
         return self._directory / f"incoming-{checksum}.gz"
 
     def offset(self, name: str, checksum: str) -> int:
@@ -174,10 +184,11 @@ class Snapshots:
     async def receive(
         self, name: str, headers: Mapping[str, str], offset: int, blocks: AsyncIterator[bytes]
     ) -> int:
-        """Store a stream, and install the snapshot once it is complete.
+        """Store a stream from byte ``offset`` on, install it, and return the log index reached.
 
         Raises:
-            PeerError: it is for another server, from an earlier term, or damaged.
+            PeerError: the snapshot is for another server, from an earlier term or damaged, or
+                another one is being received.
         """
         if self._receiving.locked():
             raise PeerError("another snapshot is being received")
@@ -193,6 +204,10 @@ class Snapshots:
     async def _receive(
         self, name: str, headers: Mapping[str, str], offset: int, blocks: AsyncIterator[bytes]
     ) -> int:
+        """Store, verify and install a snapshot, and return the log index reached.
+
+        The file is deleted afterwards, unless the stream was interrupted. Raises like ``receive``.
+        """
         offer = self._offer(headers)
         path = self._incoming(headers["checksum"])
         await self._store(path, offset, blocks)
@@ -208,7 +223,11 @@ class Snapshots:
             path.unlink(missing_ok=True)
 
     def _offer(self, headers: Mapping[str, str]) -> SnapshotOffer:
-        """Parse a snapshot's headers. Refuse one for another server or from an earlier term."""
+        """Parse a snapshot's headers into an offer, pass it to the Raft core, and return it.
+
+        Raises:
+            PeerError: the headers are malformed, for another server, or from an earlier term.
+        """
         try:
             term, leader, to, index = (int(headers[name]) for name in HEADERS)
         except (KeyError, ValueError) as error:
@@ -221,6 +240,11 @@ class Snapshots:
         return offer
 
     async def _store(self, path: Path, offset: int, blocks: AsyncIterator[bytes]) -> None:
+        """Append the blocks to ``path``, after deleting all other incoming snapshots.
+
+        Raises:
+            PeerError: the file's size is not ``offset``.
+        """
         for other in self._directory.glob("incoming-*"):
             if other != path:
                 other.unlink()
@@ -234,6 +258,13 @@ class Snapshots:
                 self._received_bytes += len(block)
 
     async def _install(self, path: Path, offer: SnapshotOffer, name: str) -> int:
+        """Replace the tables with the snapshot at ``path``, notify Raft, and return its index.
+
+        If a later entry is already committed, change nothing and return the commit index.
+
+        Raises:
+            PeerError: a newer term has begun.
+        """
         core = self._replica.core
         if offer.term < core.term:
             raise PeerError(f"term {core.term} has begun meanwhile")
@@ -251,4 +282,5 @@ class Snapshots:
 
 
 def _size(path: Path) -> int:
+    """Return a file's size in bytes, or 0 if it does not exist."""
     return path.stat().st_size if path.exists() else 0

@@ -1,4 +1,7 @@
-"""Schedules a node's steps and background tasks on the event loop."""
+"""Schedules a node's steps and background tasks on the event loop.
+
+A *step* feeds the Raft core its input, and carries out its output: see ``driver``.
+"""
 
 from __future__ import annotations
 
@@ -67,6 +70,7 @@ class Steps:
             self._timer = self._loop.call_later(max(0.0, deadline - now), self._expired)
 
     def _expired(self) -> None:
+        """Clear the timer that has just fired, and schedule a step."""
         self._timer = None
         self._timer_at = NEVER
         self.schedule()
@@ -76,10 +80,15 @@ class Steps:
         self._loop.call_soon(self._run, work)
 
     def _begin(self) -> None:
+        """Run the scheduled step, and allow another one to be scheduled."""
         self._is_scheduled = False
         self._run(self._step)
 
     def _run(self, work: Callable[[float], None]) -> None:
+        """Call ``work`` with the current time, if the server is running.
+
+        A storage error goes to ``database_failed``. Any other exception is fatal to the server.
+        """
         if self._status.state is not State.RUNNING:
             return
         try:

@@ -1,8 +1,8 @@
-"""Keeps servers apart that disagree about where one of them is.
+"""Detects two servers that disagree about the address of either, so that they do not connect.
 
-Only ``oned move`` changes the address of a disk that votes. So either one of them has not been told
-yet, or one is a copy: a clone that was given a new address, or an old machine that has come back.
-Neither certificate nor history tells a copy from its original.
+Only ``oned move`` changes the address of a voter that keeps its database. So either one server has
+not been told of the move yet, or one is a copy: a clone that was given a new address, or an old
+machine that has come back. Neither certificate nor history distinguishes a copy from its original.
 """
 
 from __future__ import annotations
@@ -14,9 +14,10 @@ Addresses = tuple[tuple[str, str, str], ...]
 
 
 def believed(configuration: Configuration, *, own: str, disk: str, peer: str) -> Addresses:
-    """Return the addresses of this server and a peer, according to ``configuration``.
+    """Return the addresses of the servers ``own`` and ``peer``, according to ``configuration``.
 
-    A server that is still being filled may be replaying former addresses, and so states none.
+    Return () unless this server is registered with the disk ID ``disk``: while it is still catching
+    up, it may be replaying former addresses.
     """
     member = configuration.named(own)
     if member is None or member.disk != disk:
@@ -29,7 +30,10 @@ def believed(configuration: Configuration, *, own: str, disk: str, peer: str) ->
 
 
 def disagreement(ours: Addresses, theirs: Addresses) -> str:
-    """Return the reason to refuse a peer, or "". Both ends come to the same result."""
+    """Return a reason to refuse the peer if a server has two different addresses, or else "".
+
+    Both ends come to the same result.
+    """
     for name, identity, address in ours:
         for _, other_identity, other in theirs:
             if identity == other_identity and address.lower() != other.lower():

@@ -1,5 +1,8 @@
-"""Runs ``oned.fitness`` in a node.
+"""Assesses how fit each server is to lead, and moves leadership by the rules of ``oned.fitness``.
 
-``assessment`` runs the probes, ``exchange`` carries reports between members, and ``watch`` acts on
-both once a second.
+A *probe* checks one aspect of a server, and returns *findings*. An *impairment* is a finding that
+makes the server less fit to lead; a *problem* is only reported.
+
+Begin with ``watch``, which acts once a second. ``assessment`` runs the probes, and ``exchange``
+carries reports between members.
 """

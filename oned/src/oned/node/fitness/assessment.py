@@ -1,4 +1,8 @@
-"""Runs a server's probes. One that fails finds nothing, and cannot harm the server."""
+"""Runs a server's health probes. One that fails is skipped, and cannot harm the server.
+
+A probe returns *findings*: *impairments*, which make the server less fit to lead, and *problems*,
+which are only reported. Its *facts* are data that it shares with the same probe on other servers.
+"""
 
 from __future__ import annotations
 
@@ -64,22 +68,28 @@ class Assessment:
     def renew(
         self, now: float, known: Iterable[Finding], peers: Mapping[str, FitnessReport]
     ) -> None:
-        """Ask all probes, and add their findings to those that are ``known``."""
-        found = list(known)
+        """Run all probes, replace ``facts``, ``findings`` and ``problems``, and log the changes.
+
+        ``known`` has further findings that need no probe. A finding counts only once it has lasted
+        for the minimum time of its kind.
+        """
+        findings = list(known)
         self.facts = {}
         for probe in self.probes:
             try:
                 if (facts := probe.facts()) is not None:
                     self._share(probe, msgspec.msgpack.encode(facts))
-                found += probe.judge(_decoded(probe, peers))
+                findings += probe.judge(_decoded(probe, peers))
             except Exception as error:  # noqa: BLE001 (one probe must not stop the others)
                 self._log_failure(probe, error)
-        found = self._credible(found)
-        self._since = {it.name: self._since.get(it.name, now) for it in found}
+        findings = self._credible(findings)
+        self._since = {finding.name: self._since.get(finding.name, now) for finding in findings}
         lasting = [
-            it for it in found if now - self._since[it.name] >= problems.ALL[it.name].after_seconds
+            finding
+            for finding in findings
+            if now - self._since[finding.name] >= problems.ALL[finding.name].after_seconds
         ]
-        before = {it.name for it in self.findings}
+        before = {finding.name for finding in self.findings}
         lasting.sort(key=lambda finding: -finding.severity)
         own = [finding for finding in lasting if finding.name in impairments.ALL]
         others = [finding for finding in lasting if finding.name not in impairments.ALL]
@@ -88,7 +98,7 @@ class Assessment:
         self._set_problems(tuple(others[:PROBLEMS_MAX]))
 
     def _credible(self, findings: list[Finding]) -> list[Finding]:
-        """While descriptors are short, drop the new findings that this may have caused."""
+        """Return the findings, without new ones that a lack of file descriptors may have caused."""
         if all(finding.name != impairments.DESCRIPTORS.name for finding in findings):
             return findings
         kept = {finding.name for finding in (*self.findings, *self.problems)} | _ALWAYS_CREDIBLE
@@ -111,10 +121,12 @@ class Assessment:
             _log.info("a problem has ended", problem=name)
 
     def renew_facts(self, probe: Probe[Any]) -> None:
+        """Ask one probe for its current facts, and store them in ``facts``."""
         with self._guarded(probe):
             self._share(probe, msgspec.msgpack.encode(probe.facts()))
 
     def hear(self, peer: str, report: FitnessReport) -> None:
+        """Pass a peer's facts to the probes that want them on arrival (``is_prompt``)."""
         for probe in self.probes:
             if probe.is_prompt:
                 with self._guarded(probe):
@@ -122,19 +134,28 @@ class Assessment:
                         probe.hear(peer, facts)
 
     def _share(self, probe: Probe[Any], data: bytes) -> None:
+        """Store a probe's encoded facts for the next report; raise ``ValueError`` if too large."""
         if len(data) > FACTS_BYTES:
             raise ValueError(f"its facts exceed {FACTS_BYTES} bytes")
         self.facts[probe.name] = data
 
     def _log_changes(self, before: set[str]) -> None:
-        for each in self.findings:
-            if each.name not in before:
-                _log.warning(f"this server {each.detail}", impairment=each.name, remedy=each.remedy)
-        for name in sorted(before - {it.name for it in self.findings}):
+        """Log the impairments that have begun or ended, given the names of those ``before``."""
+        for finding in self.findings:
+            if finding.name not in before:
+                _log.warning(
+                    f"this server {finding.detail}", impairment=finding.name, remedy=finding.remedy
+                )
+        for name in sorted(before - {finding.name for finding in self.findings}):
             _log.info("an impairment has ended", impairment=name)
 
     @contextmanager
     def _guarded(self, probe: Probe[Any]) -> Iterator[None]:
+        """Suppress a probe's exceptions inside the block.
+
+        An exception is logged unless it is a storage error, or of the type last logged for this
+        probe.
+        """
         try:
             yield
         except Exception as error:  # noqa: BLE001 (one probe must not stop the others)
@@ -150,7 +171,10 @@ class Assessment:
 
 
 def _decoded(probe: Probe[Any], peers: Mapping[str, FitnessReport]) -> dict[str, Any]:
-    """Return the peers' facts for a probe, except those in another release's form."""
+    """Return each peer's decoded facts for a probe, by name. Undecodable facts are skipped.
+
+    Another release may use another format.
+    """
     decoded: dict[str, Any] = {}
     for name, report in peers.items():
         if probe.shares is not None and probe.name in report.facts:

@@ -23,6 +23,8 @@ TRANSFERS_KEPT = 64
 
 
 class _Heard(NamedTuple):
+    """A peer's last report, and the time at which it arrived."""
+
     report: FitnessReport
     at: float
 
@@ -77,21 +79,38 @@ class Exchange:
         return link is not None and not link.refused and not link.supports(FITNESS)
 
     def broadcast(self) -> None:
-        """Send all members the report, and forget what is no longer of use."""
+        """Send this server's report to all connected members.
+
+        First drop the reports of former members, and the records of old leadership transfers.
+        """
         now = self._now()
         members = self._replica.core.configuration.members
-        self._heard = {it.name: self._heard[it.name] for it in members if it.name in self._heard}
-        last = sorted(self.transfers.items(), key=lambda it: it[1])[-TRANSFERS_KEPT:]
-        self.transfers = {key: it for key, it in last if now - it.at < WINDOW_SECONDS}
+        self._heard = {
+            member.name: self._heard[member.name]
+            for member in members
+            if member.name in self._heard
+        }
+        last = sorted(self.transfers.items(), key=lambda item: item[1])[-TRANSFERS_KEPT:]
+        self.transfers = {
+            key: attempt for key, attempt in last if now - attempt.at < WINDOW_SECONDS
+        }
         for member in members:
             self._send(member.name)
 
     def greeted(self, link: Link) -> None:
-        """Do not keep a peer that has just started waiting for its first report."""
+        """Send a report to a peer after its handshake, unless a recent one has come from it.
+
+        So a peer that has just started need not wait for the next broadcast.
+        """
         if link.name not in self.fresh():
             self._send(link.name)
 
     def received(self, link: Link, report: FitnessReport) -> None:
+        """Store a member's report, pass it to ``on_report``, and merge its leadership transfers.
+
+        Its timestamps update the estimate of that member's clock. A sender that is new, or cannot
+        measure the round trip yet, gets a report in return.
+        """
         if link.refused or self._link(link.name) is None:
             return
         now = self._now()
@@ -99,9 +118,9 @@ class Exchange:
         is_first = link.name not in self.fresh()
         self._heard[link.name] = _Heard(report, now)
         self.on_report(link.name, report)
-        for each in report.transfers[:TRANSFERS_KEPT]:
+        for transfer in report.transfers[:TRANSFERS_KEPT]:
             self.transfers.setdefault(
-                each.key, Attempt(now - max(each.age_seconds, 0.0), each.causes)
+                transfer.key, Attempt(now - max(transfer.age_seconds, 0.0), transfer.causes)
             )
         if (
             timing.echo is not None
@@ -113,11 +132,13 @@ class Exchange:
             self._send(link.name)  # so that it can measure the round trip
 
     def _link(self, name: str) -> Link | None:
+        """Return the connection to an accepted member that supports reports, or else None."""
         link = self._connections.link(name)
         is_member = self._replica.core.configuration.named(name) is not None
         return link if link and is_member and not link.refused and link.supports(FITNESS) else None
 
     def _send(self, name: str) -> None:
+        """Send this server's report to one member, unless it is unavailable or backlogged."""
         link = self._link(name)
         if link is None or link.queued_bytes >= BACKLOG_BYTES:
             return
@@ -126,6 +147,7 @@ class Exchange:
         if (heard := self._heard.get(name)) is not None and now - heard.at < FRESH_SECONDS:
             timing = replace(timing, echo=heard.report.timing.sent, held=now - heard.at)
         transfers = tuple(
-            PastTransfer(key, now - it.at, it.causes) for key, it in self.transfers.items()
+            PastTransfer(key, now - attempt.at, attempt.causes)
+            for key, attempt in self.transfers.items()
         )
         link.send(replace(self._own(timing), hears=tuple(self.fresh()), transfers=transfers))

@@ -1,4 +1,8 @@
-"""Assesses this server once a second, and makes it hand over if it leads and another is fitter."""
+"""Assesses this server once a second, and transfers its leadership if another server is fitter.
+
+*Probes* check the server's health. An *impairment* is a finding that makes it less fit to lead,
+such as a slow disk. Servers send each other their findings in *reports*.
+"""
 
 from __future__ import annotations
 
@@ -40,7 +44,7 @@ _log = structlog.get_logger()
 
 
 class FitnessWatch:
-    """This server's knowledge of who could lead.
+    """Tracks each member's fitness to lead, and chooses the leader's successor.
 
     Args:
         transfer: transfers leadership, and returns whether this server has stepped down.
@@ -84,10 +88,12 @@ class FitnessWatch:
                 probe.share_now = partial(self._share_now, probe)  # type: ignore[method-assign]
 
     def _share_now(self, probe: Probe[Any]) -> None:
+        """Refresh the data that a probe shares, and send all members a report immediately."""
         self._assessment.renew_facts(probe)
         self.exchange.broadcast()
 
     def start(self) -> None:
+        """Start the periodic assessment, and each probe's background task."""
         self._started = self._now()
         self._tasks.repeat("fitness", self._assess_and_act, INTERVAL_SECONDS)
         for probe in self._assessment.probes:
@@ -95,6 +101,7 @@ class FitnessWatch:
             self._probe_tasks.keep(f"probe {probe.name}", work, probe=probe.name)
 
     async def stop(self) -> None:
+        """Stop the assessment and the probes, and save the zone's time to disk."""
         await self._tasks.stop()
         await self._probe_tasks.stop()
         self.clock.save()
@@ -105,16 +112,22 @@ class FitnessWatch:
         return any(finding.name == impairment for finding in self._assessment.findings)
 
     def successor(self) -> ServerId | None:
-        """Return the fittest voter that is ready, or else the one with the longest log."""
+        """Return the fittest voter that is ready to take over, or else the most advanced one.
+
+        Return None if this server does not lead, or no voter can take over.
+        """
         leadership = self._replica.core.leadership
         if leadership is None:
             return None
         best = leadership.successor()
-        ready = [it for it in self._rivals() if it.is_ready]
-        fittest = min(ready, key=lambda it: (choice.rank(it), it.server_id != best), default=None)
+        ready = [rival for rival in self._rivals() if rival.is_ready]
+        fittest = min(
+            ready, key=lambda rival: (choice.rank(rival), rival.server_id != best), default=None
+        )
         return best if fittest is None else fittest.server_id
 
     def overview(self) -> Overview:
+        """Return each member's role, impairments, problems and clock offset, as seen from here."""
         core = self._replica.core
         reports = self.exchange.fresh()
         leader = core.configuration.get(core.leader_id)
@@ -123,10 +136,13 @@ class FitnessWatch:
             stays = reports[leader.name].stays
         members = {self._name: (core.server_id, self._settings.solo)}
         if not self._settings.solo:
-            members |= {it.name: (it.server_id, it.voter) for it in core.configuration.members}
+            members |= {
+                member.name: (member.server_id, member.voter)
+                for member in core.configuration.members
+            }
         reports[self._name] = self._report(Timing(self._now(), 0.0))
         servers = []
-        for name, (server_id, is_voter) in sorted(members.items(), key=lambda it: it[1]):
+        for name, (server_id, is_voter) in sorted(members.items(), key=lambda item: item[1]):
             report = reports.get(name)
             findings = report.findings if report else None
             offset = self.clock.offset(name)
@@ -154,6 +170,7 @@ class FitnessWatch:
         )
 
     def _problems(self) -> tuple[Concern, ...]:
+        """Return this server's findings other than impairments, including failing tasks."""
         findings = self._assessment.problems
         # This is no probe, because the task that asks the probes may be the one that fails.
         if names := background.failing():
@@ -161,17 +178,26 @@ class FitnessWatch:
         return tuple(concern_of(finding, self._name) for finding in findings)
 
     def _leads(self, peer: ServerId, report: FitnessReport | None) -> bool:
-        """Whether a peer leads. While the database has failed, the Raft core is out of date."""
+        """Return True if a peer is the leader.
+
+        While the database has failed, the Raft core is out of date, so the peer's report is
+        preferred.
+        """
         if self._status.trouble is not None and report is not None and report.leads is not None:
             return report.leads
         return peer == self._replica.core.leader_id
 
     def _state(self, name: str, findings: tuple[Finding, ...] | None) -> State:
+        """Classify a member as fit or impaired by its findings.
+
+        Without a report (None), it is unreachable, or unknown if its release sends none.
+        """
         if findings is None:
             return State.UNKNOWN if self.exchange.is_unknown(name) else State.UNREACHABLE
         return State.IMPAIRED if impairing(findings) else State.FIT
 
     def _report(self, timing: Timing) -> FitnessReport:
+        """Build this server's report from the last assessment, with the given timestamps."""
         return FitnessReport(
             timing,
             uptime=timing.sent - self._started,
@@ -192,11 +218,16 @@ class FitnessWatch:
             await self._hand_over(self._choice.to)
 
     def _assess(self) -> None:
+        """Update the zone's clock, run the probes, and decide whether to transfer leadership.
+
+        The decision is stored in ``_choice``. This also tells the Raft core whether to campaign
+        last in an election.
+        """
         core = self._replica.core
         now = self._now()
         reports = self.exchange.fresh()
         members = () if self._settings.solo else core.configuration.members
-        voters = [it.name for it in members if it.voter]
+        voters = [member.name for member in members if member.voter]
         if self._settings.solo:
             voters = [self._name]
         self.clock.tick(voters, list(filter(self.exchange.is_unknown, voters)))
@@ -204,9 +235,10 @@ class FitnessWatch:
         findings = self._assessment.findings
         rivals = self._rivals()
         self._troubled_at = {
-            it.server_id: now if impairing(it.findings or ()) else it.troubled_at for it in rivals
+            rival.server_id: now if impairing(rival.findings or ()) else rival.troubled_at
+            for rival in rivals
         }
-        others = [it for it in rivals if it.server_id != core.leader_id]
+        others = [rival for rival in rivals if rival.server_id != core.leader_id]
         core.campaigns_last = choice.campaigns_last(findings, others)
         if core.leadership is None or not core.serving or core.leadership.transfer is not None:
             self._choice = Choice()
@@ -242,14 +274,22 @@ class FitnessWatch:
         if self._status.trouble is not None:
             yield DATABASE.found(f"cannot write its database, which is {self._status.database}")
         yield from self.clock.findings()
-        voters = [it.name for it in self._replica.core.configuration.members if it.voter]
+        voters = [
+            member.name for member in self._replica.core.configuration.members if member.voter
+        ]
         hears = {name: report.hears for name, report in reports.items()}
         yield from contact.findings(self._name, hears, voters)
 
     def _rivals(self) -> list[Rival]:
+        """Return the other voters, each with its impairments and whether it could take over.
+
+        To take over, a voter must have contact with a majority, and have caught up.
+        """
         core = self._replica.core
         reports = self.exchange.fresh()
-        voters = {it.name: it.server_id for it in core.configuration.members if it.voter}
+        voters = {
+            member.name: member.server_id for member in core.configuration.members if member.voter
+        }
         rivals = []
         for name, server_id in voters.items():
             if name == self._name:
@@ -257,9 +297,13 @@ class FitnessWatch:
             if (report := reports.get(name)) is None:
                 has_majority = self.exchange.is_unknown(name)
             else:
-                heard = [it for it in voters if it in report.hears or self.exchange.is_unknown(it)]
+                contacts = [
+                    voter
+                    for voter in voters
+                    if voter in report.hears or self.exchange.is_unknown(voter)
+                ]
                 has_majority = quorum.is_quorum(
-                    {server_id, *map(voters.__getitem__, heard)}, core.voters
+                    {server_id, *map(voters.__getitem__, contacts)}, core.voters
                 )
             rivals.append(
                 Rival(
@@ -273,7 +317,10 @@ class FitnessWatch:
         return rivals
 
     def _keeps_up(self, server_id: ServerId) -> bool:
-        """Whether a follower answers and has caught up. Only a leader can tell."""
+        """Return True if a follower has replied recently and has caught up.
+
+        Only a leader can tell, so on any other server this is always True.
+        """
         core = self._replica.core
         if core.leadership is None:
             return True
@@ -286,12 +333,20 @@ class FitnessWatch:
         )
 
     def _despite(self, server_id: ServerId) -> tuple[str, ...]:
+        """Return the impairments despite which an administrator chose this server as the leader.
+
+        Return () if there are none, or the database cannot be read.
+        """
         if self._status.trouble is None:
             with suppress(StorageError):  # the store has reported it
                 return kept_leader.despite(self._replica.store, server_id)
         return ()
 
     async def _hand_over(self, to: ServerId) -> None:
+        """Transfer leadership to ``to``, after recording the attempt and telling the members.
+
+        If the transfer fails, ``to`` counts as recently impaired in later choices.
+        """
         now = self._now()
         term = self._replica.core.term
         findings = impairing(self._assessment.findings)

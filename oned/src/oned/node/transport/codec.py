@@ -29,7 +29,7 @@ PROTOCOL = 1
 """The protocol version. A peer with another version is refused in the handshake."""
 
 DIGESTS = "digests"
-"""The peer takes part in the corruption check."""
+"""The peer answers the digest requests of the corruption check."""
 
 SAMPLES = "samples"
 """The peer exchanges monitoring samples."""
@@ -112,7 +112,7 @@ class Hello:
         remembers: the sender's record of the receiver.
         proofs: proofs of the sender's membership, for a receiver that does not list it: see
             ``oned.model.tables.recognition``. May be empty.
-        addresses: where the sender takes both ends to be: see ``oned.node.whereabouts``.
+        addresses: both ends' addresses according to the sender: see ``oned.node.whereabouts``.
     """
 
     protocol: int
@@ -288,10 +288,10 @@ def _check(frame: Frame) -> None:
             raise PeerError(f"{type(frame).__name__}: {name} is out of range")
     if isinstance(frame, FitnessReport):
         timing = frame.timing
-        ages = [each.age_seconds for each in frame.transfers]
+        ages = [transfer.age_seconds for transfer in frame.transfers]
         times = (timing.sent, timing.wall, timing.echo or 0.0, timing.held, frame.uptime, *ages)
         *belief, leap = astuple(timing.belief) if timing.belief else (None,)
-        if not all(abs(each or 0) <= NUMBER_MAX for each in (*times, *belief, *(leap or ()))):
+        if not all(abs(value or 0) <= NUMBER_MAX for value in (*times, *belief, *(leap or ()))):
             raise PeerError("FitnessReport: a time is out of range")
     elif isinstance(frame, AppendRequest):
         if not 0 <= frame.lease <= LEASE_SECONDS_MAX:

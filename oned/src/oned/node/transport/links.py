@@ -73,7 +73,7 @@ class Link:
 
     @property
     def run(self) -> str:
-        """The ID of the peer's run (see ``Holdings``), or "" before its handshake."""
+        """The random ID that changes when the peer reopens its database; "" if not reported."""
         return self.hello.holds.run if self.hello and self.hello.holds else ""
 
     def supports(self, name: str) -> bool:
@@ -85,7 +85,10 @@ class Link:
         return self._close_reason.encode() == refusal.encode()[:REASON_BYTES]
 
     def send(self, frame: Frame) -> bool:
-        """Queue a frame. Return False if it was dropped because the peer is too slow."""
+        """Queue a frame. Return False if it was dropped because the peer is too slow.
+
+        A handshake is never dropped: it replaces the frames in a full queue.
+        """
         data = codec.encode(frame)
         if len(self._queue) >= QUEUE_FRAMES or self._queued_bytes + len(data) > QUEUE_BYTES:
             if not isinstance(frame, Hello):
@@ -115,7 +118,7 @@ class Link:
         self._wake.set()
 
     def observe(self) -> tcp.TcpState | None:
-        """Return what the kernel knows about the connection, or None if it is closed."""
+        """Return the kernel's TCP statistics for the connection, or None if it is closed."""
         return tcp.observe(self._socket.get_extra_info("socket"))
 
     async def receive(self) -> Frame | None:
@@ -146,6 +149,7 @@ class Link:
                 await self._socket.close()
 
     async def _write(self) -> None:
+        """Send queued frames and requested pongs until the connection fails or is closed."""
         # Only ``close`` cancels this. Suppress that, because a cancelled task keeps its traceback,
         # and with it this link and its buffers, until the next garbage collection: days in a quiet
         # process.

@@ -60,7 +60,10 @@ _log = structlog.get_logger()
 
 
 class Untold(PeerError):
-    """A refusal from which the peer must not conclude that its zone was rebuilt."""
+    """A refusal that is sent without a final handshake.
+
+    From that handshake, the peer might wrongly conclude that its zone was rebuilt.
+    """
 
 
 class PeerEvents(snapshot_streams.SnapshotEvents, Protocol):
@@ -71,7 +74,7 @@ class PeerEvents(snapshot_streams.SnapshotEvents, Protocol):
         ...
 
     def remembers(self, name: str) -> Remembered | None:
-        """Return the highest position that a peer is known to have promised."""
+        """Return the highest log position that a peer has acknowledged; None if unknown."""
         ...
 
     def is_listed(self, name: str) -> bool:
@@ -86,7 +89,8 @@ class PeerEvents(snapshot_streams.SnapshotEvents, Protocol):
         """
         ...
 
-    def link_closed(self, link: Link) -> None: ...
+    def link_closed(self, link: Link) -> None:
+        """Handle the end of a connection, even one that never completed its handshake."""
 
     def peer_gone(self, name: str) -> None:
         """Handle a peer whose machine refuses connections, or acknowledges nothing."""
@@ -96,9 +100,11 @@ class PeerEvents(snapshot_streams.SnapshotEvents, Protocol):
         """Return the name of the leader that this server follows, if any."""
         ...
 
-    def timers(self) -> Options: ...
+    def timers(self) -> Options:
+        """Return Raft's timing options, such as the heartbeat interval and election timeout."""
 
-    def frame_received(self, link: Link, frame: Frame) -> None: ...
+    def frame_received(self, link: Link, frame: Frame) -> None:
+        """Handle a frame other than a handshake, from a peer whose handshake has arrived."""
 
 
 class Peers:
@@ -191,7 +197,7 @@ class Peers:
             await self.certificates.stop()
 
     def reach(self, members: Mapping[str, str]) -> None:
-        """Keep a connection to each of these peers, given as name → ``host:port``."""
+        """Keep dialling exactly these peers, given as name → ``host:port``, and no others."""
         wanted = {(name, address) for name, address in members.items() if name != self._name}
         for key in sorted(self._wanted - wanted):
             self._dialers.cancel(key)
@@ -257,22 +263,26 @@ class Peers:
     # --- connecting ----------------------------------------------------------------
 
     async def _dial(self, name: str, address: str) -> None:
+        """Keep a connection to a peer until cancelled, reconnecting with backoff.
+
+        If the peer's machine refuses the connection and there is no other, call ``peer_gone``.
+        """
         backoff = Backoff(*REDIAL_SECONDS)
         pause = backoff.first
-        said = ""
+        logged_error = ""
         lost = self._lost[name] = asyncio.Event()
         while True:
             try:
                 if await self._connect(name, address):
                     pause = backoff.first
-                    said = ""
+                    logged_error = ""
             except (aiohttp.ClientError, OSError, TimeoutError, PeerError) as error:
-                if describe(error) != said:
-                    said = describe(error)
+                if describe(error) != logged_error:
+                    logged_error = describe(error)
                     log = _log.warning if isinstance(error, PeerError) else _log.info
                     if dates := pki.date_trouble(error):
                         log = _log.warning
-                    log("peer unreachable", peer=name, address=address, error=dates or said)
+                    log("peer unreachable", peer=name, address=address, error=dates or logged_error)
                 refused = isinstance(error, OSError) and error.errno == errno.ECONNREFUSED
                 if refused and not self._links.get(name):
                     self._events.peer_gone(name)
@@ -313,14 +323,20 @@ class Peers:
             return await self._serve_link(Link(name, socket, remembered))
 
     def _own_date_trouble(self) -> str:
-        """Explain why peers hang up, if this server's certificate has expired. They do not say."""
+        """Return an error message if this server's certificate has expired, or else "".
+
+        Peers then close the connection without giving a reason.
+        """
         if not self.certificates.has_expired():
             return ""
         end = self.certificates.report()["not_after"]
         return f"this server's certificate expired at {end}. {reissue_advice(self._name)}"
 
     async def _redial_if_moved(self, name: str, host: str, limit: asyncio.Timeout) -> None:
-        """End an attempt to connect to a remembered address as soon as another one is known."""
+        """Abort a connection attempt to a cached address as soon as DNS gives another one.
+
+        This expires the attempt's timeout ``limit``, and makes the dialer retry without a pause.
+        """
         with contextlib.suppress(OSError):
             tried, is_remembered = await SERVERS.resolve(host)
             while is_remembered and set(SERVERS.remembered(host)) == set(tried):
@@ -337,6 +353,7 @@ class Peers:
         )
 
     async def _accept(self, request: web.Request) -> web.StreamResponse:
+        """Authenticate an incoming request, and serve it as a WebSocket until it closes."""
         peer = self._peer(request)
         remembered = self._events.remembers(peer)
         socket = AcceptedSocket(request, max_msg_size=codec.FRAME_BYTES, heartbeat=IDLE_SECONDS)
@@ -346,7 +363,10 @@ class Peers:
         return socket
 
     async def _serve_link(self, link: Link) -> bool:
-        """Send the handshake, then pass frames to the node until the connection ends."""
+        """Register a connection, and pass its handshakes and frames to the node until it ends.
+
+        Return True if the peer sent a handshake, and neither end refused the other.
+        """
         links = self._links.setdefault(link.name, [])
         links.append(link)
         if len(links) > LINKS_A_PEER:
@@ -393,19 +413,27 @@ class Peers:
                 lost.set()
 
     def _log_refusal(self, name: str, refusal: str) -> None:
-        """Log a refusal once, however often the peer retries."""
+        """Log a peer's refusal, unless the same one was logged within ``REFUSED_AGAIN_SECONDS``."""
         now = self._now()
-        said, at = self._refusals.get(name, ("", 0.0))
-        if refusal != said or now > at + REFUSED_AGAIN_SECONDS:
+        logged_refusal, logged_at = self._refusals.get(name, ("", 0.0))
+        if refusal != logged_refusal or now > logged_at + REFUSED_AGAIN_SECONDS:
             if len(self._refusals) >= REFUSALS_KNOWN:
                 self._refusals.clear()
             self._refusals[name] = refusal, now
             _log.warning("peer refused", peer=name, error=refusal)
 
     def _close_soon(self, link: Link, refusal: str = "") -> None:
+        """Close a connection in a background task, sending ``refusal`` as the reason, if any."""
         self._tasks.spawn("peer disconnection", link.close(refusal), peer=link.name)
 
     def _greeted(self, link: Link, hello: Hello) -> None:
+        """Store a peer's handshake in ``link``, and have the node validate it.
+
+        A peer that is not a listed member gets this server's handshake only after passing.
+
+        Raises:
+            PeerError: the protocol versions differ, or the node refuses the peer.
+        """
         if hello.protocol != codec.PROTOCOL:
             raise PeerError(f"it speaks protocol {hello.protocol}, this server {codec.PROTOCOL}")
         is_new = link.hello is None
@@ -417,7 +445,10 @@ class Peers:
     # --- checking ------------------------------------------------------------------
 
     async def _watch_leader(self) -> None:
-        """Report a leader whose machine has died: see ``silence``."""
+        """Poll the connections to the leader, and call ``peer_gone`` if its machine seems dead.
+
+        This runs until cancelled. ``silence`` decides when to send probes, and what they show.
+        """
         watched = None
         suspicion = None
         while True:

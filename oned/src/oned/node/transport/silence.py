@@ -70,7 +70,11 @@ def patience_seconds(options: Options, connections: Sequence[TcpState]) -> float
 def judge(
     options: Options, connections: Sequence[TcpState], suspicion: Suspicion | None
 ) -> Verdict:
-    """Decide from all connections to the leader. One that is heard outweighs the others."""
+    """Decide whether to wait, to knock, or to declare the leader's machine dead.
+
+    ``connections`` are all those to the leader; a packet on any of them shows that it is alive.
+    ``suspicion`` is that of the previous verdict.
+    """
     overdue = overdue_seconds(options)
     silence = min((each.silence for each in connections), default=0.0)
     if silence < overdue:

@@ -57,6 +57,7 @@ def routes(events: SnapshotEvents, peer: Callable[[web.Request], str]) -> list[w
     """
 
     async def tell_offset(request: web.Request) -> web.Response:
+        """Answer a GET with the number of bytes already received, or with 409 if refused."""
         name = peer(request)
         try:
             offset = events.snapshot_offset(name, request.match_info["checksum"])
@@ -65,6 +66,7 @@ def routes(events: SnapshotEvents, peer: Callable[[web.Request], str]) -> list[w
         return web.json_response({"offset": offset})
 
     async def receive(request: web.Request) -> web.Response:
+        """Install the snapshot in a PUT, and answer with the log index, or with 409 if refused."""
         name = peer(request)
         headers = {**request.headers, "checksum": request.match_info["checksum"]}
         try:
@@ -120,10 +122,10 @@ async def _answer(response: aiohttp.ClientResponse, name: str) -> int:
 
 
 async def _received(request: web.Request) -> AsyncIterator[bytes]:
-    """The blocks of a stream.
+    """Yield the request's body in blocks.
 
     Raises:
-        PeerError: it has stalled.
+        PeerError: no data has arrived for ``STALL_SECONDS``.
     """
     while True:
         try:
@@ -152,6 +154,7 @@ async def _blocks(path: Path, offset: int, deadline: asyncio.Timeout) -> AsyncIt
 
 
 def _extend(deadline: asyncio.Timeout, seconds: float) -> None:
+    """Move the deadline to ``seconds`` from now, unless it is no longer active."""
     # aiohttp reads the blocks in a task of its own, which may run once more after the deadline.
     with suppress(RuntimeError):
         deadline.reschedule(asyncio.get_running_loop().time() + seconds)

@@ -46,10 +46,10 @@ class PeerConnector(aiohttp.TCPConnector):
         self._expected = certificates, zone_uuid, name
 
     async def connect(self, *request: Any, **options: Any) -> aiohttp.connector.Connection:
-        """See ``aiohttp.BaseConnector.connect``.
+        """Open a connection, and return it after verifying the peer's certificate.
 
         Raises:
-            PeerError: another server, or none, is at the other end.
+            PeerError: the other end is not the expected server of this zone.
         """
         connection = await super().connect(*request, **options)
         try:
@@ -72,6 +72,7 @@ class AcceptedSocket(web.WebSocketResponse):
         self._connection = request.protocol
 
     async def close(self, **options: Any) -> bool:
+        """Break aiohttp's reference cycle and close the socket; return False if already closed."""
         with contextlib.suppress(AttributeError):  # private to aiohttp
             self._connection._data_received_cb = None  # noqa: SLF001
         return await super().close(**options)
