@@ -1,4 +1,7 @@
-"""Applies a committed log entry to the tables, inside the store's transaction."""
+"""Applies a committed log entry to the tables, inside the store's transaction.
+
+A *followed* table is one whose changed rows are reported to the caller, with old and new values.
+"""
 
 from __future__ import annotations
 
@@ -120,9 +123,10 @@ def apply_entry(
 
 
 def insert_records(writer: Connection, applied: Applied) -> None:
-    """Store the audit records of the entries so far, before their transaction ends.
+    """Insert the audit records in ``applied.records``, and empty that list.
 
-    They share statements, because this thread has to win back the GIL after each one.
+    Call this before the transaction ends. Several records share one INSERT, because this thread has
+    to reacquire the GIL after each statement.
     """
     waiting = applied.records
     applied.records = []
@@ -132,6 +136,11 @@ def insert_records(writer: Connection, applied: Applied) -> None:
 
 
 def _known_subject(entry: Entry, statement: Statement) -> Subject:
+    """Return the table that a statement writes, and where the row's key is in the statement.
+
+    Raises:
+        NewerRelease: the statement or its table is unknown to this release.
+    """
     row = subject(statement.sql)
     if row is None or row.table not in REPLICATED:
         raise NewerRelease(
@@ -141,6 +150,10 @@ def _known_subject(entry: Entry, statement: Statement) -> Subject:
 
 
 def _unfit(entry: Entry, error: Exception) -> NewerRelease | Nondeterminism:
+    """Return the exception for an entry whose statement has failed with ``error``.
+
+    It is ``NewerRelease`` for a missing table or column, and otherwise ``Nondeterminism``.
+    """
     if is_by_schema(error):
         return NewerRelease(
             f"log entry {entry.index} does not fit the tables of this release ({error})"
@@ -151,10 +164,13 @@ def _unfit(entry: Entry, error: Exception) -> NewerRelease | Nondeterminism:
 def _execute_followed(
     writer: Connection, row: Subject, statement: Statement, recent: RecentRows
 ) -> list[RowChange]:
-    """Run a statement, and return its rows before and after. Only a DELETE may have several."""
+    """Run a statement, update the cache, and return each affected row's old and new values.
+
+    Only a DELETE may affect several rows.
+    """
     names = REPLICATED[row.table]
     width = KEY_WIDTHS.get(row.table, 1)
-    if len(statement.parameters) < width:  # It deletes all rows whose keys begin alike.
+    if len(statement.parameters) < width:  # It deletes all rows with this key prefix.
         select = f"SELECT {', '.join(names)}{statement.sql.removeprefix('DELETE')}"
         deleted = writer.execute(select, statement.parameters).fetchall()
         writer.execute(statement.sql, statement.parameters)
@@ -186,4 +202,5 @@ def _named(names: tuple[str, ...], rows: list[Row]) -> dict[str, Value] | None:
 
 
 def _key(values: Row) -> Value:
+    """Return a primary key as one value: its only column, or a JSON array of several."""
     return values[0] if len(values) == 1 else json.dumps(values)

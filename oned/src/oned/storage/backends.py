@@ -40,7 +40,7 @@ def build_mirror(
     creates_zone: bool = False,
     namespace: str = "",
 ) -> Mirror | None:
-    """Return a server's mirror, not yet connected; None if it uses only SQLite."""
+    """Return the writer of a server's copy in MySQL, not yet connected; None with only SQLite."""
     if settings.is_shared:
         settings = replace(settings, schema=shared_schema_name(settings.schema, namespace, server))
     if (schema := _schema(settings)) is None:
@@ -51,7 +51,10 @@ def build_mirror(
 
 
 def shared_schema_name(prefix: str, namespace: str, server: str) -> str:
-    """Return the name of a server's schema with DB/SHARED. One that is too long ends in a hash."""
+    """Return ``prefix_namespace_server``, the name of a server's schema in a shared MySQL.
+
+    Empty parts are omitted. A name that is too long is cut, and ends in a hash.
+    """
     name = "_".join(filter(None, (prefix, namespace, server)))
     if len(name) <= SCHEMA_NAME_MAX:
         return name
@@ -71,6 +74,7 @@ def check(settings: DatabaseSettings) -> None:
 
 
 def _schema(settings: DatabaseSettings) -> Schema | None:
+    """Return an unconnected client for the MySQL schema, or None if the backend is SQLite."""
     if settings.backend == "sqlite":
         return None
     # Import on demand, to save memory on servers that use only SQLite.

@@ -87,11 +87,11 @@ def restore(
             raise StorageError(f"the database {database} exists: -f puts it aside")
         try:
             with scratch_directory(database.parent) as directory:
-                made = Path(directory) / database.name
-                header = _restored(backup, made, finish)
+                restored = Path(directory) / database.name
+                header = _restored(backup, restored, finish)
                 make_way(database, name or str(int(time.time())))
-                made.rename(database)
-                durability_note.path_of(made).rename(durability_note.path_of(database))
+                restored.rename(database)
+                durability_note.path_of(restored).rename(durability_note.path_of(database))
                 sync_path(database.parent)
         except OSError as error:
             raise translated(error, f"put the database {database} in place") from error
@@ -117,7 +117,7 @@ def claimed(database: Path) -> Iterator[None]:
 
 
 def aside(database: Path, name: str) -> Path:
-    """Return the path to which ``make_way`` moves a database."""
+    """Return ``<database>.replaced-<name>``, the path at which a replaced database is kept."""
     return database.with_name(f"{database.name}.replaced-{name}")
 
 
@@ -162,6 +162,13 @@ def write_whole(path: Path, content: bytes) -> None:
 
 
 def _restored(backup: Path, database: Path, finish: Callable[[Store], None]) -> Header:
+    """Create ``database`` from a backup, call ``finish`` on it, and return the backup's header.
+
+    The database is synced and closed afterwards.
+
+    Raises:
+        StorageError: the backup is missing or damaged.
+    """
     if not backup.is_file():
         raise StorageError(f"there is no backup {backup}")
     store = Store(database)

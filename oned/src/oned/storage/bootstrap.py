@@ -1,4 +1,8 @@
-"""The initial data of a new zone, of each zone level, and of a rebuilt zone."""
+"""Builds the SQL for the initial data of a new zone, of each zone level, and of a rebuilt zone.
+
+A *level* is a version of the stored formats, and may add tables and default objects. Nothing here
+writes to the database.
+"""
 
 from __future__ import annotations
 
@@ -97,19 +101,19 @@ def bootstrap_change(
             template=_users_template(),
         ),
     )
-    given = {
+    last_ids = {
         rules.TABLE: max(rule.oid for rule in FIRST_RULES),
         counters.ZONE_SERVER: server.server_id if server else -1,
     }
-    known = Rules(FIRST_RULES, zone_id=LOCAL_ZONE)
-    content = _Content(name, [USERS_GROUP], known, given[rules.TABLE], None)
+    first_rules = Rules(FIRST_RULES, zone_id=LOCAL_ZONE)
+    content = _Content(name, [USERS_GROUP], first_rules, last_ids[rules.TABLE], None)
     return Change(
         (
             *[rules.insert(rule) for rule in FIRST_RULES],
             *[group.insert() for group in groups],
             *[user.insert() for user in users],
             _zone(zone_endpoint, server).insert(),
-            *[counters.start(table, oid) for table, oid in given.items()],
+            *[counters.start(table, oid) for table, oid in last_ids.items()],
             *_added_by_levels(0, level, config, content),
             zone_history.begun(now, token),
             *recognition.renewed((), token(recognition.KEY_BYTES)),
@@ -119,7 +123,10 @@ def bootstrap_change(
 
 
 def raised(reader: Reader, level: int, config: Config) -> Change:
-    """Return the change that raises the level. No other change may happen until it is applied."""
+    """Return the change that raises the zone to ``level``, and starts its data migrations.
+
+    No other change may happen until it is applied.
+    """
     oneadmin = User.load(reader, ONEADMIN)
     assert oneadmin is not None
     groups = reader.rows("SELECT oid FROM group_pool WHERE oid != ? ORDER BY oid", (ONEADMIN,))
@@ -131,7 +138,11 @@ def raised(reader: Reader, level: int, config: Config) -> Change:
         Cluster.load(reader, DEFAULT),
     )
     before = levels.of(reader)
-    due = [each.start(reader) for each in DATA_MIGRATIONS.values() if before < each.level <= level]
+    due = [
+        migration.start(reader)
+        for migration in DATA_MIGRATIONS.values()
+        if before < migration.level <= level
+    ]
     started = [PROGRESS.insert(progress) for progress in due if progress]
     return Change((*_added_by_levels(before, level, config, content), *started))
 
@@ -139,13 +150,16 @@ def raised(reader: Reader, level: int, config: Config) -> Change:
 def _added_by_levels(
     after: int, level: int, config: Config, content: _Content
 ) -> tuple[Statement, ...]:
-    """Return the counters and first objects of the levels above ``after``, up to ``level``."""
+    """Return the statements that take a zone from the level ``after`` to ``level``.
+
+    They create the new levels' ID counters and default objects, and record the level.
+    """
     models = [model for model in MODELS if after < model.KIND.level <= level]
     counted = [table for table in TABLES if table.has_counter and after < table.level <= level]
     return (
         *[counters.start(table.name, 0) for table in counted],
         *[counters.start(model.KIND.table, model.KIND.last_id) for model in models],
-        *[each.insert() for model in models for each in model.first()],
+        *[initial.insert() for model in models for initial in model.first()],
         *(_for_vms(config, content) if after < Level.VMS <= level else ()),
         *(_default_vdc(after, config, content) if after < Level.OPERATIONS <= level else ()),
         *levels.reached(level),
@@ -153,6 +167,7 @@ def _added_by_levels(
 
 
 def _default_vdc(after: int, config: Config, content: _Content) -> Iterator[Statement]:
+    """Return the statements that create the default VDC, in a zone that had level ``after``."""
     gets_rules = after < Level.VMS
     return grants.first_rows(
         config, content.groups, lambda rule: gets_rules or content.rules.equal_to(rule)
@@ -160,7 +175,12 @@ def _default_vdc(after: int, config: Config, content: _Content) -> Iterator[Stat
 
 
 def _for_vms(config: Config, content: _Content) -> Iterator[Statement]:
-    """The counter of orders, the first datastores, and the rules that let groups run VMs."""
+    """Yield the statements that prepare a zone for running VMs.
+
+    They create the ID counter of orders for hosts, the first datastores and the groups' missing ACL
+    rules. The datastores are added to the default cluster, which modifies that object in
+    ``content``.
+    """
     yield counters.start(orders.TABLE, 0)
     cluster = content.default_cluster or Cluster.first()[0]
     for datastore in first_datastores(config, content.oneadmin, ONEADMIN_GROUP_NAME):
@@ -215,6 +235,11 @@ def forced_bootstrap_change(
 
 
 def _with_password(reader: Reader, name: str, password: str) -> Statement:
+    """Return the UPDATE that enables the administrator, with this password and the core driver.
+
+    Raises:
+        StorageError: the administrator is not called ``name``.
+    """
     user = User.load(reader, ONEADMIN)
     if user is None or user.name != name:
         raise StorageError(f"the administrator of this zone is not called {name}")
@@ -235,6 +260,7 @@ def server_id_for(reader: Reader, name: str) -> ServerId:
 
 
 def _user(oid: int, name: str, password: str, driver: str, token_password: str) -> User:
+    """Build a user in the oneadmin group. ``password`` must already be in its stored form."""
     template = Template()
     template.set(TOKEN_PASSWORD, token_password)
     return User(
@@ -251,6 +277,7 @@ def _user(oid: int, name: str, password: str, driver: str, token_password: str) 
 
 
 def _users_template() -> Template:
+    """Return the template of the group ``users``, which sets its FireEdge views."""
     template = Template()
     template.set(
         "FIREEDGE",
@@ -267,6 +294,7 @@ def _users_template() -> Template:
 
 
 def _zone(endpoint: str, server: Member | None) -> Zone:
+    """Build the object of a new zone, with ``server`` as its only server, if one is given."""
     zone = Zone(oid=LOCAL_ZONE, name=ZONE_NAME)
     zone.template.set("ENDPOINT", endpoint)
     if server:
@@ -275,6 +303,7 @@ def _zone(endpoint: str, server: Member | None) -> Zone:
 
 
 def _register(zone: Zone, server: Member) -> None:
+    """Add a server's ID, name and endpoints to the ``zone`` object, in memory."""
     zone.add_server(
         server.server_id,
         {

@@ -22,12 +22,14 @@ _BYTES = 256
 
 
 def read(database: Path) -> Memory | None:
+    """Return the clock state saved beside ``database``; None if it is missing or unreadable."""
     with suppress(OSError, msgspec.MsgspecError):
         return msgspec.json.decode(_path(database).read_bytes(), type=Memory)
     return None
 
 
 def write(database: Path, memory: Memory) -> None:
+    """Overwrite the clock file beside ``database``, without a sync. I/O errors are ignored."""
     with suppress(OSError):
         file = os.open(_path(database), os.O_WRONLY | os.O_CREAT, 0o600)
         try:
@@ -45,7 +47,7 @@ class Writer:
         self._tasks = Supervisor()
 
     def save(self, memory: Memory) -> None:
-        """Start to write a memory. It replaces one that is still waiting."""
+        """Start writing a clock state in the background. It replaces one that is still queued."""
         self._unwritten = memory
         if not self._tasks.count:
             self._tasks.spawn("clock file", self._write_all())
@@ -54,10 +56,12 @@ class Writer:
         await self._tasks.wait()
 
     async def _write_all(self) -> None:
+        """Write the queued clock state in a thread, and repeat while newer ones arrive."""
         while (memory := self._unwritten) is not None:
             self._unwritten = None
             await asyncio.to_thread(write, self._database, memory)
 
 
 def _path(database: Path) -> Path:
+    """Return ``<database>.clock``, the path of the clock file."""
     return database.with_name(f"{database.name}.clock")

@@ -81,6 +81,11 @@ class ReadBack:
         error: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
+        """Close the connection, and ask the MySQL mirror, if any, to compare the digested range.
+
+        After an error in the block, nothing is compared. SQLite and OS errors are raised as
+        ``StorageError``.
+        """
         self._connection.close()
         try:
             if error is not None:
@@ -92,7 +97,11 @@ class ReadBack:
             raise translated(failed, "read the database back") from failed
 
     def digest(self, which: Range) -> str:
-        """Return the SHA-256 of a range's rows in key order, or "" if the table is unknown."""
+        """Return the SHA-256 of a range's rows in key order, or "" if the table is unknown.
+
+        This first drops part of the file from the page cache, so that reads eventually reach the
+        disk.
+        """
         if which.table not in tables.REPLICATED:
             return ""
         self._forget_cache(restart=which.is_first)
@@ -112,21 +121,24 @@ class ReadBack:
         rows = size = 0
         for row in self._rows(Range(table, after)):
             rows = rows + 1
-            size = size + sum(len(each) for each in row if isinstance(each, bytes))
+            size = size + sum(len(value) for value in row if isinstance(value, bytes))
             if rows >= RANGE_ROWS or size >= RANGE_BYTES:
                 return Range(table, after, _bound(row[: tables.KEY_WIDTHS.get(table, 1)]))
         return Range(table, after)
 
     def _rows(self, which: Range) -> Iterator[tuple[Any, ...]]:
+        """Return an iterator over a range's rows in key order, with texts as bytes."""
         return _rows(self._connection, which)
 
 
 def _bound(key: tuple[Any, ...]) -> Value:
-    values: list[Value] = [each.decode() if isinstance(each, bytes) else each for each in key]
+    """Convert a row's key to a bound of a ``Range``: its only value, or a JSON array of several."""
+    values: list[Value] = [value.decode() if isinstance(value, bytes) else value for value in key]
     return values[0] if len(values) == 1 else json.dumps(values)
 
 
 def _rows(source: Source, which: Range) -> Iterator[tuple[Any, ...]]:
+    """Select a range's rows from ``source``, in key order."""
     columns = tables.REPLICATED[which.table]
     width = tables.KEY_WIDTHS.get(which.table, 1)
     key = ", ".join(columns[:width])
@@ -146,7 +158,8 @@ def _rows(source: Source, which: Range) -> Iterator[tuple[Any, ...]]:
 
 
 def _digest(rows: Iterator[tuple[Any, ...]]) -> str:
-    found = hashlib.sha256()
+    """Return the hexadecimal SHA-256 of the rows, encoded as MessagePack."""
+    sha256 = hashlib.sha256()
     for row in rows:
-        found.update(_ENCODER.encode(row))
-    return found.hexdigest()
+        sha256.update(_ENCODER.encode(row))
+    return sha256.hexdigest()

@@ -16,7 +16,7 @@ from pathlib import Path
 import msgspec
 
 _BYTES = 256
-"""The size of the note, which is always written at once and fits into one disk block."""
+"""The size of the note, which is written in one system call and fits into one disk block."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -143,19 +143,36 @@ def replacing(path: Path, mode: int = 0o600) -> Iterator[Path]:
 
 
 class Engine(Protocol):
-    """The files of one database. ``SQLiteEngine`` documents the methods."""
+    """The files of one database. ``SQLiteEngine`` documents the details."""
 
     path: Path
     doubtful: bool
 
-    def open(self) -> sqlite3.Connection: ...
-    def connect(self) -> sqlite3.Connection: ...
-    def read_back(self) -> sqlite3.Connection: ...
-    def forget_cache(self, *, restart: bool) -> None: ...
-    def sync(self) -> None: ...
-    def checkpoint(self) -> bool: ...
+    def open(self) -> sqlite3.Connection:
+        """Lock and check the file, create missing tables, and return the writer's connection."""
+
+    def connect(self) -> sqlite3.Connection:
+        """Open another connection, which ``close`` closes."""
+
+    def read_back(self) -> sqlite3.Connection:
+        """Open a connection with an empty cache at the current state. The caller closes it."""
+
+    def forget_cache(self, *, restart: bool) -> None:
+        """Drop the next slice of the file from the page cache. ``restart`` allows a new pass."""
+
+    def sync(self) -> None:
+        """Make all committed transactions durable."""
+
+    def checkpoint(self) -> bool:
+        """Copy the write-ahead log into the main file; return False if a reader held some back."""
+
     def close(self) -> None: ...
-    def put_aside(self, *, foreign: bool = False) -> Path: ...
+    def put_aside(self, *, foreign: bool = False) -> Path:
+        """Rename the closed database, and return its new path.
+
+        Old damaged copies are deleted eventually, but never a ``foreign`` one, whose data was not
+        the zone's.
+        """
 
 
 class SQLiteEngine:
@@ -200,6 +217,10 @@ class SQLiteEngine:
             raise
 
     def _open(self) -> sqlite3.Connection:
+        """Lock, configure and check the database, and return the writer's connection.
+
+        Missing tables are created. After an error, the caller must call ``close``.
+        """
         self.path.parent.mkdir(parents=True, exist_ok=True)
         self._lock = lock(self.path)
         self._rewrite_wal()
@@ -226,6 +247,7 @@ class SQLiteEngine:
         return writer
 
     def _beside(self, suffix: str) -> Path:
+        """Return the database's path with ``suffix`` appended, such as ``-wal``."""
         return self.path.with_name(self.path.name + suffix)
 
     def _rewrite_wal(self) -> None:
@@ -320,6 +342,7 @@ class SQLiteEngine:
         self._sync(self._wal)
 
     def _sync(self, descriptor: int) -> None:
+        """Sync a file's data. On ``OSError``, mark the engine as failed and raise it again."""
         try:
             _sync_data(descriptor)
         except OSError:
@@ -354,7 +377,9 @@ class SQLiteEngine:
         self._wal = self._lock = self._data = -1
 
     def _take_shared_lock(self) -> int:
-        """Take SQLite's shared lock, like another connection, until the descriptor is closed.
+        """Take SQLite's shared lock, and return the descriptor whose closing releases it.
+
+        Errors are ignored, and -1 is returned if the file cannot be opened.
 
         Closing the last connection checkpoints the write-ahead log and deletes it. After a failed
         sync, that could overwrite good pages from a log that would not survive a power cut. With
@@ -371,7 +396,8 @@ class SQLiteEngine:
     def put_aside(self, *, foreign: bool = False) -> Path:
         """Rename a closed database, with its write-ahead log, and return the new path.
 
-        A ``foreign`` database may be the only copy of its content, so it is never deleted.
+        Damaged databases beyond the newest ``COPIES_KEPT`` are deleted. A ``foreign`` one, whose
+        data was not the zone's, may be the only copy of its content, so it is never deleted.
         """
         path = self.path
         why = "replaced" if foreign else "damaged"
@@ -383,7 +409,7 @@ class SQLiteEngine:
                 path.with_name(path.name + suffix).rename(f"{aside}{suffix}")
         copies = path.parent.glob(f"{path.name}.damaged-*[0-9]")
         # The new one is kept, even if a wrong clock has given the others later names.
-        for old in sorted(copies, key=lambda each: (each == aside, each))[:-COPIES_KEPT]:
+        for old in sorted(copies, key=lambda copy: (copy == aside, copy))[:-COPIES_KEPT]:
             for suffix in FILES:
                 Path(f"{old}{suffix}").unlink(missing_ok=True)
         return aside

@@ -75,7 +75,13 @@ async def write_beside(database: Path, path: Path) -> Export:
 
 
 async def run(module: str, *arguments: str, stop: int = signal.SIGKILL) -> Export:
-    """Run a module that prints an ``Export``. If this is cancelled, it gets the signal ``stop``."""
+    """Run a Python module in a subprocess, and return the ``Export`` that it prints.
+
+    If this call is cancelled, the process gets the signal ``stop``.
+
+    Raises:
+        StorageError: the process failed; ``DatabaseDamaged`` if it found the database corrupt.
+    """
     process = await asyncio.create_subprocess_exec(
         *(sys.executable, "-m", module, *arguments),
         stdout=asyncio.subprocess.PIPE,

@@ -28,8 +28,8 @@ def read_only(path: Path) -> Iterator[Connection]:
 
 
 def has_table(connection: Connection, name: str) -> bool:
-    found = connection.execute("SELECT 1 FROM sqlite_master WHERE name=?", (name,))
-    return found.fetchone() is not None
+    cursor = connection.execute("SELECT 1 FROM sqlite_master WHERE name=?", (name,))
+    return cursor.fetchone() is not None
 
 
 class Frozen:
@@ -39,15 +39,17 @@ class Frozen:
         self._connection = connection
 
     def rows(self, sql: str, parameters: tuple[Value, ...] = ()) -> list[Row]:
+        """Run a SELECT, and return all its rows."""
         return self._connection.execute(sql, parameters).fetchall()
 
     def scan(self, sql: str, parameters: tuple[Value, ...] = ()) -> Generator[Row, None, None]:
+        """Run a SELECT, and yield its rows one at a time."""
         yield from self._connection.execute(sql, parameters)
 
 
 @contextmanager
 def frozen(path: Path) -> Iterator[Frozen]:
-    """Read the tables at one log index, without blocking a server that uses the file."""
+    """Yield a reader of one consistent state, without blocking a server that uses the file."""
     with read_only(path) as connection:
         connection.execute("BEGIN")
         yield Frozen(connection)

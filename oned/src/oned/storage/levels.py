@@ -27,12 +27,12 @@ class Source(Protocol):
 
 def level(connection: Source) -> int:
     """Return the zone level that the tables record."""
-    found = connection.execute("SELECT body FROM system_attributes WHERE name=?", (LEVEL,))
-    row = found.fetchone()
+    cursor = connection.execute("SELECT body FROM system_attributes WHERE name=?", (LEVEL,))
+    row = cursor.fetchone()
     return int(row[0]) if row else FIRST
 
 
 def replicated(connection: Source) -> list[str]:
-    """Return the names of the replicated tables at that level."""
+    """Return the names of the replicated tables that exist at the database's zone level."""
     reached = level(connection)
     return [name for name in tables.REPLICATED if tables.LEVELS.get(name, FIRST) <= reached]

@@ -13,6 +13,7 @@ from oned.model.tables.entry import Value
 
 @lru_cache(maxsize=1024)
 def _parts(sql: str) -> list[str]:
+    """Split a statement at its ``?`` placeholders."""
     return sql.split("?")
 
 

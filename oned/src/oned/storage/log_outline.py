@@ -30,6 +30,9 @@ class LogOutline:
         self._runs: deque[tuple[Index, int]] = deque()  # last index, bytes
 
     def append(self, index: Index, size: int, *, has_configuration: bool) -> None:
+        """Record a new log record's index if it changes the members, and its size if it is
+        large.
+        """
         if has_configuration:
             self.configurations.append(index)
         if size > LARGE_RECORD:
@@ -53,7 +56,10 @@ class LogOutline:
         return before - self.size
 
     def index_at(self, offset: int) -> Index | None:
-        """Return the index at which the large records reach ``offset`` bytes, if they do."""
+        """Return the index at which the oldest large records add up to ``offset`` bytes.
+
+        Return None if all of them together are smaller.
+        """
         for index, size in self._runs.copy():  # another thread may be installing a snapshot
             offset -= size
             if offset <= 0:

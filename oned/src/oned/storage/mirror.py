@@ -12,7 +12,8 @@ With ``BACKEND = "mysql"``, the log, the Raft state and the tables stay in the S
 
 A thread of its own writes the copy, so neither Raft nor a sync ever waits for MySQL. While the copy
 is *in step*, answers wait for it (``oned.node.mirror_wait``). Once MySQL fails or takes longer than
-``WAIT_SECONDS``, nothing waits until the copy has caught up.
+``WAIT_SECONDS``, nothing waits until the copy has caught up. A *round* is one pass of that thread:
+it copies the applied entries, and runs the checks that are due.
 """
 
 from __future__ import annotations
@@ -44,7 +45,7 @@ START_SECONDS = 3.0
 """How long a starting server waits for the copy."""
 
 REPORT_SECONDS = 3.0
-"""How long the copy may be late before that is a problem. A failure is one at once."""
+"""How long the copy may be late before that is reported. A failure is reported immediately."""
 
 VERIFY_SECONDS = 2.0
 """How often MySQL is checked, so that a zone without writes notices a fault."""
@@ -128,10 +129,14 @@ class Mirror:
         return replica if task is Task.TAKE else None
 
     def check_start(self, path: Path) -> Replica | None:
-        """Like ``inspect``, but raise only what keeps the server from starting.
+        """Return the schema's position if a starting server is to load its content, or else None.
 
-        That concerns only a server that never had a zone. If it would create one, it must first
-        see that the schema holds none.
+        Only a server that never had a zone, and may load one, inspects the schema.
+
+        Raises:
+            StorageError: the schema has content that must not be overwritten, or it cannot be
+                inspected and this server would create a zone. It must first verify that the schema
+                holds none.
         """
         if self._server.only_writes or not MirrorSource(path).describe(None).fresh:
             return None
@@ -143,10 +148,13 @@ class Mirror:
             return None
 
     def export(self, replica: Replica, path: Path) -> None:
-        """Write the schema's content as a snapshot for this server, which may then overwrite it.
+        """Write the tables in MySQL, which are at the position ``replica``, to a snapshot file.
+
+        This also marks them as loaded, so that the mirror may overwrite them.
 
         Raises:
-            StorageError: it cannot be read or written.
+            StorageError: the tables cannot be read.
+            OSError: the file cannot be written.
         """
         header = snapshot.Header(
             snapshot.FORMAT, replica.zone_uuid, replica.index, replica.term, replica.configuration
@@ -167,7 +175,10 @@ class Mirror:
         self._thread.start()
 
     def reset(self, applied: Index) -> None:
-        """Have the schema examined again, after the server's content or identity was replaced."""
+        """Drop the queued entries, and make the thread examine the schema again.
+
+        Call this with the applied index after the server's content or identity was replaced.
+        """
         with self._changed:
             self._queue.clear()
             self._queued_bytes = 0
@@ -177,7 +188,10 @@ class Mirror:
             self._changed.notify_all()
 
     def add(self, steps: Sequence[Step]) -> None:
-        """Queue one or more applied entries."""
+        """Queue one or more applied entries for MySQL.
+
+        Beyond ``QUEUE_BYTES`` the oldest are dropped, and later read from the log.
+        """
         with self._changed:
             self._queue.extend(steps)
             self._queued_bytes += sum(step.size for step in steps)
@@ -188,14 +202,17 @@ class Mirror:
                 self._changed.notify_all()
 
     def compare(self, table: str, digest: Callable[[Source], str]) -> None:
-        """Have part of a table compared with SQLite's, unless that would exceed ``SHARE``."""
+        """Ask the thread to compare part of a table, by running ``digest`` on MySQL and SQLite.
+
+        The request is ignored if comparisons would take more than ``SHARE`` of the time.
+        """
         with self._changed:
             if self._now() >= self._next_comparison:
                 self._comparison = (table, digest)
                 self._changed.notify_all()
 
     def flush(self, seconds: float) -> bool:
-        """Wait for a new attempt to update and check the copy. Return whether it succeeded."""
+        """Request a round, wait up to ``seconds`` for it, and return True if it succeeded."""
         with self._changed:
             if self._source is None:
                 return False
@@ -230,17 +247,18 @@ class Mirror:
         return self._behind_since is None and self._copied < index
 
     def fall_behind(self) -> None:
-        """Let nothing wait for the copy until it has caught up."""
+        """Mark the copy as behind, so that no answer waits for it until it has caught up."""
         with self._changed:
             if self._behind_since is None:
                 self._behind_since = self._now()
 
     def trouble(self) -> Trouble | None:
-        """Return why the copy is behind, or None if it is in order."""
+        """Return why the copy is behind; None if it is healthy or only briefly late."""
         with self._changed:
             filling = self._copier.fill_started
             if self._failure:
-                # MySQL has accepted a write before a fill, so a long one has outlived the failure.
+                # A full copy starts only after MySQL has accepted a write. If it has run for long,
+                # the earlier failure is over.
                 is_over = filling is not None and self._now() > filling + LONG_FILL_SECONDS
                 return Trouble.REFILL if is_over else self._failure.trouble
             times = [time for time in (self._behind_since, self._round_started) if time is not None]
@@ -251,6 +269,11 @@ class Mirror:
     # --- the thread ------------------------------------------------------------------
 
     def _run(self, source: MirrorSource, predecessor: threading.Thread | None) -> None:
+        """Run rounds until the mirror stops, with a growing pause after failures.
+
+        This is the thread's main loop. It first waits for the previous thread, ``predecessor``, to
+        end.
+        """
         if predecessor is not None:
             predecessor.join()
         pause = 0.0
@@ -270,9 +293,13 @@ class Mirror:
         self._copier.detach()
 
     def _wait_for_work(self, source: MirrorSource, pause: float) -> bool:
-        """Wait until a round is due, and begin it. Return False once the mirror has stopped."""
+        """Wait until a round is due, and record its start. Return False if the mirror has stopped.
+
+        ``pause`` is the delay in seconds after a failure, which only a flush or a stop cuts short.
+        """
 
         def is_due() -> bool:
+            """Return True after a stop or a flush request, or if there is work and no pause."""
             if self._source is not source or self._flushes_done < self._flushes_asked:
                 return True
             has_work = self._must_attach or self._comparison or self._copied < self._applied
@@ -337,7 +364,11 @@ class Mirror:
             self._next_comparison = self._now() + (self._now() - started) / SHARE
 
     def _next_batch(self, source: MirrorSource, target: Index) -> list[Step] | None:
-        """Publish the copy's index, and return the queue's next batch; None if the round ends."""
+        """Record how far MySQL has got, drop copied entries from the queue, and return a batch.
+
+        The batch is empty if the queue is. Return None once ``target`` is reached, or after a reset
+        or a stop.
+        """
         with self._changed:
             if self._must_attach or self._source is not source:
                 return None

@@ -56,7 +56,13 @@ class Copier:
         self._quiet_at = 0.0
 
     def attach(self, source: MirrorSource) -> None:
-        """Lock the schema, check that it is this server's, and fill it unless the log can."""
+        """Connect, lock the schema, create missing tables, and record this server as the owner.
+
+        This sets ``index``, and copies all tables if the schema cannot catch up from the log.
+
+        Raises:
+            StorageError: MySQL failed, or the schema is another server's or holds a dump to load.
+        """
         schema = self._schema
         name = self._server.name
         if not self._is_connected:
@@ -98,9 +104,11 @@ class Copier:
         self._schema.close()
 
     def advance(self, source: MirrorSource, queued: Sequence[Step]) -> None:
-        """Write one batch: ``queued`` if it comes next, else from the log, else all tables.
+        """Apply the next batch of entries to MySQL, and advance ``index``.
 
-        An entry of the log that SQLite rejected fails in MySQL, too, as a mismatch.
+        The batch is ``queued`` if that comes next, and is otherwise read from the log. If the log
+        no longer has it, all tables are copied. An entry of the log that SQLite rejected fails in
+        MySQL, too, with ``SchemaMismatch``.
         """
         is_next = queued and queued[0].index == self.index + 1
         steps = queued if is_next else source.steps_after(self.index)
@@ -121,7 +129,10 @@ class Copier:
             raise SchemaMismatch("someone else has emptied or filled a table")
 
     def compare(self, source: MirrorSource, table: str, digest: Callable[[Source], str]) -> None:
-        """Compare part of a table with SQLite's, unless that has applied more entries."""
+        """Raise ``SchemaMismatch`` if ``digest`` gives different results on MySQL and SQLite.
+
+        Nothing is compared unless both are at the same log index.
+        """
         expected = source.read_at(self.index, digest)
         if expected is None:
             return
@@ -130,7 +141,10 @@ class Copier:
                 raise SchemaMismatch(f"the table {table} is not what was written there")
 
     def _check_layout(self) -> None:
-        """Raise ``StorageError`` while someone else drops or creates the tables."""
+        """Raise ``StorageError`` for ``QUIET_SECONDS`` after tables were dropped or created.
+
+        Such a change by another program also makes the next ``attach`` copy all tables.
+        """
         if self._layout is not None and (layout := self._schema.layout()) != self._layout:
             self._layout = layout
             self._has_diverged = True
@@ -141,6 +155,7 @@ class Copier:
             )
 
     def _fill(self, source: MirrorSource) -> None:
+        """Replace all rows in MySQL with SQLite's, and set ``index`` to their log index."""
         self.fill_started = self._now()
         with source.content(self._server.name) as (replica, content):
             try:

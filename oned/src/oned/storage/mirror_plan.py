@@ -17,6 +17,7 @@ class Task(Enum):
     CATCH_UP = auto()
     """Apply the entries that it lacks, or else fill it."""
     FILL = auto()
+    """Replace all its rows with the server's."""
     TAKE = auto()
     """The server is empty, and loads the schema's content."""
 

@@ -1,4 +1,8 @@
-"""What the mirror needs from a database driver; ``oned.storage.mysql`` implements it."""
+"""The interface between the mirror, which copies the tables to MySQL, and its database driver.
+
+``oned.storage.mysql`` implements it. A schema's *position* (``Replica``) says which server owns it,
+and up to which log index it is current.
+"""
 
 from __future__ import annotations
 
@@ -28,6 +32,7 @@ class Step:
 
     @classmethod
     def of(cls, entry: Entry, statements: tuple[Statement, ...]) -> Self:
+        """Build the step for a log entry and the statements that it ran, with an estimated size."""
         size = _STEP_BYTES + len(entry.data)
         return cls(entry.index, entry.term, entry.configuration, statements, size)
 
@@ -72,7 +77,10 @@ class Schema(Protocol):
     name: str
 
     def inspect(self) -> tuple[Replica | None, bool]:
-        """Return the schema's position and whether it is locked, without a session or a change."""
+        """Return the schema's position (None if it has none), and whether it is locked.
+
+        This uses a temporary connection, and changes nothing.
+        """
         ...
 
     def connect(self) -> None:
@@ -96,7 +104,7 @@ class Schema(Protocol):
         ...
 
     def select(self, sql: str) -> Sequence[tuple[Any, ...]]:
-        """Return the few rows of a query."""
+        """Run a query, and return all its rows. Use it only for small results."""
         ...
 
     def apply(self, disk: str, expected: Index, steps: Sequence[Step]) -> None:
@@ -118,7 +126,7 @@ class Schema(Protocol):
         ...
 
     def label(self, server: str, disk: str, zone_uuid: str, *, is_complete: bool) -> None:
-        """Record the schema's owner, and whether its index is valid."""
+        """Record the schema's owner. Unless ``is_complete``, also reset its log index to -1."""
         ...
 
     def interrupt(self) -> None:

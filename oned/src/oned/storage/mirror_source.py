@@ -38,7 +38,7 @@ T = TypeVar("T")
 
 
 def batch(steps: Iterable[Step]) -> list[Step]:
-    """Return the first steps, as many as one transaction takes."""
+    """Return the first steps, until they reach ``BATCH_ENTRIES`` or ``BATCH_BYTES``."""
     taken = []
     size = 0
     for step in steps:
@@ -69,6 +69,11 @@ class MirrorSource:
 
     @contextmanager
     def _transaction(self) -> Iterator[Connection]:
+        """Yield a new read-only connection in a transaction, for one thread at a time.
+
+        Raises:
+            StorageError: this source is closed, or the database cannot be read.
+        """
         with self._reading:
             self._check_open()
             with read_only(self._path) as connection:
@@ -76,7 +81,10 @@ class MirrorSource:
                 yield connection
 
     def describe(self, replica: Replica | None) -> Local:
-        """Collect the facts for a decision about a schema. The database need not exist."""
+        """Return this database's state, and how it relates to the MySQL schema's ``replica`` row.
+
+        The result is the input of ``mirror_plan.decide``. The database need not exist.
+        """
         state = ServerState(disk="")
         others = False
         is_in_log = False
@@ -124,7 +132,10 @@ class MirrorSource:
                 )
 
     def read_at(self, index: Index, read: Callable[[Source], T]) -> T | None:
-        """Run ``read`` on the tables, with texts as bytes. Return None if they have moved on."""
+        """Return the result of ``read`` on the tables; None if the applied index is not ``index``.
+
+        Texts are read as bytes.
+        """
         with self._transaction() as connection:
             if server_state.load(connection).applied != index:
                 return None
@@ -133,7 +144,10 @@ class MirrorSource:
 
     @contextmanager
     def content(self, server: str) -> Iterator[tuple[Replica, Iterator[tuple[str, Iterable[Row]]]]]:
-        """Yield the tables' position and rows, which wait in a compressed temporary file."""
+        """Yield the tables' log position, and an iterator of (table name, rows).
+
+        The rows are first copied to a compressed temporary file, and must be read in order.
+        """
         try:
             with tempfile.TemporaryFile(dir=self._path.parent) as spool:
                 replica = self._spool(server, spool)
@@ -150,6 +164,7 @@ class MirrorSource:
             raise translated(error, f"use a temporary file in {self._path.parent}") from error
 
     def _spool(self, server: str, spool: IO[bytes]) -> Replica:
+        """Write all replicated rows to ``spool`` as gzipped JSON, and return their log position."""
         with (
             self._transaction() as connection,
             gzip.GzipFile(fileobj=spool, mode="wb", compresslevel=1) as lines,

@@ -48,7 +48,7 @@ class Trouble(Enum):
         self.remedy = remedy
 
     def message(self, text: str) -> Message:
-        """Return the argument for an exception with this trouble."""
+        """Wrap an error's text with this cause and remedy, for use as an exception's argument."""
         return Message(text, self)
 
 
@@ -66,7 +66,7 @@ class Message:
 
     @staticmethod
     def of(error: Exception) -> Message:
-        """Return the message of any exception."""
+        """Return the ``Message`` that an exception carries, or its text with ``Trouble.OTHER``."""
         if error.args and isinstance(message := error.args[0], Message):
             return message
         return Message(str(error) or repr(error), Trouble.OTHER)

@@ -1,7 +1,8 @@
 """The driver, SQL dialect and errors of MySQL and MariaDB.
 
 Imported only with ``BACKEND = "mysql"``. ``oned.storage.mirror`` explains its purpose, and why
-servers do not read from MySQL.
+servers do not read from MySQL. The only row of the table ``replica`` records which server owns
+the schema, and up to which log index it is current.
 """
 
 from __future__ import annotations
@@ -140,9 +141,9 @@ _ERRORS = (pymysql.Error, OSError)
 def translated(error: BaseException, doing: str) -> StorageError:
     """Convert a driver error into a ``StorageError`` that names the remedy."""
     code = error.args[0] if error.args else None
-    said = str(error.args[-1]).strip('"') if error.args else repr(error)
-    text = f"cannot {doing}: {said}"
-    if code in _FULL or any(each in text for each in _NO_SPACE):
+    reason = str(error.args[-1]).strip('"') if error.args else repr(error)
+    text = f"cannot {doing}: {reason}"
+    if code in _FULL or any(phrase in text for phrase in _NO_SPACE):
         return DatabaseFull(Trouble.FULL.message(text))
     trouble = next((trouble for trouble, codes in _CODES.items() if code in codes), Trouble.OTHER)
     if code == CR.CR_SERVER_LOST and isinstance(error.__context__, TimeoutError):
@@ -169,6 +170,13 @@ class MySQL:
     def _connected(
         self, *, as_bytes: bool = False, in_schema: bool = True, seconds: int = ANSWER_SECONDS
     ) -> pymysql.Connection[Any]:
+        """Open and return a new connection.
+
+        Args:
+            as_bytes: return texts as bytes.
+            in_schema: select the configured schema.
+            seconds: the timeout of reads and writes.
+        """
         settings = self._settings
         place: dict[str, Any] = {"host": settings.server, "port": settings.port or PORT}
         if settings.server.startswith("/"):
@@ -203,6 +211,10 @@ class MySQL:
         return connection
 
     def inspect(self) -> tuple[Replica | None, bool]:
+        """Return the ``replica`` row (None if there is none), and whether the schema is locked.
+
+        This connects, changes nothing, and closes the connection again.
+        """
         try:
             with self._translated(f"use the schema {self.name}"):
                 if not self._open(INSPECT_SECONDS):
@@ -213,6 +225,7 @@ class MySQL:
             self.close()
 
     def connect(self) -> None:
+        """Connect, check MySQL's settings, and select the schema, creating it if it is missing."""
         with self._translated(f"use the schema {self.name}"):
             if self._open(ANSWER_SECONDS):
                 return
@@ -223,7 +236,10 @@ class MySQL:
             self._connection.select_db(name)
 
     def _open(self, seconds: int) -> bool:
-        """Connect with this statement timeout, and return whether the schema exists."""
+        """Connect and check MySQL's settings. Select the schema, or return False if it is missing.
+
+        ``seconds`` is the statement timeout.
+        """
         self._connection = self._connected(in_schema=False, seconds=seconds)
         self._check_settings()
         try:
@@ -235,6 +251,11 @@ class MySQL:
         return True
 
     def _check_settings(self) -> None:
+        """Check that MySQL can hold a zone, and choose the collation for new tables.
+
+        Raises:
+            StorageError: ``max_allowed_packet`` is too small, or none of ``COLLATIONS`` exists.
+        """
         ((packet,),) = self._rows("SELECT @@max_allowed_packet")
         known = dict(self._rows("SELECT COLLATION_NAME, 1 FROM information_schema.COLLATIONS"))
         if packet < PACKET_BYTES:
@@ -252,6 +273,7 @@ class MySQL:
         self._collation = collation
 
     def interrupt(self) -> None:
+        """Shut the socket down, so that a statement that another thread waits for fails."""
         if (stream := getattr(self._connection, "_sock", None)) is not None:
             with suppress(OSError):
                 stream.shutdown(socket.SHUT_RDWR)
@@ -266,12 +288,14 @@ class MySQL:
 
     @contextmanager
     def _translated(self, doing: str) -> Iterator[None]:
+        """Raise the block's driver and OS errors as ``StorageError``: "cannot <doing>: ..."."""
         try:
             yield
         except _ERRORS as error:
             raise translated(error, doing) from error
 
     def _rows(self, sql: str, parameters: Sequence[Value] = ()) -> Sequence[tuple[Any, ...]]:
+        """Run one statement, and return all its rows. The driver's errors are not converted."""
         assert self._connection is not None
         with self._connection.cursor() as cursor:
             cursor.execute(written_out(sql, parameters))
@@ -279,10 +303,14 @@ class MySQL:
             return rows
 
     def select(self, sql: str) -> Sequence[tuple[Any, ...]]:
+        """Run a query, and return all its rows, or raise ``StorageError``."""
         with self._translated(f"read the schema {self.name}"):
             return self._rows(sql)
 
     def layout(self) -> dict[str, Any]:
+        """Return the creation time of each table in the schema, by name; unknown ones are
+        skipped.
+        """
         created = self.select(
             "SELECT TABLE_NAME, CREATE_TIME FROM information_schema.TABLES"
             " WHERE TABLE_SCHEMA = DATABASE()"
@@ -290,11 +318,23 @@ class MySQL:
         return {name: time for name, time in created if name in _KNOWN_TABLES}
 
     def claim(self, server: str, disk: str) -> Replica | None:
+        """Lock the schema for this session, and return its ``replica`` row, if any.
+
+        A stale session of this server is killed.
+
+        Raises:
+            ForeignSchema: another server holds the lock, or another program created the tables.
+        """
         with self._translated(f"use the schema {self.name}"):
             self._take_lock(server, disk, self._read_replica())
             return self._read_replica()
 
     def _read_replica(self) -> Replica | None:
+        """Return the ``replica`` row, or None if the schema has none.
+
+        Raises:
+            ForeignSchema: another program created the zone's tables.
+        """
         names = self.layout().keys()
         if foreign := sorted(names & {_OPENNEBULA_TABLE} if "replica" in names else names):
             raise ForeignSchema(
@@ -322,6 +362,7 @@ class MySQL:
         )
 
     def _lock_name(self) -> str:
+        """Return the name of the advisory lock (``GET_LOCK``) of the selected schema."""
         ((schema,),) = self._rows("SELECT DATABASE()")
         # A lock's name has at most 64 characters. Hashed here, because MySQL 9.6 removed SHA1().
         return f"oned {hashlib.sha1(schema.encode(), usedforsecurity=False).hexdigest()}"
@@ -353,6 +394,7 @@ class MySQL:
         self._rows("SELECT GET_LOCK(?, ?)", (self._mark, LOCK_SECONDS))
 
     def _is_idle(self, session: int) -> bool:
+        """Return True if the MySQL session with this ID has been idle for ``IDLE_SECONDS``."""
         idle = "SELECT ID FROM information_schema.PROCESSLIST WHERE COMMAND = 'Sleep' AND TIME >= ?"
         return (session,) in self._rows(idle, (IDLE_SECONDS,))
 
@@ -364,12 +406,24 @@ class MySQL:
                 self._rows(f"{sql} ENGINE=InnoDB CHARACTER SET utf8mb4 COLLATE {self._collation}")
 
     def label(self, server: str, disk: str, zone_uuid: str, *, is_complete: bool) -> None:
+        """Record the owner in the ``replica`` row.
+
+        Unless ``is_complete``, reset its index to -1.
+        """
         with self._translated(f"write the schema {self.name}"):
             self._rows(_LABEL if is_complete else _LABEL_EMPTY, (server, disk, zone_uuid))
 
     def apply(self, disk: str, expected: Index, steps: Sequence[Step]) -> None:
+        """Run the steps' statements and advance the ``replica`` row, in one transaction.
+
+        Without steps, this only checks that such a transaction is possible.
+
+        Raises:
+            SchemaMismatch: the row has another disk ID or index than ``disk`` and ``expected``, or
+                MySQL rejects a statement. Nothing was changed.
+        """
         index, term = (steps[-1].index, steps[-1].term) if steps else (expected, None)
-        members = [each.configuration for each in steps if each.configuration is not None]
+        members = [step.configuration for step in steps if step.configuration is not None]
         move = written_out(
             "UPDATE replica SET log_index = ?, term = COALESCE(?, term),"
             " members = COALESCE(?, members) WHERE disk = ? AND log_index = ?",
@@ -385,8 +439,8 @@ class MySQL:
         ]
         with self._transaction() as run:
             for number, group in enumerate(_groups([move, *statements])):
-                found = run(group)
-                if number == 0 and found != 1:
+                row_count = run(group)
+                if number == 0 and row_count != 1:
                     raise SchemaMismatch(
                         f"the schema {self.name} is not at entry {expected}, where this server"
                         " left it"
@@ -394,12 +448,18 @@ class MySQL:
 
     @contextmanager
     def _transaction(self) -> Iterator[Callable[[str], int]]:
-        """Yield a function that runs statements, and returns the first one's row count."""
+        """Yield a function that runs SQL in a transaction, and commit at the end of the block.
+
+        Raises:
+            SchemaMismatch: MySQL rejected a statement, and the transaction was rolled back.
+            StorageError: MySQL or the connection failed.
+        """
         assert self._connection is not None
         connection = self._connection
         begin = "BEGIN;\n"  # sent with the first statements, to save a round trip
 
         def run(text: str) -> int:
+            """Run one or more statements in the transaction; return the first one's row count."""
             nonlocal begin
             with connection.cursor() as cursor:
                 cursor.execute(f"{begin}{text}")
@@ -426,6 +486,7 @@ class MySQL:
             raise
 
     def fill(self, replica: Replica, content: Iterable[tuple[str, Iterable[Row]]]) -> None:
+        """Replace the ``replica`` row and all rows of the given tables, in one transaction."""
         with self._transaction() as run:
             run("DELETE FROM replica")
             for table, rows in content:
@@ -447,6 +508,7 @@ class MySQL:
             )
 
     def read(self, *, as_bytes: bool) -> Snapshot:
+        """Open a consistent snapshot of the tables on a new connection. The caller closes it."""
         with self._translated(f"read the schema {self.name}"):
             return Snapshot(self._connected(as_bytes=as_bytes))
 
@@ -484,6 +546,7 @@ class _Rows(SSCursor):
     """A streaming cursor that raises ``StorageError``."""
 
     def read_next(self) -> Any:
+        """Return the next row, or None at the end. Driver errors become ``StorageError``."""
         try:
             return super().read_next()
         except _ERRORS as error:
@@ -520,6 +583,7 @@ def _connect_locally(connection: pymysql.Connection[Any], path: str) -> None:
 
 
 def _keep_alive(connection: pymysql.Connection[Any]) -> None:
+    """Enable TCP keepalive on the connection's socket, with the ``KEEPALIVE`` options."""
     tcp_socket: socket.socket = connection._sock  # type: ignore[attr-defined]  # noqa: SLF001
     tcp_socket.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     for name, value in KEEPALIVE:

@@ -22,6 +22,7 @@ class Purging(Writing):
 
     @property
     def large_record_bytes(self) -> int:
+        """The total size of the log records that are larger than ``LARGE_RECORD``."""
         return self._outline.size
 
     @property
@@ -49,7 +50,7 @@ class Purging(Writing):
         if target is None:
             return None
         term = self.term_at(target)
-        configuration = [each for index, each in self.configurations() if index <= target][-1]
+        configuration = [members for index, members in self.configurations() if index <= target][-1]
         after = self.state._replace(
             base_index=target, base_term=term, base_configuration=configuration
         )

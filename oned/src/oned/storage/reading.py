@@ -54,12 +54,17 @@ class Reading:
                 self._writer_lock.release()
 
     def _read(self, sql: str, parameters: tuple[Value, ...] = ()) -> list[Any]:
+        """Return all rows of a SELECT, bypassing the row cache, or raise ``StorageError``."""
         try:
             return self._reader.execute(sql, parameters).fetchall()
         except DriverError as error:
             raise self._trouble(error) from error
 
     def _trouble(self, error: DriverError) -> StorageError:
+        """Convert a driver error into a ``StorageError``, and return it.
+
+        If the database has failed or is damaged, also pass it to the ``trouble`` callback.
+        """
         trouble = translated(error, "read the database")
         if isinstance(trouble, DatabaseFailed | DatabaseDamaged):
             self.trouble(trouble)
@@ -86,10 +91,10 @@ class Reading:
             raise self._trouble(error) from error
 
     def _entry(self, where: str, *parameters: Value) -> Entry | None:
-        """One stored entry.
+        """Return the first log entry that the SQL clause ``where`` selects, or None.
 
         Raises:
-            DatabaseDamaged: it is corrupt.
+            DatabaseDamaged: the entry is corrupt.
         """
         rows = self._read(f"SELECT {records.COLUMNS} FROM logdb {where}", parameters)  # noqa: S608
         return records.entry(rows[0]) if rows else None
@@ -100,7 +105,7 @@ class Reading:
         Raises:
             DatabaseDamaged: one is missing or corrupt.
         """
-        found: list[Entry] = []
+        entries: list[Entry] = []
         size = 0
         try:
             cursor = self._reader.execute(
@@ -110,15 +115,15 @@ class Reading:
             )
             for entry in records.look_through(cursor, Index(first - 1)):
                 size += len(entry.data)
-                if found and size > max_bytes:
+                if entries and size > max_bytes:
                     break
-                found.append(entry)
+                entries.append(entry)
             cursor.close()
         except DriverError as error:
             raise translated(error, "read the log") from error
-        if not found:
+        if not entries:
             raise DatabaseDamaged(f"log entry {first} is missing")
-        return found
+        return entries
 
     def term_at(self, index: Index) -> Term:
         """The term of a stored entry.
@@ -132,14 +137,14 @@ class Reading:
         return entry.term
 
     def last(self) -> tuple[Index, Term]:
-        """Index and term of the last entry, or of the base when the log is empty."""
+        """Return the index and term of the last log entry, even if that was purged."""
         entry = self._entry("ORDER BY log_index DESC LIMIT 1")
         if entry is None:
             return self.state.base_index, self.state.base_term
         return entry.index, entry.term
 
     def last_stamp(self) -> Stamp | None:
-        """The newest stamp among the last applied entries, if any has one."""
+        """Return the newest stamp (time of proposal) in the last eight applied entries, or None."""
         ends = self._read(
             "SELECT substr(CAST(sqlcmd AS BLOB), ?) FROM logdb WHERE log_index<=?"
             " ORDER BY log_index DESC LIMIT 8",
@@ -148,7 +153,10 @@ class Reading:
         return next(filter(None, (stamp_of(end or b"") for (end,) in ends)), None)
 
     def configurations(self) -> list[tuple[Index, Configuration]]:
-        """The base's configuration, and those that the log holds after it."""
+        """Return the log's Raft configurations, each with its index, oldest first.
+
+        The first is the one in force before the oldest stored entry.
+        """
         entries = [self._entry("WHERE log_index=?", at) for at in self._outline.configurations]
         logged = [(e.index, e.configuration) for e in entries if e and e.configuration is not None]
         return [(self.state.base_index, self.state.base_configuration), *logged]

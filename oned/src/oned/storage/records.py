@@ -36,7 +36,7 @@ def checksum(index: int, term: int, data: bytes, members: bytes) -> int:
 
 
 def row(entry: Entry, timestamp: int) -> tuple[int, int, bytes, str, int, int, int]:
-    """The parameters of ``INSERT``."""
+    """Return the parameters with which ``INSERT`` stores an entry, including its checksum."""
     members = encode_configuration(entry.configuration) if entry.configuration else ""
     return (
         entry.index,
@@ -50,18 +50,18 @@ def row(entry: Entry, timestamp: int) -> tuple[int, int, bytes, str, int, int, i
 
 
 def entry(stored: tuple[Any, ...]) -> Entry:
-    """The entry of a row with ``COLUMNS``.
+    """Verify a row that was selected with ``COLUMNS``, and convert it to a log entry.
 
     Raises:
         DatabaseDamaged: the row is corrupt.
     """
-    index, term, data, members, noted = stored
+    index, term, data, members, stored_checksum = stored
     if not (
         isinstance(index, int)
         and isinstance(term, int)
         and isinstance(data, bytes)
         and isinstance(members, bytes)
-        and checksum(index, term, data, members) == noted
+        and checksum(index, term, data, members) == stored_checksum
     ):
         raise DatabaseDamaged(f"log entry {index} is not what was written")
     configuration = decode_configuration(members.decode()) if members else None
@@ -78,12 +78,12 @@ def check(rows: Iterable[tuple[Any, ...]], base: Index) -> tuple[Index, LogOutli
     """
     expected = int(base)
     outline = LogOutline()
-    for index, term, data, members, noted in rows:
+    for index, term, data, members, stored_checksum in rows:
         expected += 1
         if index != expected:
             raise DatabaseDamaged(f"log entry {expected} is missing, the next is {index}")
         try:
-            if noted == checksum(index, term, data, members):
+            if stored_checksum == checksum(index, term, data, members):
                 outline.append(index, len(data), has_configuration=bool(members))
                 continue
         except TypeError:
@@ -101,7 +101,7 @@ def look_through(rows: Iterable[tuple[Any, ...]], base: Index) -> Iterator[Entry
     expected = base
     for stored in rows:
         expected = Index(expected + 1)
-        found = entry(stored)
-        if found.index != expected:
-            raise DatabaseDamaged(f"log entry {expected} is missing, the next is {found.index}")
-        yield found
+        verified = entry(stored)
+        if verified.index != expected:
+            raise DatabaseDamaged(f"log entry {expected} is missing, the next is {verified.index}")
+        yield verified

@@ -94,10 +94,10 @@ class Replacing(Writing):
         self._content_replaced(after)
 
     def adopt(self, *, zone_uuid: str, server_id: ServerId, hard_state: HardState) -> None:
-        """Take the identity that the zone's leader has assigned.
+        """Store the zone UUID and server ID that the leader has assigned.
 
-        The server records a vote for the leader in its term. It may have voted in that term under
-        its former identity, and must not vote again.
+        Unless its term is outdated, ``hard_state`` is stored too: a vote for that leader. The
+        server may have voted in that term under its former identity, and must not vote again.
         """
         newer = hard_state.term >= self.state.term
         after = (self.state.with_hard_state(hard_state) if newer else self.state)._replace(
@@ -111,10 +111,13 @@ class Replacing(Writing):
             self._mirror.reset(after.applied)
 
     def install(self, path: Path) -> snapshot.Header:
-        """Replace log and tables by the snapshot in ``path``, in one transaction.
+        """Replace the tables with the snapshot in ``path`` atomically, and return its header.
+
+        The log is discarded, except for later entries that continue from the snapshot.
 
         Raises:
-            StorageError: it is damaged, or of another zone; nothing has changed.
+            StorageError: the snapshot is damaged, of another zone, or older than the applied index.
+                Nothing has changed.
         """
         before = self.state
         with self._transaction():
@@ -156,7 +159,10 @@ class Replacing(Writing):
         return header
 
     def _with_base_level(self, after: ServerState) -> ServerState:
-        """Like ``_with_level``, and also set the base configuration's level, for a new log."""
+        """Return ``after`` with the tables' zone level, in ``level`` and its base configuration.
+
+        This is for a state that begins a new log.
+        """
         after = self._with_level(after)
         configuration = replace(after.base_configuration, level=after.level)
         return after._replace(base_configuration=configuration)

@@ -63,6 +63,7 @@ _ERRORS = (sqlite3.Error, msgspec.DecodeError, OSError)
 
 
 def position(sample: Sample) -> Position:
+    """Return a sample's key in the file: its period, kind of object, object ID and time."""
     return sample.time // PERIOD_SECONDS, sample.KIND, sample.oid, sample.time
 
 
@@ -72,11 +73,14 @@ def position_before(time: float) -> Position:
 
 
 def _insert(database: sqlite3.Connection, sql: str, rows: Sequence[tuple[object, ...]]) -> None:
-    """Insert many rows with each statement: after each, this thread takes the event loop's GIL."""
+    """Insert rows in batches, whose placeholders replace the ``{}`` in ``sql``.
+
+    Batches are used because this thread takes the GIL from the event loop after each statement.
+    """
     for start in range(0, len(rows), _ROWS_PER_INSERT):
-        some = rows[start : start + _ROWS_PER_INSERT]
-        marks = f"({', '.join('?' * len(some[0]))})"
-        database.execute(sql.format(", ".join([marks] * len(some))), [*chain(*some)])
+        batch = rows[start : start + _ROWS_PER_INSERT]
+        marks = f"({', '.join('?' * len(batch[0]))})"
+        database.execute(sql.format(", ".join([marks] * len(batch))), [*chain(*batch)])
 
 
 class SampleFile:
@@ -95,9 +99,10 @@ class SampleFile:
         self._is_replaced = False
 
     def open(self, history: str) -> float:
-        """Return the last ``complete_until``. Samples of another zone history are discarded.
+        """Set the zone's history ID, and return the ``complete_until`` last saved for it, or 0.
 
-        A restored zone has a new history, and gives the same ids to other VMs.
+        That is the time up to which no samples are missing. A file of another history is deleted: a
+        restored zone has a new history, and gives the same IDs to other VMs.
         """
         self._history = history
         if self._path.exists():
@@ -115,7 +120,7 @@ class SampleFile:
         wrong.
         """
         # In the order of the key, each page is written once, however small SQLite's cache is.
-        rows = sorted([(*position(each), msgspec.msgpack.encode(each)) for each in samples])
+        rows = sorted([(*position(sample), msgspec.msgpack.encode(sample)) for sample in samples])
         with self._transaction() as database:
             _insert(database, _ADD, rows)
             database.execute(
@@ -135,29 +140,32 @@ class SampleFile:
                 database.commit()  # keeps the write-ahead log short
 
     def page(self, after: Position, limit: int) -> list[Sample]:
-        """Return the samples of all objects that follow a position."""
+        """Return up to ``limit`` samples of any object, in key order, after the key ``after``."""
         with self._transaction() as database:
             return [_DECODER.decode(data) for (data,) in database.execute(_PAGE, (*after, limit))]
 
     def series(self, kind: int, oid: int, after: int) -> Iterator[list[Sample]]:
-        """See ``Samples.saved``. A missing or unreadable file has none."""
+        """Yield an object's samples after the time ``after``, in batches, oldest first.
+
+        A missing or unreadable file yields none.
+        """
         with suppress(*_ERRORS):
             ((oldest, newest),) = self._reading().execute(_PERIODS)
             periods = range(max(oldest or 0, after // PERIOD_SECONDS), (newest or 0) + 1)
             for at in range(0, len(periods), _PERIODS_PER_READ):
-                run = json.dumps(list(periods[at : at + _PERIODS_PER_READ]))
-                found = self._reading().execute(_SERIES, (run, kind, oid, after))
-                yield [_DECODER.decode(data) for (data,) in found]
+                periods_json = json.dumps(list(periods[at : at + _PERIODS_PER_READ]))
+                rows = self._reading().execute(_SERIES, (periods_json, kind, oid, after))
+                yield [_DECODER.decode(data) for (data,) in rows]
 
     def newest(self, kind: int, oid: int, after: int) -> Sample | None:
-        """Return an object's last sample, if that is later than a time."""
+        """Return an object's last sample if it is later than the time ``after``, or else None."""
         with suppress(*_ERRORS):
             for (data,) in self._reading().execute(_NEWEST, (kind, oid, after)).fetchall():
                 return _DECODER.decode(data)
         return None
 
     def ids(self, kind: int, after: int) -> list[int]:
-        """List the objects whose last sample is later than a time."""
+        """Return the IDs of the objects of a kind that have a sample after the time ``after``."""
         with suppress(*_ERRORS):
             ((listed,),) = self._reading().execute(_IDS, (kind, after))
             return msgspec.json.decode(listed, type=list[int])
@@ -173,6 +181,7 @@ class SampleFile:
             self._reader = None
 
     def _reading(self) -> sqlite3.Connection:
+        """Return the read-only connection, opening it on first use or if the file was deleted."""
         if self._is_replaced:
             self._is_replaced = False
             self._close_reader()
@@ -183,6 +192,11 @@ class SampleFile:
 
     @contextmanager
     def _transaction(self) -> Iterator[sqlite3.Connection]:
+        """Yield the writer's connection in a transaction, creating the file if needed.
+
+        On a database or I/O error, close the connection, delete the file if it is damaged, and
+        raise ``StorageError``.
+        """
         try:
             if self._writer is None:
                 self._writer = sqlite3.connect(self._path, check_same_thread=False)
@@ -201,6 +215,7 @@ class SampleFile:
             self._writer = None
 
     def _delete(self) -> None:
+        """Close the writer, delete the SQLite files, and make the reader reconnect."""
         self._close_writer()
         for suffix in ("-wal", "-shm", ""):
             with suppress(OSError):

@@ -73,6 +73,7 @@ def _pool(kind: Kind) -> Table:
 
 
 def _declared(table: Declaration[Any]) -> Table:
+    """Build the SQLAlchemy table for a table declaration, and register it in ``metadata``."""
     indexed = set(table.key).union(*table.indexes)
     types = get_type_hints(table.row)
     # MySQL's INTEGER holds no time after 2038. Tables of earlier levels already exist with it.
@@ -88,8 +89,8 @@ def _declared(table: Declaration[Any]) -> Table:
         )
         for name in table.columns
     ]
-    indexes = [Index("_".join((table.name, *each)), *each) for each in table.indexes]
-    unique = [UniqueConstraint(*each, name=name) for name, each in table.unique.items()]
+    indexes = [Index("_".join((table.name, *names)), *names) for names in table.indexes]
+    unique = [UniqueConstraint(*names, name=name) for name, names in table.unique.items()]
     # Without a rowid, the rows of one owner are adjacent and the key needs no second tree.
     return Table(
         table.name, metadata, *columns, *unique, *indexes, sqlite_with_rowid=len(table.key) == 1

@@ -78,6 +78,7 @@ class ServerState(NamedTuple):
 
 
 def _to_text(value: Any) -> str:
+    """Encode the value of a state field as the text of its row."""
     match value:
         case Configuration():
             return encode_configuration(value)
@@ -88,6 +89,7 @@ def _to_text(value: Any) -> str:
 
 
 def _from_text(name: str, text: str) -> Any:
+    """Decode the text of a row into the value of the state field ``name``."""
     match name:
         case "base_configuration":
             return decode_configuration(text)
@@ -113,16 +115,21 @@ def _checksum(name: str, text: str) -> int:
 
 
 def _rows(state: ServerState) -> dict[str, str]:
+    """Return the texts of a state's rows by name, without the row that has the checksum."""
     names = (*_NAMES, _LEVEL) if state.level > FIRST else _NAMES
     return {name: _to_text(getattr(state, name)) for name in names}
 
 
-def _sealed(state: ServerState, whole: int) -> str:
-    return f"{state.writes} {whole ^ _checksum(_SEAL, str(state.writes))}"
+def _sealed(state: ServerState, fields_checksum: int) -> str:
+    """Return the text of the row ``seal``: the number of writes, and a checksum.
+
+    That checksum covers the number, and ``fields_checksum``, the checksum of the other rows.
+    """
+    return f"{state.writes} {fields_checksum ^ _checksum(_SEAL, str(state.writes))}"
 
 
 def load(connection: Connection, sources: Sources = SYSTEM) -> ServerState:
-    """Load a database's state. A new database gets its disk ID here.
+    """Read and verify a database's state. In a new database, store one with a random disk ID.
 
     Raises:
         NewerRelease: a field or the level is unknown to this server.
@@ -158,26 +165,27 @@ def load(connection: Connection, sources: Sources = SYSTEM) -> ServerState:
 
 
 def _checksum_of(rows: dict[str, str]) -> int:
-    whole = 0
+    """Return the XOR of the rows' checksums."""
+    checksum = 0
     for name, text in rows.items():
-        whole ^= _checksum(name, text)
-    return whole
+        checksum ^= _checksum(name, text)
+    return checksum
 
 
 def save(connection: Connection, before: ServerState, after: ServerState) -> ServerState:
     """Write the fields that differ, in the caller's transaction; returns the state as saved."""
-    whole = before.checksum
+    checksum = before.checksum
     rows = []
     for name, old, new in zip(_NAMES, before, after, strict=False):
         if new is not old and new != old:
             text = _to_text(new)
-            whole ^= _checksum(name, _to_text(old)) ^ _checksum(name, text)
+            checksum ^= _checksum(name, _to_text(old)) ^ _checksum(name, text)
             rows.append((text, name))
     if after.level != before.level:
-        whole ^= _save_level(connection, before.level, after.level)
-    rows.append((_sealed(after, whole), _SEAL))
+        checksum ^= _save_level(connection, before.level, after.level)
+    rows.append((_sealed(after, checksum), _SEAL))
     connection.executemany(_SET, rows)
-    return after._replace(checksum=whole)
+    return after._replace(checksum=checksum)
 
 
 def _save_level(connection: Connection, before: int, after: int) -> int:

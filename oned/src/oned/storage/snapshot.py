@@ -82,7 +82,10 @@ def checksum(path: Path) -> str:
 
 
 def export(connection: Connection, path: Path) -> Header:
-    """Write the tables as of the applied index, in one read transaction."""
+    """Write a snapshot at the applied index to ``path``, and return its header.
+
+    All tables are read in one transaction.
+    """
     connection.execute("BEGIN")
     state = server_state.load(connection)
     term, configuration = position(connection, state)
@@ -109,7 +112,9 @@ def position(connection: Connection, state: ServerState) -> tuple[Term, Configur
 
 
 def write(tables_of: Source, header: Header, path: Path) -> None:
-    """Write the tables of ``tables_of``, which must be at the index in ``header``."""
+    """Write a snapshot file from the connection ``tables_of``, which must be at
+    ``header.index``.
+    """
     with path.open("wb") as raw, _compressed(raw) as file:
         file.write(msgspec.json.encode(header) + b"\n")
         rows = sum(_write_table(tables_of, table, file) for table in levels.replicated(tables_of))
@@ -117,11 +122,14 @@ def write(tables_of: Source, header: Header, path: Path) -> None:
 
 
 def _compressed(raw: IO[bytes]) -> gzip.GzipFile:
-    """Compress without a file name or time, so that equal content gives equal files."""
+    """Return a gzip writer on ``raw`` without a name or time, so that its output is
+    reproducible.
+    """
     return gzip.GzipFile(filename="", mode="wb", compresslevel=1, fileobj=raw, mtime=0)
 
 
 def _write_table(connection: Source, table: str, file: IO[bytes] | Any) -> int:
+    """Write a table's heading and rows to ``file``, and return the number of rows."""
     columns = list(tables.REPLICATED[table])
     file.write(msgspec.json.encode(_TableLine(table, columns)) + b"\n")
     cursor = connection.execute(f"SELECT {', '.join(columns)} FROM {table}")  # noqa: S608
@@ -147,6 +155,12 @@ def read_header(path: Path) -> Header:
 
 
 def _header(line: bytes) -> Header:
+    """Decode and validate a snapshot's first line.
+
+    Raises:
+        NewerRelease: the format is unknown.
+        StorageError: the index or term is out of range.
+    """
     header = msgspec.json.decode(line, type=Header)
     if header.format != FORMAT:
         raise NewerRelease(f"the snapshot has format {header.format}, this release knows {FORMAT}")
@@ -177,6 +191,12 @@ def restore(connection: Connection, path: Path) -> Header:
 
 
 def _restore_tables(connection: Connection, lines: Iterator[bytes]) -> None:
+    """Insert the rows from the lines after a snapshot's header, and verify their count.
+
+    Raises:
+        NewerRelease: a table or column is unknown.
+        StorageError: the count is wrong, or the last line is missing.
+    """
     insert = ""
     batch = []
     count = 0

@@ -64,6 +64,7 @@ class Store(Purging, Replacing):
         sources: Sources = SYSTEM,
         engine: Callable[[Path], Engine] = SQLiteEngine,
     ) -> None:
+        """Open or create the database at ``path``, and start the MySQL mirror, if there is one."""
         self._sources = sources
         self._new_engine = engine
         self._writer_lock = threading.Lock()
@@ -83,6 +84,10 @@ class Store(Purging, Replacing):
             mirror.flush(START_SECONDS)
 
     def _open(self) -> None:
+        """Open the connections, load the state, verify the log, and test that writes work.
+
+        On any error, close the database again. SQLite and OS errors are raised as ``StorageError``.
+        """
         self._wal_bytes = 0
         self._recent = RecentRows()
         self._engine = self._new_engine(self.path)
@@ -106,7 +111,10 @@ class Store(Purging, Replacing):
         self._note_file.sync()
 
     def _load_dump(self, mirror: Mirror) -> None:
-        """On a server that never had a zone, load the content from MySQL if it is meant for it."""
+        """Load the tables from MySQL, if ``Mirror.check_start`` says that this server should.
+
+        That applies only to a server that never had a zone, as after a dump was restored.
+        """
         replica = mirror.check_start(self.path)
         if replica is None:
             return
@@ -121,7 +129,14 @@ class Store(Purging, Replacing):
         _log.info("a dump in MySQL is taken for this server's content", up_to=replica.index)
 
     def _verify_log(self, previous: Note | None) -> None:
-        """Verify the log's checksums, and that no writes are missing at its end."""
+        """Verify the log's checksums, and load its outline and unapplied entries into memory.
+
+        ``previous`` records the last sync at this path. It reveals lost writes, and determines
+        ``replaces`` and ``was_here``.
+
+        Raises:
+            DatabaseDamaged: an entry is corrupt or missing, or synced writes are lost.
+        """
         state = self.state
         self.replaces = previous is not None and previous.disk != state.disk
         self.was_here = previous is not None and not self.replaces
@@ -131,7 +146,8 @@ class Store(Purging, Replacing):
                 f" {state.writes}, and {previous.writes} was on the disk. If it is an older copy"
                 f" that was put here on purpose, remove {self.path}.synced"
             )
-        execute, select = self._writer.execute, f"SELECT {records.COLUMNS} FROM logdb"  # noqa: S608
+        execute = self._writer.execute
+        select = f"SELECT {records.COLUMNS} FROM logdb"  # noqa: S608
         last, self._outline = records.check(
             execute(f"{select} ORDER BY log_index"), state.base_index
         )
@@ -178,7 +194,11 @@ class Store(Purging, Replacing):
     def put_aside(
         path: Path, *, foreign: bool = False, engine: Callable[[Path], Engine] = SQLiteEngine
     ) -> Path:
-        """Rename a closed database that will not be used again, and return its new path."""
+        """Rename a closed database that will not be used again, and return its new path.
+
+        ``foreign`` means that its data was not the zone's. The durability note then records that
+        other servers have the zone, so that a restart does not bootstrap a new one.
+        """
         if foreign:
             # If the server restarts before it gets a snapshot, it must not bootstrap a new zone.
             note = NoteFile(path)

@@ -35,11 +35,11 @@ PAUSES_SECONDS = (0.5, 1.0, 2.0)
 _ANSWER_BYTES_MAX = 64 * 1024
 _MESSAGE_CHARACTERS = 200
 _PASSING = frozenset({"IDPCommunicationError", "Throttling"})
-"""Errors that pass, although their status is 400."""
+"""Error codes that are transient, although their status is 400."""
 
 
 class _PassingError(StorageError):
-    """Another request may succeed."""
+    """A transient failure: a retry may succeed."""
 
 
 class WebIdentity:
@@ -78,7 +78,7 @@ class WebIdentity:
         self._opener.add_handler(urllib.request.HTTPSHandler(context=context))
 
     def __call__(self) -> S3Credential:
-        """Ask for new keys.
+        """Return new temporary keys, retrying transient errors. A failure is kept in ``failure``.
 
         Raises:
             StorageError: there is no token, or the service refuses it or does not answer.
@@ -96,6 +96,11 @@ class WebIdentity:
             raise
 
     def _exchange(self) -> S3Credential:
+        """Send the token to the service once, and return the temporary keys.
+
+        Raises:
+            StorageError: the exchange failed; ``_PassingError`` if a retry may succeed.
+        """
         role = self._environ["AWS_ROLE_ARN"]
         token = self._read_token()
         status, answer = self._post(
@@ -108,14 +113,17 @@ class WebIdentity:
         if status == http.client.OK:
             return self._keys(answer)
         code = answer.get("Code", "")
-        said = _without_secrets(f"{status} {code} {answer.get('Message', '')}", token)
+        reason = _without_secrets(f"{status} {code} {answer.get('Message', '')}", token)
         is_busy = status >= http.client.INTERNAL_SERVER_ERROR
-        is_passing = is_busy or status == http.client.TOO_MANY_REQUESTS or code in _PASSING
-        kind = _PassingError if is_passing else StorageError
-        raise kind(f"the token service {self.endpoint} gives no keys for {role}: {said}")
+        is_transient = is_busy or status == http.client.TOO_MANY_REQUESTS or code in _PASSING
+        kind = _PassingError if is_transient else StorageError
+        raise kind(f"the token service {self.endpoint} gives no keys for {role}: {reason}")
 
     def _read_token(self) -> str:
-        """Read the file for each request, because the kubelet replaces it."""
+        """Return the token from its file; raise ``StorageError`` if that is unreadable or empty.
+
+        The file is read for each request, because the kubelet replaces it.
+        """
         path = self._environ["AWS_WEB_IDENTITY_TOKEN_FILE"]
         try:
             token = textfiles.read_text(Path(path)).strip()
@@ -127,7 +135,11 @@ class WebIdentity:
         return token
 
     def _post(self, **form: str) -> tuple[int, dict[str, str]]:
-        """Return the answer's status, and the texts of its XML elements by name."""
+        """POST a form to the service; return the HTTP status and the XML elements' texts by name.
+
+        Raises:
+            StorageError: the service cannot be reached.
+        """
         try:
             with self._opener.open(
                 self.endpoint, urlencode(form).encode(), REQUEST_SECONDS
@@ -145,10 +157,14 @@ class WebIdentity:
         except etree.XMLSyntaxError:
             return status, {}
         return status, {
-            etree.QName(each).localname: (each.text or "").strip() for each in root.iter("{*}*")
+            etree.QName(element).localname: (element.text or "").strip()
+            for element in root.iter("{*}*")
         }
 
     def _keys(self, answer: Mapping[str, str]) -> S3Credential:
+        """Extract the keys and their expiry from the service's answer, or raise
+        ``StorageError``.
+        """
         try:
             end = datetime.fromisoformat(answer["Expiration"])
             return {
@@ -164,7 +180,7 @@ class WebIdentity:
 
 
 def check_region(region: str) -> str:
-    """Return a region that is about to become part of a host name of Amazon's.
+    """Return ``region`` unchanged, after validating it for use in an AWS host name.
 
     Raises:
         StorageError: it is malformed, and could turn the URL into that of another site.
@@ -175,6 +191,6 @@ def check_region(region: str) -> str:
 
 
 def _without_secrets(text: str, token: str) -> str:
-    """Make one short line of a service's words, which may quote the token or a part of it."""
-    words = "".join(each if each.isprintable() else " " for each in text.replace(token, "…"))
+    """Return an error text as one short line, with the token and any token-like words redacted."""
+    words = "".join(char if char.isprintable() else " " for char in text.replace(token, "…"))
     return " ".join(re.sub(r"[\w.-]{40,}", "…", words).split())[:_MESSAGE_CHARACTERS]

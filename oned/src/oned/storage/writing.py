@@ -39,8 +39,12 @@ def _failure(error: BaseException) -> StorageError:
 
     The statements here are fixed, so if SQLite rejects one, the file is at fault.
     """
-    found = translated(error, "write the database")
-    return found if type(found) is not StorageError else DatabaseFailed(str(found))
+    storage_error = translated(error, "write the database")
+    return (
+        storage_error
+        if type(storage_error) is not StorageError
+        else DatabaseFailed(str(storage_error))
+    )
 
 
 class Writing(Reading):
@@ -59,6 +63,11 @@ class Writing(Reading):
 
     @contextmanager
     def _transaction(self, *, sync: bool = True) -> Iterator[None]:
+        """Run the block in a write transaction under the writer's lock, and commit it.
+
+        With ``sync``, also make it durable. An error rolls it back if it is uncommitted, and clears
+        the row cache. SQLite and OS errors are raised as ``StorageError``.
+        """
         self._writer_lock.acquire()
         try:
             self._writer.execute("BEGIN IMMEDIATE")
@@ -78,9 +87,9 @@ class Writing(Reading):
             self._writer_lock.release()
 
     def write(self, write: Write) -> Applied:
-        """Carry out one write of the Raft core, atomically.
+        """Store a Raft write's vote and entries, apply committed ones, and return what changed.
 
-        It is visible at once, and durable after the next ``sync``.
+        This is one transaction. It is visible immediately, and durable after the next ``sync``.
 
         Raises:
             DatabaseFailed: the database cannot be written.
@@ -182,6 +191,10 @@ class Writing(Reading):
         return self._mirror
 
     def _note(self) -> None:
+        """Record the number of synced writes in the durability note, a file beside the database.
+
+        Nothing is written until the database holds a zone.
+        """
         state = self.state
         if state.initialised:
             # Until then, keep the previous database's note, which proves that one existed.
@@ -192,7 +205,10 @@ class Writing(Reading):
         return after._replace(level=levels.level(self._writer))
 
     def _save(self, after: ServerState) -> ServerState:
-        """Write the changed fields in the current transaction, and count that transaction."""
+        """Store the changed fields of ``after`` in the current transaction, and count the write.
+
+        Return the state as saved. The caller assigns it to ``self.state``.
+        """
         after = after._replace(writes=self.state.writes + 1)
         return server_state.save(self._writer, self.state, after)
 
@@ -217,11 +233,11 @@ class Writing(Reading):
         """
         self._wal_bytes = 0
         try:
-            whole = self._engine.checkpoint()
+            is_complete = self._engine.checkpoint()
         except (DriverError, OSError) as error:
             raise _failure(error) from error
         self._note_file.sync()
-        return whole
+        return is_complete
 
     def rewind(self) -> None:
         """Finish a checkpoint while nothing else writes, and restart the write-ahead log.
@@ -248,5 +264,6 @@ class Writing(Reading):
             raise translated(error, "read the database back") from error
 
     def _others_vote(self) -> bool:
+        """Return True if the latest Raft configuration has a voter other than this server."""
         configuration = self.configurations()[-1][1]
         return bool(configuration.voters - {self.state.server_id})
