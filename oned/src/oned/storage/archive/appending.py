@@ -1,7 +1,11 @@
-"""Adds a server's applied entries to the archive.
+"""Uploads a server's applied log entries to the archive.
 
 The leader does this continuously. Any other server may, too, because applied entries are the same
 everywhere. After a failover, it adds entries that the new leader has already purged.
+
+A *segment* is a file of consecutive entries; an empty one records that nothing changed until its
+time. A *run* is a sequence of files without a gap, and a *history* has the runs since the zone's
+last restore or rebuild. A *round* is one call of ``Appender.append``.
 """
 
 from __future__ import annotations
@@ -74,7 +78,10 @@ class Appender:
         self._left = 0
 
     def append(self, confirmed_us: int | None, *, list_again: bool = False) -> Progress:
-        """Run one round.
+        """Upload entries that the archive lacks, and return the archive's state afterwards.
+
+        This also deletes outdated empty segments. If the leader's log is behind the archive or
+        conflicts with it, a new branch of the history begins.
 
         Args:
             confirmed_us: on the leader, a time before which every acknowledged change is applied
@@ -93,8 +100,8 @@ class Appender:
             applied = log.applied
             newest = log.point(log.applied)
         assert newest is not None
-        # A deposed leader is behind the archive, too, but is never confirmed again once it has seen
-        # that.
+        # Compare with the end seen in the previous round. A deposed leader is behind the archive,
+        # too, but its leadership is never confirmed after that round.
         has_gone_back = applied < self._seen_end
         self._seen_end = end.at if end else 0
         if confirmed_us is not None and (has_gone_back or (end and own and not own.matches(end))):
@@ -112,17 +119,21 @@ class Appender:
         return self._progress(self._filled(history), purged)
 
     def _listed(self, *, is_forced: bool) -> History:
+        """Return the archived files of this database's history, from its newest branch.
+
+        The listing is cached for up to ``LIST_SECONDS``, unless ``is_forced``.
+        """
         now = timestamps.now()
         if self._history is None or is_forced or not 0 < self._list_at_us - now <= _LIST_US:
             with local_log.opened(self._database) as log:
                 name = log.name
-            branches = [each for each in self._archive.names() if each[:3] == name[:3]]
+            branches = [other for other in self._archive.names() if other[:3] == name[:3]]
             self._history = self._archive.history(max(branches, default=name))
             self._list_at_us = now + _LIST_US
         return self._history
 
     def _filled(self, history: History) -> History:
-        """Add the entries that are missing between two runs, as far as this log has them."""
+        """Upload local entries that are missing between runs, and return the updated history."""
         if len(history.runs) < 2:  # noqa: PLR2004
             return history
         filled = History.of(history.name, ())
@@ -133,7 +144,12 @@ class Appender:
         return history
 
     def _copy(self, history: History, end: Point, last: int, confirmed_us: int | None) -> None:
-        """Store the entries after ``end``, up to ``last``, if the local log matches at ``end``."""
+        """Upload the entries after ``end``, up to ``last``, and add their segments to ``history``.
+
+        Stop if the local log does not match at ``end``, or at the round's limit of segments. With
+        ``confirmed_us``, the last segment has at least that time, and is stored even if it is
+        empty.
+        """
         while self._left:
             with local_log.opened(self._database) as log:
                 if log.name[:3] != history.name[:3]:
@@ -154,6 +170,11 @@ class Appender:
             self._left = self._left - 1
 
     def _store(self, name: Name, previous: Point, entries: list[Timed], time_us: int) -> Segment:
+        """Upload the entries after ``previous`` as one segment, and return that segment.
+
+        It is dated ``time_us``, or by its newest entry if that is later, and encrypted if the
+        settings say so.
+        """
         path = self._scratch / "segment"
         segments.write(path, previous, entries)
         end = segments.point(entries[-1].entry) if entries else previous
@@ -167,12 +188,21 @@ class Appender:
     def _drop_outdated(self, history: History) -> None:
         """Delete the empty segments that a later one supersedes, or that lie in the future."""
         for run in history.runs[-1:]:
-            latest = timestamps.latest((each.time_us for each in run.segments), timestamps.now())
-            for segment in [it for it in run.segments if it.is_empty and it.time_us != latest]:
+            latest = timestamps.latest(
+                (segment.time_us for segment in run.segments), timestamps.now()
+            )
+            for segment in [
+                file for file in run.segments if file.is_empty and file.time_us != latest
+            ]:
                 self._archive.delete(history.name, segment)
                 run.segments.remove(segment)
 
     def _progress(self, history: History, purged: int) -> Progress:
+        """Summarize what ``history`` can restore, and whether more uploads or upkeep are due.
+
+        ``purged`` is the last index deleted from the local log. A recent gap also expires the
+        cached listing.
+        """
         now = timestamps.now()
         windows = history.windows
         gaps = history.gaps
@@ -186,7 +216,7 @@ class Appender:
             since_us=windows[0].since_us if windows else 0,
             until_us=windows[-1].until_by(now) if windows else 0,
             base_us=timestamps.latest(
-                (it.time_us for run in windows[-1:] for it in run.bases), now
+                (base.time_us for run in windows[-1:] for base in run.bases), now
             ),
             gaps=len(gaps),
             gap_us=gap_us,

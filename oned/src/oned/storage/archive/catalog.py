@@ -1,4 +1,9 @@
-"""Derives an archive's contents and restorable windows from its file names."""
+"""Derives an archive's contents and restorable windows from its file names.
+
+A *base* is a snapshot of the zone, and a *segment* is a file of consecutive log entries. A *run* is
+a set of files without a gap, and a *window* is a run with a base. A *history* is the folder with a
+zone's files between two restores or rebuilds. Times are microseconds since the epoch.
+"""
 
 from __future__ import annotations
 
@@ -28,6 +33,7 @@ class Point(NamedTuple):
     crc: int = 0
 
     def matches(self, other: Point) -> bool:
+        """Return True if index and term are equal, and so are the CRCs unless either is 0."""
         return self[:2] == other[:2] and (self.crc == other.crc or 0 in (self.crc, other.crc))
 
 
@@ -40,10 +46,12 @@ class Base(NamedTuple):
 
     @property
     def after(self) -> int:
+        """The snapshot's log index. With it, a base sorts like an empty segment at that index."""
         return self.end.at
 
     @property
     def path(self) -> str:
+        """The file's path inside its history's folder."""
         return f"base/{self.end.at:012}-{self.end.term}-{self.time_us}-{self.sha256}.bck"
 
 
@@ -65,6 +73,7 @@ class Segment(NamedTuple):
 
     @property
     def path(self) -> str:
+        """The file's path inside its history's folder."""
         last, term, crc = self.end
         return (
             f"log/{self.after + 1:012}-{last:012}-{term}-{crc:08x}-{self.time_us}-{self.sha256}"
@@ -78,11 +87,11 @@ File = Base | Segment
 def parse(path: str) -> File | None:
     """Parse a path inside a history's folder. Return None for an unrelated file."""
     file: File | None = None
-    if found := _BASE.fullmatch(path):
-        file = Base(Point(int(found[1]), int(found[2])), int(found[3]), found[4])
-    elif found := _SEGMENT.fullmatch(path):
-        end = Point(int(found[2]), int(found[3]), int(found[4], 16))
-        file = Segment(int(found[1]) - 1, end, int(found[5]), found[6])
+    if match := _BASE.fullmatch(path):
+        file = Base(Point(int(match[1]), int(match[2])), int(match[3]), match[4])
+    elif match := _SEGMENT.fullmatch(path):
+        end = Point(int(match[2]), int(match[3]), int(match[4], 16))
+        file = Segment(int(match[1]) - 1, end, int(match[5]), match[6])
     return file if file and file.path == path and file.after <= file.end.at else None
 
 
@@ -104,15 +113,19 @@ class Name(NamedTuple):
 
     @classmethod
     def of(cls, zone_uuid: str, history: str) -> Self:
-        """Return the name of a history's first branch. See ``oned.model.tables.zone_history``."""
+        """Return the folder name, with branch 0, for a zone's UUID and its history string.
+
+        For that string, see ``oned.model.tables.zone_history``.
+        """
         parts = history.split(".")
         zone = re.sub(r"[^0-9a-z]", "", zone_uuid.lower())[:8]
         return cls(zone or "solo", parts[0], parts[-1])
 
     @classmethod
     def parse(cls, text: str) -> Self | None:
-        found = _HISTORY.fullmatch(text)
-        return cls(found[1], found[2], found[3], int(found[4] or 0)) if found else None
+        """Parse the name of a history's folder. Return None for any other text."""
+        match = _HISTORY.fullmatch(text)
+        return cls(match[1], match[2], match[3], int(match[4] or 0)) if match else None
 
     def __str__(self) -> str:
         return "-".join(self[:3]) + (f".{self.branch}" if self.branch else "")
@@ -129,6 +142,7 @@ class Run:
     segments: list[Segment] = field(default_factory=list)
 
     def add(self, file: File) -> None:
+        """Append a base or segment, and extend the run's last entry and end time to cover it."""
         self.end = max(self.end, file.end)
         self.until_us = max(self.until_us, file.time_us)
         if isinstance(file, Base):
@@ -137,7 +151,7 @@ class Run:
             self.segments.append(file)
 
     def until_by(self, now_us: int) -> int:
-        """Like ``until_us``, without the files that a wrong clock has dated in the future."""
+        """Return the run's end time, ignoring files dated in the future unless all of them are."""
         if not timestamps.is_future(self.until_us, now_us):
             return self.until_us
         files: list[File] = [*self.bases, *self.segments]
@@ -158,13 +172,17 @@ class History:
 
     @classmethod
     def of(cls, name: Name, files: Iterable[File]) -> Self:
+        """Build a history by sorting files into runs."""
         history = cls(name, [])
-        for file in sorted(files, key=lambda each: (each.after, each.end, each.time_us)):
+        for file in sorted(files, key=lambda file: (file.after, file.end, file.time_us)):
             history.add(file)
         return history
 
     def add(self, file: File) -> None:
-        """Add a file that begins no earlier than the last run."""
+        """Add a file to the last run, or start a new run if there is a gap before the file.
+
+        The file must begin no earlier than the last run.
+        """
         if not self.runs or file.after > self.runs[-1].end.at:
             self.runs.append(Run(file.after, file.end, file.time_us))
         self.runs[-1].add(file)
@@ -184,4 +202,5 @@ class History:
 
     @property
     def until_us(self) -> int:
+        """The time of the newest file, or 0 if there are no files."""
         return max((run.until_us for run in self.runs), default=0)

@@ -1,4 +1,9 @@
-"""Lists, stores, fetches and deletes the files of an archive."""
+"""Lists, stores, fetches and deletes the files of an archive.
+
+Each *history*, a zone's life between two restores or rebuilds, has a folder, which a ``Name``
+identifies. It holds *bases* (snapshots) and *segments* (log entries). To *seal* a file is to
+encrypt and sign it.
+"""
 
 from __future__ import annotations
 
@@ -34,27 +39,38 @@ class Archive:
         return sorted(filter(None, map(Name.parse, self._root.folders())))
 
     def history(self, name: Name) -> History:
+        """List the bases and segments in the folder ``name``, and return them as a ``History``."""
         place = self._root.below(str(name))
         # List bases last, because retention deletes a base before the segments that it needs.
-        paths = [f"{it}/{file}" for it in reversed(_FOLDERS) for file in place.below(it).files()]
+        paths = [
+            f"{folder}/{file}"
+            for folder in reversed(_FOLDERS)
+            for file in place.below(folder).files()
+        ]
         return History.of(name, filter(None, map(catalog.parse, paths)))
 
     def log_from(self, name: Name, after: int) -> History:
-        """List only the segments that begin after entry ``after``, or later."""
+        """Return a ``History`` of only the segments whose first index is greater than ``after``."""
         files = self._root.below(f"{name}/log").files_after(f"{after + 1:012}")
         return History.of(name, filter(None, (catalog.parse(f"log/{it}") for it in files)))
 
     def histories(self) -> list[History]:
-        """Return all histories, ordered by their end."""
-        found = (self.history(name) for name in self.names())
-        return sorted((each for each in found if each.runs), key=lambda each: each.until_us)
+        """Return all histories that have files, ordered by the time of their newest file."""
+        histories = (self.history(name) for name in self.names())
+        return sorted(
+            (history for history in histories if history.runs), key=lambda history: history.until_us
+        )
 
     def seal(self, name: Name, file: _F, path: Path) -> _F:
-        """Seal the local copy of a file, and return the file with its new checksum."""
+        """Seal the local file ``path`` in place, and return ``file`` with the new checksum."""
         envelope.seal(path, path, self._keyring.sealing_key(), purpose=_purpose(name, file))
         return file._replace(sha256=snapshot.checksum(path))
 
     def put(self, name: Name, file: File, path: Path) -> None:
+        """Store the local file ``path`` as ``file`` of the history ``name``.
+
+        If the archive is a directory, that must exist, or ``StorageError`` is raised.
+        """
         if isinstance(self._root, locations.Directory) and not self._root.path.is_dir():
             raise StorageError(f"there is no directory {self._root.path}")
         self._root.below(f"{name}/{file.path}").put(path, replace=True)
@@ -94,5 +110,8 @@ class Archive:
 
 
 def _purpose(name: Name, file: File) -> str:
-    """Bind a sealed file to its place in the archive, so that it cannot stand in for another."""
+    """Return the text that is signed with a sealed file: its archive path, without the checksum.
+
+    So one sealed file cannot be substituted for another.
+    """
     return f"{name}/{file._replace(sha256='').path}"

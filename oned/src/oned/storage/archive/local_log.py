@@ -45,14 +45,17 @@ class LocalLog:
         self.applied = state.applied
 
     def point(self, index: int) -> Point | None:
-        """Identify an applied entry; None if it is purged or not applied."""
+        """Return an applied entry's index, term and CRC; None if it is purged or not applied.
+
+        The last purged entry is still returned, without its CRC.
+        """
         if index == self.base:
             return Point(index, self._state.base_term)
-        found = self.entries(index - 1, index) if self.base < index <= self.applied else []
-        return segments.point(found[0].entry) if found else None
+        entries = self.entries(index - 1, index) if self.base < index <= self.applied else []
+        return segments.point(entries[0].entry) if entries else None
 
     def export(self, path: Path) -> Point:
-        """Write a snapshot, and return its last entry."""
+        """Write a snapshot to ``path``, and return the index and term of its last entry."""
         state = self._state
         term, configuration = snapshot.position(self._connection, state)
         header = snapshot.Header(
@@ -79,20 +82,20 @@ class LocalLog:
             if size >= SEGMENT_BYTES:
                 break
         entries = list(records.look_through((row[1:] for row in rows), Index(after)))
-        found = []
-        following = None
+        timed_entries = []
+        next_stamp_us = None
         for row, entry in zip(reversed(rows), reversed(entries), strict=True):
             if stamp := stamp_of(entry.data):
-                time_us = following = stamp.time_us
+                time_us = next_stamp_us = stamp.time_us
             elif entry.data:
                 # No stamp, because its leader was not archiving. Round up, to keep it out of
                 # restores to an earlier time.
                 received = (int(row[0]) + 1) * SECOND
-                time_us = min(received, following or received)
+                time_us = min(received, next_stamp_us or received)
             else:
                 time_us = 0
-            found.append(Timed(entry, time_us))
-        return found[::-1]
+            timed_entries.append(Timed(entry, time_us))
+        return timed_entries[::-1]
 
 
 @contextmanager

@@ -1,4 +1,8 @@
-"""Rebuilds the zone's content at a target, from a base and the log entries after it."""
+"""Rebuilds the zone's content at a target time or index, from an archive.
+
+A ``Route`` names the *base* (a snapshot) to start from, and the *segments* (files of log entries)
+after it. A ``Point`` identifies an entry by index, term and CRC.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +31,9 @@ class Reached:
 
 
 def replay(archive: Archive, route: Route, target: Target, store: Store, scratch: Path) -> Reached:
-    """Apply the entries up to ``target`` to ``store``, which holds the route's base.
+    """Apply the entries up to ``target`` to ``store``, and return the index and time reached.
+
+    The store must hold the route's base. Applied entries are purged from its log.
 
     Raises:
         StorageError: a file is damaged or missing, or two of them disagree.
@@ -35,8 +41,8 @@ def replay(archive: Archive, route: Route, target: Target, store: Store, scratch
     time_us = 0
     for batch in batches(archive, route, target, scratch):
         last = batch[-1].entry.index
-        store.write(Write(None, None, tuple(each.entry for each in batch), Index(last), ()))
-        time_us = max(time_us, *(each.time_us for each in batch))
+        store.write(Write(None, None, tuple(timed.entry for timed in batch), Index(last), ()))
+        time_us = max(time_us, *(timed.time_us for timed in batch))
         while store.purge(retention=0, limit=len(batch)):
             pass
         if store.wants_checkpoint:
@@ -45,7 +51,13 @@ def replay(archive: Archive, route: Route, target: Target, store: Store, scratch
 
 
 def batches(archive: Archive, route: Route, target: Target, scratch: Path) -> Iterator[list[Timed]]:
-    """Yield each entry after the base once, in batches. Files beyond the target are not read."""
+    """Yield the entries after the base, up to ``target``, in batches and without duplicates.
+
+    Files beyond the target are not read.
+
+    Raises:
+        StorageError: a needed segment is unreadable, or two segments disagree.
+    """
     end = route.base.end
     damage = None
     for segment in route.run.segments:
@@ -57,15 +69,15 @@ def batches(archive: Archive, route: Route, target: Target, scratch: Path) -> It
             if segment.after > end.at:
                 break
             try:
-                previous, found = _read(archive, route.history.name, segment, scratch)
+                previous, entries = _read(archive, route.history.name, segment, scratch)
             except KeyMissing:
                 raise
             except StorageError as error:
                 damage = error  # another server may have stored the same entries
                 continue
-            if not _point(previous, found, end.at).matches(end):
+            if not _point(previous, entries, end.at).matches(end):
                 raise _forked(route, end)
-            new = found[end.at - previous.at :]
+            new = entries[end.at - previous.at :]
             if batch := _until(new, target):
                 yield batch
             if len(batch) < len(new):
@@ -79,10 +91,16 @@ def batches(archive: Archive, route: Route, target: Target, scratch: Path) -> It
 
 
 def faults(archive: Archive, history: History, scratch: Path) -> Iterator[str]:
-    """Read every file, and describe those that are damaged or belong to another log."""
+    """Yield a message for each file that is unreadable, or was written by a copy of the zone.
+
+    This fetches every base and every segment that is not empty.
+    """
     for run in history.runs:
         ends = {file.end.at: file.end for file in run.segments}
-        files: list[File] = [*run.bases, *(each for each in run.segments if not each.is_empty)]
+        files: list[File] = [
+            *run.bases,
+            *(segment for segment in run.segments if not segment.is_empty),
+        ]
         for file in files:
             try:
                 if isinstance(file, Segment):
@@ -93,30 +111,38 @@ def faults(archive: Archive, history: History, scratch: Path) -> Iterator[str]:
             except StorageError as error:
                 yield str(error)
                 continue
-            if not all(ends.get(it.at, it).matches(it) for it in (previous, file.end)):
+            if not all(ends.get(point.at, point).matches(point) for point in (previous, file.end)):
                 yield f"{history.name}/{file.path} was written by another copy of the zone"
 
 
 def _read(
     archive: Archive, name: Name, segment: Segment, scratch: Path
 ) -> tuple[Point, list[Timed]]:
-    """Fetch and check a segment: see ``segments.read``."""
+    """Fetch a segment, and return the point before its first entry, and its entries.
+
+    Raises:
+        StorageError: the file is unreadable, or has other entries than its name says.
+    """
     path = archive.fetch(name, segment, scratch)
     try:
-        previous, found = segments.read(path)
+        previous, entries = segments.read(path)
     finally:
         path.unlink()
-    if (previous.at, previous.at + len(found)) != (segment.after, segment.end.at):
+    if (previous.at, previous.at + len(entries)) != (segment.after, segment.end.at):
         raise StorageError(f"{segment.path} does not hold the entries that its name says")
-    return previous, found
+    return previous, entries
 
 
 def _point(previous: Point, found: list[Timed], index: int) -> Point:
+    """Return the point at ``index``: ``previous``, or that of one of the ``entries`` after it."""
     return segments.point(found[index - previous.at - 1].entry) if index > previous.at else previous
 
 
 def _until(found: list[Timed], target: Target) -> list[Timed]:
-    """Stop at the first later entry, so that the result is a prefix even if a clock went back."""
+    """Return the entries before the first one that is beyond the target's index or time.
+
+    So the result is a prefix of the log, even if a clock went back.
+    """
     for count, (entry, time_us) in enumerate(found):
         if target.index is not None and entry.index > target.index:
             return found[:count]
@@ -126,6 +152,7 @@ def _until(found: list[Timed], target: Target) -> list[Timed]:
 
 
 def _forked(route: Route, end: Point) -> StorageError:
+    """Return the error for an archive that has two different entries at the index of ``end``."""
     return StorageError(
         f"history {route.history.name} has two different entries {end.at}: two copies of the zone"
         " have written to it. Restore to an earlier point"

@@ -1,8 +1,11 @@
-"""Brings a standby to a base of its primary's archive, when the log does not lead there.
+"""Resynchronizes a standby from a snapshot, when the archived log cannot be followed further.
 
-The base is fetched and verified beside the standby's database. The rows that differ then pass
-through the standby's own log, like the primary's entries. If that takes several entries, the
-standby is partial in between, and a new leader compares again.
+A *standby* is a zone that copies another, its primary, through the primary's archive. A *base* is a
+snapshot in that archive. Each restore or rebuild of the primary begins a new *history* there.
+
+The base is restored into a temporary database, the *copy*. The rows that differ then pass through
+the standby's own log, like the primary's entries. If that takes several entries, the standby is
+marked as partial in between, and a new leader compares again.
 """
 
 # ruff: noqa: S608  # names of tables and columns are constants
@@ -62,16 +65,20 @@ class Restart:
         self._pause = self._retry_at = 0.0
 
     def next(self, name: Name, after: Standby, silence_us: int, *, takes_any: bool) -> Batch:
-        """Return the entry that follows ``after``; none while the archive has no base for it.
+        """Return the next batch of row changes; an empty one if the archive has no suitable base.
+
+        The first call of an attempt fetches the base. A batch is repeated until ``after`` shows
+        that it was committed.
 
         Args:
-            name: of the history that the standby follows.
-            after: its position.
-            silence_us: another history must have gone on for so long after this one's end.
-            takes_any: a base need not be newer than the position.
+            name: the history that the standby follows.
+            after: the standby's position.
+            silence_us: another history is used only if it has continued for this long after the end
+                of this one.
+            takes_any: also accept a base that is not newer than the position.
 
         Raises:
-            StorageError: the base is unusable. The standby's database is not concerned.
+            StorageError: the base is unusable. The standby's database is not affected.
         """
         if self._sent and self._batches:
             before, batch = self._sent
@@ -97,13 +104,14 @@ class Restart:
             raise
 
     def discard(self) -> None:
-        """Free the disk space of the base."""
+        """Abandon the current attempt, and delete the copy."""
         if self._batches is not None:
             self._batches.close()
         self._batches = self._sent = None
         shutil.rmtree(self._folder, ignore_errors=True)
 
     def _send(self, after: Standby) -> Batch:
+        """Return the next batch, and keep it with the position ``after`` in case of a retry."""
         assert self._batches is not None
         self._sent = None
         self._sent = after, next(self._batches)
@@ -112,12 +120,21 @@ class Restart:
     def _route(
         self, name: Name, after: Standby, silence_us: int, *, takes_any: bool
     ) -> Route | None:
+        """Choose the base to resynchronize from, or return None if there is no suitable one.
+
+        The newest base of the history ``name`` is preferred to one of a later history of the same
+        zone. See ``next`` for the arguments.
+        """
         own = self._archive.history(name)
         if own.windows:
             route = targets.choose([own], Target())
             if takes_any or route.base.end.at > after.index:
                 return route
-        others = (it for it in self._archive.names() if it != name and it.origin == name.origin)
+        others = (
+            other
+            for other in self._archive.names()
+            if other != name and other.origin == name.origin
+        )
         ended_us = max(own.until_us, after.time_us)
         later = [
             history
@@ -129,7 +146,11 @@ class Restart:
         return targets.choose(later, Target()) if later else None
 
     def _fetch(self, route: Route, at_least: int) -> Point:
-        """Build the copy from the base, and from the log up to entry ``at_least``."""
+        """Build the copy from the base and the log up to ``at_least``; return its last entry.
+
+        Raises:
+            StorageError: a file is unusable, or the archive does not reach that entry.
+        """
         self._folder.mkdir()
         base = self._archive.fetch(route.history.name, route.base, self._folder)
         with closing(Store(self._copy)) as store:
@@ -144,6 +165,10 @@ class Restart:
     def _differences(
         self, route: Route, end: Point, after: Standby
     ) -> Generator[Batch, None, None]:
+        """Yield batches of statements that make the standby's tables equal to the copy's.
+
+        The last batch moves the standby's position to ``end``. Earlier ones mark it as partial.
+        """
         with frozen(self._copy) as copy:
             statements, keys = self._compare(copy, after)
             last = _take_last(keys, membership.zone_id(copy))
@@ -160,12 +185,20 @@ class Restart:
                     size = 0
                     count = count + 1
                 statements.append(statement)
-                size += len(statement.sql) + sum(len(str(it)) for it in statement.parameters)
+                size += len(statement.sql) + sum(len(str(value)) for value in statement.parameters)
             entry = Archived(*end, route.base.time_us, (*statements, *_statements(copy, last)))
         yield Batch((entry,), is_behind=True, history=history)
 
     def _compare(self, copy: Reader, after: Standby) -> tuple[list[Statement], _Keys]:
-        """Return what must come first, and the keys of the rows that differ."""
+        """Compare the standby's tables with the copy's.
+
+        Returns:
+            The statements that must first raise the zone's level, if any; and for each table, the
+            keys of the rows to delete and to insert.
+
+        Raises:
+            StorageError: the standby is no longer at ``after``, or the copy has a lower level.
+        """
         with read_only(self._database) as connection:
             connection.execute("ATTACH ? AS base", (f"file:{self._copy}?mode=ro",))
             connection.execute("BEGIN")
@@ -185,23 +218,27 @@ class Restart:
 
 
 def _take_last(keys: _Keys, zone_id: int) -> _Keys:
-    """Move the standby's identity to the last entry, so that it is never incomplete.
+    """Remove the system attributes, zones and oneadmin from ``keys``, and return their keys.
 
-    Its zone and oneadmin are written even if they are equal: that notes the primary's values.
+    These rows are the standby's identity. They are written in the last entry, so that it is never
+    incomplete. Its zone and oneadmin are included even if they are equal, because writing them
+    records the primary's values.
     """
     last = {table: keys.pop(table) for table in (attributes.TABLE, zones.KIND.table)}
-    for each in last[zones.KIND.table]:
-        each.add((zone_id,))
-    for each in keys[users.KIND.table]:
-        each.discard((ONEADMIN,))
+    for key_set in last[zones.KIND.table]:
+        key_set.add((zone_id,))
+    for key_set in keys[users.KIND.table]:
+        key_set.discard((ONEADMIN,))
     return last | {users.KIND.table: ({(ONEADMIN,)}, {(ONEADMIN,)})}
 
 
 def _key(table: str) -> tuple[str, ...]:
+    """Return the names of a table's primary key columns."""
     return tables.REPLICATED[table][: tables.KEY_WIDTHS.get(table, 1)]
 
 
 def _only_in(reader: Reader, table: str, one: str, other: str) -> set[Row]:
+    """Return the keys of a table's rows in database ``one`` with no identical row in ``other``."""
     same = " AND ".join(f"b.{column} IS a.{column}" for column in tables.REPLICATED[table])
     select = f"SELECT {', '.join(_key(table))} FROM {one}.{table} a"
     return {
@@ -210,7 +247,10 @@ def _only_in(reader: Reader, table: str, one: str, other: str) -> set[Row]:
 
 
 def _statements(copy: Reader, keys: _Keys) -> Iterator[Statement]:
-    """Delete before inserting, since rows may have exchanged unique values."""
+    """Yield the DELETEs and INSERTs for ``keys``, reading the rows to insert from ``copy``.
+
+    Each table's DELETEs come first, since rows may have exchanged unique values.
+    """
     for table, (deleted, inserted) in keys.items():
         columns = ", ".join(names := tables.REPLICATED[table])
         marks = ", ".join("?" * len(names))

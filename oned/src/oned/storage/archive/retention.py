@@ -1,4 +1,8 @@
-"""When a base snapshot is due, and which files are no longer needed."""
+"""Decides when an archive needs a new snapshot, and which of its files have expired.
+
+A *base* is a snapshot, a *run* is a set of files that cover the log without a gap, and a *window*
+is a run with a base. Each restore or rebuild of a zone begins a new *history* of files.
+"""
 
 from __future__ import annotations
 
@@ -13,15 +17,17 @@ REPLAYED_MAX = 1_000_000
 
 
 def is_base_due(history: History, settings: ArchiveSettings, now_us: int) -> bool:
-    """Whether the last run has no base, or an old one. An idle zone needs no new base.
+    """Return True if the last run has no base, or its base is too old or too many entries behind.
 
-    A restore to a time stops at the first later entry, so one from the future needs a base, too.
+    An idle zone needs no new base. An entry that a wrong clock has dated in the future needs a base
+    after it, because a restore to a time would stop at that entry.
     """
     if not history.runs or not (bases := _dated(run := history.runs[-1], now_us)):
         return True
     base = bases[-1]
     if is_future(run.until_us, now_us) and any(
-        is_future(it.time_us, now_us) and it.end.at > base.end.at for it in run.segments
+        is_future(segment.time_us, now_us) and segment.end.at > base.end.at
+        for segment in run.segments
     ):
         return True
     entries = run.end.at - base.end.at
@@ -30,11 +36,12 @@ def is_base_due(history: History, settings: ArchiveSettings, now_us: int) -> boo
 
 
 def _dated(run: Run, now_us: int) -> list[Base]:
+    """Return the run's bases, without those that a wrong clock has dated in the future."""
     return [base for base in run.bases if not is_future(base.time_us, now_us)]
 
 
 def expired(history: History, settings: ArchiveSettings, now_us: int) -> list[File]:
-    """The files that no point within the retention needs.
+    """Return the files that are not needed to restore any time within the retention period.
 
     Bases come first, and older files first, so an interrupted deletion leaves no gap.
     """
@@ -59,7 +66,10 @@ def expired(history: History, settings: ArchiveSettings, now_us: int) -> list[Fi
 
 
 def is_predecessor(other: Name, own: Name) -> bool:
-    """Whether a history is of the same zone. A copy must never delete the original's archive."""
+    """Return True if ``other`` is a different history with the same zone UUID and origin.
+
+    Only such a history may expire: a copy of a zone must never delete the original's archive.
+    """
     return other != own and (other.zone, other.origin) == (own.zone, own.origin)
 
 

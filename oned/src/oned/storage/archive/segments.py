@@ -44,11 +44,12 @@ _LINES = msgspec.json.Decoder(_Line)
 
 
 def point(entry: Entry) -> Point:
+    """Return the index, term and data CRC that identify an entry."""
     return Point(entry.index, entry.term, zlib.crc32(entry.data))
 
 
 def write(path: Path, previous: Point, entries: Sequence[Timed]) -> None:
-    """Write the entries that follow ``previous``."""
+    """Write a segment file to ``path``. ``previous`` identifies the entry before ``entries``."""
     with path.open("wb") as raw, gzip.GzipFile("", "wb", 3, raw, mtime=0) as file:
         file.write(msgspec.json.encode(_Header(FORMAT, previous)) + b"\n")
         for entry, time_us in entries:
@@ -73,12 +74,13 @@ def read(path: Path) -> tuple[Point, list[Timed]]:
             entries = [_timed(_LINES.decode(line)) for line in file]
     except (OSError, EOFError, zlib.error, msgspec.MsgspecError, ValueError) as error:
         raise StorageError(f"{path.name} is not a segment of a log: {error}") from error
-    if any(each.entry.index != at for at, each in enumerate(entries, header.previous.at + 1)):
+    if any(timed.entry.index != at for at, timed in enumerate(entries, header.previous.at + 1)):
         raise StorageError(f"{path.name} lacks entries")
     return header.previous, entries
 
 
 def _timed(line: _Line) -> Timed:
+    """Convert a decoded line of the file into a log entry with its time."""
     data = bytes(line.data)
     configuration = decode_configuration(line.members) if line.members else None
     entry = Entry(

@@ -1,4 +1,9 @@
-"""Reads the entries after a standby's position from its primary's archive. It never writes."""
+"""Reads the entries after a standby's position from its primary's archive, without changing it.
+
+A *standby* is a zone that copies another, its primary. A *segment* is a file of log entries, and a
+*run* is a set of files without a gap. Each restore or rebuild of the primary begins a new
+*history*.
+"""
 
 from __future__ import annotations
 
@@ -58,10 +63,13 @@ class Tail:
         self._begun_us: dict[Name, int] = {}
 
     def read(self, name: Name, after: Point, time_us: int) -> Batch:
-        """Return the entries that follow ``after``, which was complete at ``time_us``.
+        """Return the next batch of entries after ``after`` in the history ``name``.
+
+        ``time_us`` is the time until which the standby already has all changes. A gap, an unusable
+        segment or a newer history is reported in the batch's ``error``.
 
         Raises:
-            StorageError: the archive cannot be listed.
+            StorageError: the archive cannot be listed, or lacks the history.
         """
         if after != self._end:
             self._unread.clear()
@@ -92,50 +100,70 @@ class Tail:
         return Batch(entries, until_us, is_behind=True, error=reason, needs_base=True)
 
     def _list(self, name: Name, after: Point) -> History:
-        """List from the position's segment on. A week's log has 60,000 files."""
+        """List a history's files: if possible, only the segments from the one with ``after`` on.
+
+        A full listing is expensive, because a week's log has 60,000 files.
+        """
         known = _run_at(self._history, after)
-        if known and (starts := [it.after for it in known.segments if it.after <= after.at]):
+        if known and (
+            starts := [segment.after for segment in known.segments if segment.after <= after.at]
+        ):
             history = self._archive.log_from(name, max(starts))
             if len(history.runs) == 1 and _run_at(history, after):
                 return history
         return self._archive.history(name)
 
     def _next(self, route: Route) -> tuple[Archived, ...]:
+        """Return the next batch of validated entries, and advance the read position past them.
+
+        A segment is fetched if no entries are buffered. An invalid entry ends the batch, or raises
+        ``StorageError`` if it is the first.
+        """
         if not self._unread:
             self._unread += next(replay.batches(self._archive, route, Target(), self._scratch), ())
-        found: list[Archived] = []
+        entries: list[Archived] = []
         size = 0
-        while self._unread and len(found) < BATCH_ENTRIES:
+        while self._unread and len(entries) < BATCH_ENTRIES:
             size += len(self._unread[0].entry.data)
-            if found and size > BATCH_BYTES:
+            if entries and size > BATCH_BYTES:
                 break
             try:
-                found.append(_checked(self._unread[0]))
+                entries.append(_checked(self._unread[0]))
             except StorageError:
-                if not found:
+                if not entries:
                     raise
                 break
             self._end = segments.point(self._unread.popleft().entry)
-        return tuple(found)
+        return tuple(entries)
 
     def _successor(self, name: Name, until_us: int) -> Name | None:
-        """Find a history of the same zone that began after this one's end."""
+        """Return another history of the same zone that began after ``until_us``, or None."""
         for other in self._archive.names():
             if other != name and other.origin == name.origin:
-                if other not in self._begun_us and (found := self._archive.history(other).windows):
-                    self._begun_us[other] = found[0].since_us
+                if other not in self._begun_us and (
+                    windows := self._archive.history(other).windows
+                ):
+                    self._begun_us[other] = windows[0].since_us
                 if self._begun_us.get(other, 0) > until_us:
                     return other
         return None
 
 
 def _run_at(history: History | None, point: Point) -> Run | None:
+    """Return the run that contains ``point`` or begins right after it, or None."""
     runs = history.runs if history else []
     return next((run for run in runs if run.after <= point.at <= run.end.at), None)
 
 
 def _checked(timed: Timed) -> Archived:
-    """Decode an entry. One that this release cannot apply would stop all servers of the standby."""
+    """Decode an entry into its statements, and verify that this release can apply them.
+
+    An entry that cannot be applied would stop all servers of the standby.
+
+    Raises:
+        NewerRelease: the entry's format or one of its statements is unknown.
+        StorageError: the entry is malformed.
+    """
     index = timed.entry.index
     data = timed.entry.data
     try:
@@ -151,6 +179,10 @@ def _checked(timed: Timed) -> Archived:
 
 @lru_cache(1024)
 def _is_known(sql: str, parameters: int) -> bool:
+    """Return True if a statement writes a replicated table, and compiles against this schema.
+
+    ``parameters`` is the number of its values.
+    """
     row = subject(sql)
     if row is None or row.table not in tables.REPLICATED or row.parameter >= parameters:
         return False

@@ -1,4 +1,8 @@
-"""Resolves a restore target to a history, a base and segments. An ambiguous one is refused."""
+"""Resolves a restore target to a history, a base and segments. An ambiguous one is refused.
+
+A *history* has a zone's archived files between two restores or rebuilds: *bases* (snapshots) and
+*segments* (log entries). A *run* is a set of these files without a gap.
+"""
 
 from __future__ import annotations
 
@@ -41,10 +45,10 @@ def parse(
     Raises:
         ConfigError: they contradict each other, or the time is not exact.
     """
-    given = (time is not None) + (index is not None) + latest
-    if given > 1:
+    option_count = [time is not None, index is not None, latest].count(True)
+    if option_count > 1:
         raise ConfigError("give only one of time, index and latest")
-    if not given:
+    if not option_count:
         if history is not None:
             raise ConfigError("a history needs a time, an index or latest")
         return None
@@ -71,23 +75,24 @@ def choose(histories: Sequence[History], target: Target) -> Route:
     usable = [history for history in histories if history.windows]
     if not usable:
         raise StorageError("it has no base snapshot. Give the LOCATION of ARCHIVE in oned.conf")
-    named = [each for each in usable if target.history in (None, str(each.name))]
+    named = [history for history in usable if target.history in (None, str(history.name))]
     if not named:
         raise _refusal(f"it has no history {target.history}", usable)
-    if len({each.name.origin for each in named}) > 1:
+    if len({history.name.origin for history in named}) > 1:
         raise _refusal("it holds several zones: name the history", named)
-    routes = [route for each in named if (route := _route(each, target))]
+    routes = [route for history in named if (route := _route(history, target))]
     if target.time_us is None and target.index is None:
         routes = _not_succeeded(routes)
     if not routes:
         raise _refusal(f"{target} is outside what it holds", named)
     if len(routes) > 1:
-        found = [route.history for route in routes]
-        raise _refusal(f"several histories have {target}: name one", found)
+        matching = [route.history for route in routes]
+        raise _refusal(f"several histories have {target}: name one", matching)
     return routes[0]
 
 
 def _route(history: History, target: Target) -> Route | None:
+    """Return the last run that covers the target, with its last base up to the target, or None."""
     for run in reversed(history.windows):
         bases = run.bases
         if target.time_us is not None:
@@ -100,18 +105,22 @@ def _route(history: History, target: Target) -> Route | None:
 
 
 def _not_succeeded(routes: list[Route]) -> list[Route]:
-    """Leave out the histories that ended before another one began."""
+    """Return the routes, without those whose history ended before another one began."""
     latest = max(route.history.windows[0].since_us for route in routes)
     return [route for route in routes if route.run.until_us >= latest]
 
 
 def _refusal(reason: str, histories: Sequence[History]) -> StorageError:
-    windows = sorted((run.until_us, _describe(it, run)) for it in histories for run in it.windows)
+    """Return an error with ``reason``, and a list of the latest periods that can be restored."""
+    windows = sorted(
+        (run.until_us, _describe(history, run)) for history in histories for run in history.windows
+    )
     lines = "".join(f"\n  {line}" for _, line in windows[-_WINDOWS_SHOWN:])
     return StorageError(f"{reason}. It can restore:{lines}")
 
 
 def _describe(history: History, run: Run) -> str:
+    """Return one line with the times and entries that a run can restore, and its history's name."""
     return (
         f"{timestamps.show(run.since_us)} to {timestamps.show(run.until_us)},"
         f" entries {run.bases[0].end.at} to {run.end.at}, history {history.name}"

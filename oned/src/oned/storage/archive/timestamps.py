@@ -25,31 +25,40 @@ _base_us: int | None = None
 
 
 def now() -> int:
-    """Return the time that this process follows, or else that of its machine."""
+    """Return the current time by the clock set with ``follow``, or else by the system clock."""
     return time.time_ns() // 1000 if _base_us is None else _base_us + time.monotonic_ns() // 1000
 
 
 def base(wall: Callable[[], float]) -> int:
-    """Return a clock in the form that ``follow`` takes in another process of this machine."""
+    """Return the offset of the clock ``wall`` from the monotonic clock, in microseconds.
+
+    Another process on this machine can pass it to ``follow``.
+    """
     monotonic_us = time.monotonic_ns() // 1000  # first: a base must not be dated too early
     return int(wall() * SECOND) - monotonic_us
 
 
 def follow(base_us: int | None) -> None:
-    """Make a worker process go by its server's time."""
+    """Make ``now`` return the monotonic time plus ``base_us``; with None, the system time.
+
+    This lets a worker process use its server's clock.
+    """
     global _base_us  # noqa: PLW0603 (the process has one clock)
     _base_us = base_us
 
 
 def is_future(time_us: int, now_us: int) -> bool:
-    """Whether a file or an entry was dated by a wrong clock."""
+    """Return True if ``time_us`` is so far after ``now_us`` that a clock must have been wrong."""
     return clocks.is_future(time_us / SECOND, now_us / SECOND)
 
 
 def latest(times_us: Iterable[int], now_us: int) -> int:
-    """Return the latest time that is not in the future, unless all are."""
-    known = [each for each in times_us if each]
-    return max([each for each in known if not is_future(each, now_us)] or known, default=0)
+    """Return the latest time that is not in the future, or the latest of all if they all are.
+
+    Zeros are ignored. Without any other time, return 0.
+    """
+    known = [time_us for time_us in times_us if time_us]
+    return max([time_us for time_us in known if not is_future(time_us, now_us)] or known, default=0)
 
 
 def parse(text: str) -> int:
@@ -61,13 +70,13 @@ def parse(text: str) -> int:
     text = text.strip()
     if unix := _UNIX.fullmatch(text):
         return int(unix[1]) * SECOND + int((unix[2] or "").ljust(6, "0")[:6])
-    found = _WRITTEN.fullmatch(text.upper())
-    if found is None:
+    match = _WRITTEN.fullmatch(text.upper())
+    if match is None:
         raise ValueError(f"{text!r} is not a time such as {_EXAMPLES}")
-    if found["zone"] is None:
+    if match["zone"] is None:
         raise ValueError(f"{text!r} has no time zone: add Z for UTC, or an offset such as +01:00")
     try:
-        moment = datetime.fromisoformat(found["clock"] + found["zone"].replace("UTC", "Z"))
+        moment = datetime.fromisoformat(match["clock"] + match["zone"].replace("UTC", "Z"))
     except ValueError as error:
         raise ValueError(f"{text!r} is not a time: {error}") from None
     if not 0 <= (moment - _EPOCH).days < 100_000:  # noqa: PLR2004 - until the year 2243

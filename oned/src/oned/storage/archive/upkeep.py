@@ -22,7 +22,10 @@ def keep_up(
     may_delete: bool = True,
     keyring: Keyring = NO_KEYS,
 ) -> None:
-    """Take a base if one is due, and apply the retention. ``name`` is ``database``'s history.
+    """Upload a base snapshot if one is due and, with ``may_delete``, delete expired files.
+
+    ``name`` is the archive folder of the database's current history. The zone's earlier histories
+    are deleted, too, once they have expired.
 
     Raises:
         StorageError: the archive or the database cannot be used.
@@ -51,6 +54,11 @@ def keep_up(
 
 
 def _export(database: Path, name: Name, path: Path) -> Base:
+    """Write a snapshot of the database to ``path``, and return its position, time and checksum.
+
+    Raises:
+        StorageError: the database was replaced, and no longer has the history ``name``.
+    """
     with local_log.opened(database) as log:
         if log.name[:3] != name[:3]:
             raise StorageError("the database has been replaced")

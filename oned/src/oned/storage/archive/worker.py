@@ -45,21 +45,21 @@ class _Job(msgspec.Struct, kw_only=True):
 
 
 class Append(_Job, tag=True):
-    """See ``Appender.append``."""
+    """A job that uploads new log entries: see ``Appender.append``."""
 
     confirmed_us: int | None
     list_again: bool = False
 
 
 class KeepUp(_Job, tag=True):
-    """See ``upkeep.keep_up``."""
+    """A job that takes a snapshot and deletes expired files: see ``upkeep.keep_up``."""
 
     history: str
     may_delete: bool = True
 
 
 class Read(_Job, tag=True):
-    """See ``Tail.read``."""
+    """A job that reads a standby's next entries: see ``Tail.read``."""
 
     history: str
     after: Point
@@ -67,7 +67,7 @@ class Read(_Job, tag=True):
 
 
 class StartAgain(_Job, tag=True):
-    """See ``Restart.next``."""
+    """A job that resynchronizes a standby from a snapshot: see ``Restart.next``."""
 
     after: Standby
     silence_us: int
@@ -75,6 +75,7 @@ class StartAgain(_Job, tag=True):
 
     @property
     def history(self) -> str:
+        """The name of the archive folder that the standby zone follows."""
         return self.after.history
 
 

@@ -1,4 +1,9 @@
-"""A sealed backup: a plain one in an envelope, whose label has the files of the zone's identity."""
+"""Seals (encrypts and signs) and unseals backups.
+
+Besides the database, a sealed backup has a *manifest* with the files of the zone's identity, such
+as its keys. A *deposit* is a separately encrypted bundle of files that the server includes, but may
+not read.
+"""
 
 from __future__ import annotations
 
@@ -45,6 +50,7 @@ class Manifest(msgspec.Struct):
     left_out: dict[str, str] = {}
 
     def warnings(self) -> list[str]:
+        """Return a warning for each file that was left out of the backup."""
         return [f"the backup lacks {name}: {reason}" for name, reason in self.left_out.items()]
 
 
@@ -75,7 +81,7 @@ def unseal(path: Path, target: Path, key: RecoveryKey) -> Manifest:
 
 
 def opened(path: Path, keyring: Keyring) -> Manifest | None:
-    """Replace a fetched backup by its plain content if it is sealed; else return None.
+    """Unseal the backup at ``path`` in place, and return its manifest; None if it is not sealed.
 
     Raises:
         StorageError: see ``unseal``. A plain file is refused if the user has named a key, because
@@ -99,7 +105,11 @@ def build_deposit(files: Mapping[str, File], key: SealingKey) -> bytes:
 
 
 def _open_deposit(manifest: Manifest, name: str, key: RecoveryKey) -> None:
-    """Replace a deposit by its files. Those that the server could read itself are newer."""
+    """Replace the deposit ``name`` in ``manifest.files`` with its decrypted files.
+
+    Files already in the manifest are newer, and are kept. An unreadable deposit is recorded in
+    ``manifest.left_out``.
+    """
     import pyrage  # noqa: PLC0415
 
     try:

@@ -41,6 +41,7 @@ class _Label(msgspec.Struct):
 
 
 def is_sealed(path: Path) -> bool:
+    """Return True if the file begins with age's header. Nothing else is verified."""
     with path.open("rb") as file:
         return file.read(len(_MAGIC)) == _MAGIC
 
@@ -62,7 +63,11 @@ def seal(
         label = msgspec.json.encode(_Label(FORMAT, purpose, snapshot.checksum(path), encoded))
         if len(label) > LABEL_BYTES:
             raise StorageError(f"cannot seal {path.name}: its label exceeds {LABEL_BYTES} bytes")
-        with path.open("rb") as content, replacing(target) as made, made.open("wb") as file:
+        with (
+            path.open("rb") as content,
+            replacing(target) as temporary,
+            temporary.open("wb") as file,
+        ):
             blocks = _tar_blocks(
                 {
                     "label.json": io.BytesIO(label),
@@ -85,17 +90,17 @@ def unseal(path: Path, target: Path, key: RecoveryKey, *, purpose: str) -> bytes
         StorageError: the key or the author is wrong, or the file is damaged. Nothing was written.
     """
     try:
-        with tempfile.TemporaryFile(dir=target.parent) as archive, replacing(target) as made:
+        with tempfile.TemporaryFile(dir=target.parent) as archive, replacing(target) as temporary:
             _decrypt(path, archive, key)
             archive.seek(0)
             label = _read_label(archive, key, path.name)
             if label.purpose != purpose:
                 raise StorageError(f"{path.name} was sealed as {label.purpose}, not as {purpose}")
             size = _read_header(archive, "content", path.stat().st_size)
-            with made.open("wb") as file:
+            with temporary.open("wb") as file:
                 shutil.copyfileobj(archive, file, _BLOCK)
                 file.truncate(size)
-            if snapshot.checksum(made) != label.sha256:
+            if snapshot.checksum(temporary) != label.sha256:
                 raise _forged(path.name)
     except (tarfile.TarError, msgspec.MsgspecError):
         raise _forged(path.name) from None
@@ -105,6 +110,12 @@ def unseal(path: Path, target: Path, key: RecoveryKey, *, purpose: str) -> bytes
 
 
 def _decrypt(path: Path, archive: IO[bytes], key: RecoveryKey) -> None:
+    """Decrypt the file ``path`` into the stream ``archive``.
+
+    Raises:
+        KeyMissing: the key does not match, or the file's header is damaged.
+        StorageError: the rest of the file is damaged or incomplete.
+    """
     import pyrage  # noqa: PLC0415
 
     with path.open("rb") as file, _Sink(archive) as sink:
@@ -119,6 +130,12 @@ def _decrypt(path: Path, archive: IO[bytes], key: RecoveryKey) -> None:
 
 
 def _read_label(archive: IO[bytes], key: RecoveryKey, name: str) -> _Label:
+    """Read the label and its signature from the tar stream, and return the verified label.
+
+    Raises:
+        StorageError: no sealing key derived from ``key`` has signed it.
+        NewerRelease: its format is unknown.
+    """
     text = _read_member(archive, "label.json", LABEL_BYTES)
     signature = _read_member(archive, "label.sig", _SIGNATURE_BYTES)
     for author in key.sealing_keys():
@@ -132,12 +149,18 @@ def _read_label(archive: IO[bytes], key: RecoveryKey, name: str) -> _Label:
 
 
 def _forged(name: str) -> StorageError:
+    """Return the error for a file that decrypts, but was not signed by a server of the zone."""
     return StorageError(
         f"{name} is encrypted to this recovery key, but no server of its zone has signed it"
     )
 
 
 def _read_header(archive: IO[bytes], name: str, size_max: int) -> int:
+    """Read the next tar header, and return the member's size in bytes.
+
+    Raises:
+        tarfile.TarError: the header is invalid, is not for ``name``, or exceeds ``size_max``.
+    """
     member = tarfile.TarInfo.frombuf(archive.read(tarfile.BLOCKSIZE), "ascii", "replace")
     if member.name != name or not 0 <= member.size <= size_max:
         raise tarfile.ReadError(name)
@@ -145,12 +168,14 @@ def _read_header(archive: IO[bytes], name: str, size_max: int) -> int:
 
 
 def _read_member(archive: IO[bytes], name: str, size_max: int) -> bytes:
+    """Read and return the next tar member, which must be ``name`` and within ``size_max`` bytes."""
     content = archive.read(_read_header(archive, name, size_max))
     archive.read(-len(content) % tarfile.BLOCKSIZE)
     return content
 
 
 def _tar_blocks(members: dict[str, IO[bytes]]) -> Iterator[bytes]:
+    """Yield a tar archive of the given files, by name, in blocks."""
     for name, file in members.items():
         member = tarfile.TarInfo(name)
         member.size = file.seek(0, io.SEEK_END)
@@ -171,6 +196,7 @@ class _Source:
         self._block = io.BytesIO()
 
     def read(self, size: int) -> bytes:
+        """Return up to ``size`` bytes of the current or next block, or b"" at the end."""
         if part := self._block.read(size):
             return part
         self._block = io.BytesIO(next(self._blocks, b""))
@@ -178,13 +204,17 @@ class _Source:
 
 
 class _Sink:
-    """Raises a failed write at the end of its block, as pyrage ignores that of its last buffer."""
+    """A writable stream that raises a write error again at the end of its ``with`` block.
+
+    pyrage ignores an error in writing its last buffer.
+    """
 
     def __init__(self, file: IO[bytes]) -> None:
         self._file = file
         self._failure: BaseException | None = None
 
     def write(self, block: bytes) -> int:
+        """Write to the file, and return the byte count. An error is also kept for ``__exit__``."""
         try:
             return self._file.write(block)
         except BaseException as failure:
@@ -198,5 +228,6 @@ class _Sink:
         return self
 
     def __exit__(self, *_raised: object) -> None:
+        """Raise the error of a failed write, if there was one."""
         if self._failure is not None:
             raise self._failure

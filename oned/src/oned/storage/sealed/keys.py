@@ -1,6 +1,7 @@
-"""The recovery key, the sealing key that derives from it, and where a server keeps them.
+"""Reads and derives the keys of sealed (encrypted and signed) files.
 
-No error quotes a key file's content.
+The *recovery key* decrypts and verifies. The *sealing key* is derived from it, and can only encrypt
+and sign. No error quotes a key file's content.
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ _SEALING_LINES = re.compile(rf"(age1[0-9a-z]{{58}})\n{_SIGNING_PREFIX}([0-9A-Fa-
 
 
 class KeyMissing(StorageError):
-    """The recovery key for a file is not at hand. The file itself may be whole."""
+    """The recovery key for a file is not available. The file itself may be intact."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,16 +51,22 @@ class SealingKey:
         return cls(match[1], bytes.fromhex(match[2]))
 
     def text(self) -> str:
+        """Return the content of this key's file, including the secret signing key."""
         return (
             "# OneZone sealing key. It signs backups and cannot open them. Keep it secret.\n"
             f"{self.recipient}\n{_SIGNING_PREFIX}{self.seed.hex()}\n"
         )
 
     def signer(self) -> Ed25519PrivateKey:
+        """Return the Ed25519 private key that signs sealed files."""
         return Ed25519PrivateKey.from_private_bytes(self.seed)
 
     def recipients(self) -> list[Any]:
-        """Return pyrage's recipients; raises StorageError."""
+        """Return the public key to encrypt to, as a list of one recipient for pyrage.
+
+        Raises:
+            StorageError: the key is malformed.
+        """
         import pyrage  # noqa: PLC0415
 
         try:
@@ -100,6 +107,7 @@ class RecoveryKey:
         return cls(identities)
 
     def text(self) -> str:
+        """Return the content of this key's file, with each secret identity and its public key."""
         return "# OneZone recovery key. With a sealed backup, it gives the whole zone.\n" + "".join(
             f"# public key: {identity.to_public()}\n{identity}\n" for identity in self.identities
         )
@@ -129,14 +137,23 @@ class Keyring:
 
     @classmethod
     def of(cls, config_path: Path, given: Path | None = None) -> Self:
+        """Return the keyring in the folder beside oned.conf.
+
+        ``given``, or else ``ONED_RECOVERY_KEY``, names a recovery key file to use instead of the
+        folder's.
+        """
         named = str(given or os.environ.get("ONED_RECOVERY_KEY", ""))
         return cls(str(config_path.absolute().with_name(FOLDER)), named)
 
     def seals(self) -> bool:
-        """Whether sealing is on. A key that cannot be used counts, so that nothing stays plain."""
+        """Return True if there is a sealing key file, which turns sealing on.
+
+        An unusable key counts too, so that sealing fails instead of leaving files unencrypted.
+        """
         return self._has(SEALING_KEY)
 
     def opens(self) -> bool:
+        """Return True if the user has named a recovery key, or the key folder has one."""
         return bool(self.given) or self._has(RECOVERY_KEY)
 
     def sealing_key(self) -> SealingKey:
@@ -159,6 +176,7 @@ class Keyring:
             raise KeyMissing(str(error)) from None
 
     def _has(self, name: str) -> bool:
+        """Return True if the key folder has the file ``name``, or exists but cannot be searched."""
         try:
             return bool(self.folder and Path(self.folder, name).lstat())
         except (FileNotFoundError, NotADirectoryError):
