@@ -58,7 +58,7 @@ class Request(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         id: identifies this rebuild.
         server: the name of the server that becomes the zone's only member.
         source: the location of the backup to start from; None for that server's own database.
-        drop: reserved; databases are never dropped, they are put aside.
+        drop: reserved; databases are never dropped, they are renamed.
         time: with this, ``index`` or ``latest``, the source is an archive: see ``Target``.
         inactive: the zone stays inactive even if its original is gone.
         standby: the zone follows the archive from the target on, until it is promoted.
@@ -78,7 +78,10 @@ class Request(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     roll_back_accounts: bool = False
 
     def target(self) -> Target | None:
-        """The point in the archive. Raises ``ConfigError`` if it is ambiguous."""
+        """Return the point in the archive to restore, or None if the request names none.
+
+        Raise ``ConfigError`` if the request's fields contradict each other.
+        """
         target = targets.parse(
             time=self.time, index=self.index, latest=self.latest, history=self.history
         )
@@ -92,12 +95,15 @@ class Request(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Task(Enum):
-    """What a server has to do."""
+    """One server's part in a rebuild."""
 
     NOTHING = auto()
     BEGIN_WITH_OWN = auto()
+    """Become the zone's only member, with this server's own database."""
     BEGIN_WITH_BACKUP = auto()
+    """Become the zone's only member, with a backup or an archive."""
     MAKE_WAY = auto()
+    """Rename this server's database, because the zone is rebuilt on another server."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -122,7 +128,7 @@ def requested(environ: Mapping[str, str]) -> str:
 
 
 def parse(text: str) -> Request | None:
-    """Parse the variable. Return None if it is empty.
+    """Parse the value of ``ONED_REBUILD``. Return None if it is empty.
 
     Raises:
         ConfigError: it is not a valid request.
@@ -156,10 +162,13 @@ def prepare(
     environment: Environment,
     restored: Callable[[Outcome], None] = lambda _outcome: None,
 ) -> Task:
-    """Carry out a rebuild on a stopped server. ``restored`` gets the outcome of its first server.
+    """Carry out this stopped server's part in a rebuild, record it as done, and return which.
+
+    Do nothing if there is no request, or it was carried out before. On the server that becomes the
+    only member, ``restored`` is called with the outcome.
 
     Raises:
-        OnedError: it failed. Nothing was changed, or it can be repeated.
+        OnedError: the rebuild failed. Nothing was changed, or it can be repeated.
     """
     note = environment.var / NOTE
     task = decide(request, done=_done(note), server=environment.server_name)
@@ -292,6 +301,10 @@ def read_credentials(path: Path) -> tuple[str, str]:
 def _begin_with_own(
     database: Path, request: Request, config: Config, environment: Environment
 ) -> Outcome:
+    """Rebuild the zone in place from this server's database, and return the outcome to report.
+
+    Raise ``StorageError`` if the database has no zone.
+    """
     if held(database) is None:
         raise StorageError(
             f"there is no zone in {database} to begin with: name another server, or a backup"
@@ -300,7 +313,8 @@ def _begin_with_own(
     store = Store(database)
     try:
         store.apply_all()
-        outcome, also = Outcome(), Change()
+        outcome = Outcome()
+        also = Change()
         if standby.read(store) is None:  # A standby catches up from its archive instead.
             outcome.federation = federated.notes(membership.read(store), membership.ALONE)
             also = restoring.take_precautions(store, config, outcome)
@@ -316,10 +330,14 @@ def _begin_with_own(
 def _begin_with_backup(
     database: Path, request: Request, config: Config, environment: Environment
 ) -> Outcome:
+    """Rebuild the zone from the request's backup or archive, and return the outcome to report.
+
+    An existing database is renamed and kept.
+    """
     assert request.source is not None
     oneadmin = read_credentials(environment.auth_file)
     environment.var.mkdir(parents=True, exist_ok=True)
-    # After an interrupted attempt, the original database is already aside.
+    # After an interrupted attempt, the original database has already been renamed.
     aside = backup.aside(database, request.id)
     inactive = request.inactive or request.standby
     keyring = Keyring.of(config.path)
@@ -360,6 +378,7 @@ def _clear(directory: Path) -> None:
 
 
 def _done(note: Path) -> str:
+    """Return the ID of the last completed rebuild from the file ``note``; "" if it is missing."""
     try:
         return note.read_text().strip()
     except FileNotFoundError:

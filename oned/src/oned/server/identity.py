@@ -46,6 +46,7 @@ class Owner(NamedTuple):
 
     @classmethod
     def of(cls, store: Store) -> Self:
+        """Return the identity that an open database records."""
         return cls(store.path, store.state, store.configurations()[-1][1])
 
     @property
@@ -93,7 +94,10 @@ def server_id(owner: Owner, wanted: int | Literal["AUTO"], zone_uuid: str | None
 
 
 def _refuse_solo_start(owner: Owner) -> None:
-    """Refuse to start a zone's member as a solo server, which would cause a split brain."""
+    """Raise ``ForeignDatabase`` if the database belongs to a zone with other servers.
+
+    Starting it as a solo server would cause a split brain.
+    """
     state = owner.state
     others = [m.name for m in owner.configuration.members if m.server_id != state.server_id]
     if state.zone_uuid and others:

@@ -1,4 +1,9 @@
-"""Finds the later copies of a restored zone: archives and replaced databases."""
+"""Finds data of a restored zone that is newer than the point to which it was restored.
+
+Such *later copies* are archives, and databases that a restore has replaced. They show what happened
+after that point, such as new VMs, which is collected in a ``Future``. An archive has one *history*
+for each restore or rebuild of the zone.
+"""
 
 from __future__ import annotations
 
@@ -35,7 +40,10 @@ class Search:
         self.future = Future.after(restored, restored.state.applied)
 
     def read_databases(self, database: Path) -> None:
-        """Read a server's database, unless it is the restored one, and all that it has replaced."""
+        """Add ``database``, and the replaced databases beside it, to ``future``.
+
+        Skip the restored database itself, and those of other zones.
+        """
         pattern = backup.aside(Path(glob.escape(database.name.partition(".replaced-")[0])), "*")
         companions = tuple(filter(None, FILES))
         for path in sorted({database, *database.parent.glob(pattern.name)} - {self._restored.path}):
@@ -47,13 +55,17 @@ class Search:
     def read_configured_archive(
         self, config: Config, scratch: Path, keyring: Keyring | None = None
     ) -> None:
+        """Add the archive that oned.conf names, if any, to ``future``: see ``read_archive``."""
         if config.archive is not None:
             with self._optional("the archive in oned.conf"):
                 archive = Archive(config.archive.location, keyring or Keyring.of(config.path))
                 self.read_archive(archive, archive.histories(), scratch)
 
     def read_archive(self, archive: Archive, histories: list[History], scratch: Path) -> None:
-        """Read the ends of those histories that go beyond what is known."""
+        """Add the final state of this zone's histories to ``future``, if it lacks that state.
+
+        At most the last ``HISTORIES_READ`` are replayed, in the directory ``scratch``.
+        """
         ancestors = zone_history.read(self._restored).split(".")[:-1]
         later = [
             history
@@ -71,7 +83,10 @@ class Search:
 
     @contextmanager
     def _optional(self, what: str) -> Iterator[None]:
-        """Turn errors into warnings. Damage after the target may be the reason for the restore."""
+        """Catch an ``OnedError`` in the block, and append a warning about ``what`` instead.
+
+        Damage after the restored point may be the very reason for the restore.
+        """
         try:
             yield
         except OnedError as error:
@@ -80,12 +95,13 @@ class Search:
 
 @contextmanager
 def _at_end(archive: Archive, history: History, scratch: Path) -> Iterator[Store]:
+    """Yield a temporary database in ``scratch``, with ``history`` replayed to its end."""
     route = targets.choose([history], Target())
-    with tempfile.TemporaryDirectory(prefix=backup.SCRATCH, dir=scratch) as made:
-        store = Store(Path(made) / "one.db")
+    with tempfile.TemporaryDirectory(prefix=backup.SCRATCH, dir=scratch) as directory:
+        store = Store(Path(directory) / "one.db")
         try:
-            store.install(archive.fetch(history.name, route.base, Path(made)))
-            replay.replay(archive, route, Target(), store, Path(made))
+            store.install(archive.fetch(history.name, route.base, Path(directory)))
+            replay.replay(archive, route, Target(), store, Path(directory))
             yield store
         finally:
             store.close()

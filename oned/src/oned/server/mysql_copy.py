@@ -1,4 +1,7 @@
-"""Creates a server's mirror from its settings, for the start and for ``oned check`` alike."""
+"""Creates and checks a server's *mirror*: the copy of its SQLite database in a MySQL schema.
+
+Both the server's start and ``oned check`` use it.
+"""
 
 from __future__ import annotations
 

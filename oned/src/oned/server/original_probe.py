@@ -1,7 +1,8 @@
-"""The request with which a restored zone checks whether its original still runs.
+"""Implements the request with which a restored zone checks whether its original still runs.
 
-This has the client and the handler. The request carries no credentials, because the original's
-addresses may belong to anyone by now.
+The *original* is the zone from which the data came, and a *history* is the ID of a zone's data.
+This module has the client and the handler. The request carries no credentials, because the
+original's addresses may belong to anyone by now.
 """
 
 from __future__ import annotations
@@ -36,33 +37,44 @@ _BYTES_MAX = 64 * 1024
 async def answer(
     node: Node, _request: web.BaseRequest, *, archive: ArchiveSettings | None = None
 ) -> web.Response:
-    """Serve ``PATH`` on the API port."""
+    """Answer ``/history`` with this server's history, its log position, and if it has a leader.
+
+    A removed server, an inactive copy, or a server with a foreign database gives an empty history
+    and no position.
+    """
     is_usable = node.database != "foreign" and not node.is_removed
     history = node.lineage.history
     with suppress(StorageError):
         history = history and zone_history.read(node.store)
         is_usable = is_usable and activation.inactive_copy(node.store) is None
     has_leader = node.core.is_leading or node.core.leader_id != NO_SERVER
-    found = Answer(history=history if is_usable else "", has_leader=has_leader)
+    reply = Answer(history=history if is_usable else "", has_leader=has_leader)
     if is_usable:  # for a standby's drill, and to choose among survivors
-        found["applied"] = node.core.applied
-        found["archive_seconds"] = archive.interval_seconds if archive else 0
-        found["last"] = node.core.log.last_term, node.core.log.last_index
-    return web.json_response(found)
+        reply["applied"] = node.core.applied
+        reply["archive_seconds"] = archive.interval_seconds if archive else 0
+        reply["last"] = node.core.log.last_term, node.core.log.last_index
+    return web.json_response(reply)
 
 
 async def ask(endpoint: str) -> Answer | None:
-    """Ask the server at an XML-RPC URL. Return None if no server answers."""
-    found = await _ask_once(endpoint)
+    """Return the ``/history`` answer of the server at an XML-RPC URL; None if none answers.
+
+    If the server has a zone but no leader, keep asking for up to ``ELECTION_SECONDS``.
+    """
+    reply = await _ask_once(endpoint)
     with suppress(TimeoutError):
         async with asyncio.timeout(ELECTION_SECONDS):
-            while found and found["history"] and not found["has_leader"]:
+            while reply and reply["history"] and not reply["has_leader"]:
                 await asyncio.sleep(_AGAIN_SECONDS)
-                found = await _ask_once(endpoint)
-    return found
+                reply = await _ask_once(endpoint)
+    return reply
 
 
 async def _ask_once(endpoint: str) -> Answer | None:
+    """Request ``/history`` once, and return the answer, or None if there is no valid one.
+
+    For releases that lack the route, fall back to an anonymous XML-RPC call.
+    """
     with suppress(aiohttp.ClientError, OSError, ValueError):
         # A copy need not have the original's CA, and a false answer only keeps it inactive.
         connector = aiohttp.TCPConnector(ssl=False)
@@ -81,8 +93,9 @@ async def _ask_once(endpoint: str) -> Answer | None:
 async def _body(
     session: aiohttp.ClientSession, method: str, url: URL, data: str | None = None
 ) -> bytes:
+    """Send an HTTP request, and return up to ``_BYTES_MAX`` of the body, whatever the status."""
     async with session.request(method, url, data=data, allow_redirects=False) as response:
         try:
             return await response.content.readexactly(_BYTES_MAX)
-        except asyncio.IncompleteReadError as whole:
-            return whole.partial
+        except asyncio.IncompleteReadError as short_read:
+            return short_read.partial

@@ -1,4 +1,9 @@
-"""Restores a backup, or an archive up to a target, with precautions for the hosts' VMs."""
+"""Restores a backup, or an archive up to a *target* point, to a server's database.
+
+An archive consists of *base* snapshots and the log entries after them. The hosts may have VMs that
+are newer than the restored data. So a restore collects what later copies of the zone know, the
+*future*, and takes *precautions* against colliding with it: see ``oned.resources.zone.restores``.
+"""
 
 from __future__ import annotations
 
@@ -91,7 +96,7 @@ class Source:
 def from_archive(
     location: str, target: Target, scratch: Path, keyring: Keyring = NO_KEYS
 ) -> Source:
-    """Find the target, and fetch its base into ``scratch``.
+    """Fetch the last readable base before ``target`` into ``scratch``; return it with its route.
 
     Raises:
         StorageError: the archive cannot be read, or does not have the target.
@@ -102,7 +107,7 @@ def from_archive(
         route = targets.choose(histories, target)
     except StorageError as error:
         raise StorageError(f"cannot restore from {location}: {error}") from None
-    for base in reversed([each for each in route.run.bases if each <= route.base]):
+    for base in reversed([candidate for candidate in route.run.bases if candidate <= route.base]):
         try:
             path = archive.fetch(route.history.name, base, scratch)
         except StorageError as error:  # replay from an earlier base instead
@@ -127,19 +132,21 @@ def restore(
     as_standby: bool = False,
     rollback: Rollback = Rollback.NO,
 ) -> Outcome:
-    """Create ``database``: see ``backup.restore``.
+    """Create ``database`` from a backup or archive, and return a summary of what was restored.
+
+    See also ``backup.restore``.
 
     Args:
         source: the backup or archive.
         database: the path of the new database.
-        rebuild: None for a plain copy, which gets no precautions.
+        rebuild: turns the data into a zone; None for a plain copy, which gets no precautions.
         config: oned.conf.
         former: the zone's previous database on this server; it need not exist.
         replace: move an existing database aside.
         name: the suffix for that database.
         environment: of the server whose ``one_key`` is checked.
         as_standby: the zone goes on to follow the archive. ``rebuild`` must keep it inactive.
-        rollback: it needs ``rebuild``.
+        rollback: whether a federation's master waits to roll accounts back. Needs ``rebuild``.
     """
     if as_standby and config.standby is None:
         raise ConfigError(f"{config.path}: a standby needs STANDBY = [ LOCATION = ... ]")
@@ -147,6 +154,10 @@ def restore(
     scratch = source.snapshot.parent
 
     def finish(store: Store) -> None:
+        """Replay any archived log into the restored snapshot, and fill in ``outcome``.
+
+        Then call ``rebuild``, if given, with the precautions or with a new standby's position.
+        """
         if source.archive and source.route:
             outcome.history = str(source.route.history.name)
             reached = replay.replay(source.archive, source.route, source.target, store, scratch)
@@ -163,13 +174,13 @@ def restore(
         if as_standby:
             rebuild(store, _standby_change(source, store, outcome))
         elif standby.read(store) is not None:  # it stays one, and takes precautions when promoted
-            _may_hold("the restored zone is a standby", rollback, outcome)
+            _waits_for_rollback("the restored zone is a standby", rollback, outcome)
             rebuild(store, Change())
         else:
             call = _call(store, config)
             future = _future(source, store, former, config, outcome.warnings)
             later = _later_membership(former, future)
-            hold = _may_hold(federated.why_no_rollback(own, later), rollback, outcome)
+            hold = _waits_for_rollback(federated.why_no_rollback(own, later), rollback, outcome)
             outcome.federation = federated.notes(own, later, is_held=hold)
             outcome.findings = precautions.take(Draft(call), future, hold=hold)
             record = audit.begin_in(call, "point in time" if source.archive else "backup")
@@ -181,7 +192,12 @@ def restore(
     return outcome
 
 
-def _may_hold(objection: str, rollback: Rollback, outcome: Outcome) -> bool:
+def _waits_for_rollback(objection: str, rollback: Rollback, outcome: Outcome) -> bool:
+    """Return True if a rollback of the federation's accounts is requested and possible.
+
+    ``objection`` is the reason why it is impossible, or "". With one, ``REQUIRED`` raises
+    ``StorageError``, and ``IF_MASTER`` adds a warning to ``outcome``.
+    """
     if objection and rollback is Rollback.REQUIRED:
         raise StorageError(f"nothing was changed: no accounts can be rolled back, as {objection}")
     if objection and rollback is Rollback.IF_MASTER:
@@ -190,7 +206,11 @@ def _may_hold(objection: str, rollback: Rollback, outcome: Outcome) -> bool:
 
 
 def _later_membership(former: Path, future: Future) -> Membership:
-    """The zone's last known place in a federation, also if ``former`` is of another history."""
+    """Return the zone's last known membership in a federation, or ``ALONE``.
+
+    It comes from ``future``, or else from the database ``former``, even if that is of another
+    history.
+    """
     if future.federation:
         return future.federation.own
     if former.exists():
@@ -200,6 +220,10 @@ def _later_membership(former: Path, future: Future) -> Membership:
 
 
 def _standby_change(source: Source, restored: Store, outcome: Outcome) -> Change:
+    """Return the change that makes a restored zone a standby, at its position in the archive.
+
+    Raise ``StorageError`` if the primary's zone level is too low, or it is an inactive import.
+    """
     assert source.route is not None, "only an archive can be followed"
     if levels.of(restored) < Level.SAFEGUARDS:
         raise StorageError(
@@ -216,7 +240,10 @@ def _standby_change(source: Source, restored: Store, outcome: Outcome) -> Change
 def _future(
     source: Source, restored: Store, former: Path, config: Config, warnings: list[str]
 ) -> Future:
-    """Read the server's former databases, and then what the archives have beyond them."""
+    """Return what the server's former databases and the archives have beyond the restored point.
+
+    Append to ``warnings`` for each that cannot be read.
+    """
     search = later_data.Search(restored, warnings)
     scratch = source.snapshot.parent
     search.read_databases(former)
@@ -230,7 +257,11 @@ def _future(
 
 
 def take_precautions(store: Store, config: Config, outcome: Outcome) -> Change:
-    """Return the change with which a stopped server's own database begins a new history."""
+    """Return the precautions, as an unapplied change, for a rebuild from a server's own database.
+
+    They are based on replaced databases and the configured archive. ``outcome`` gets the findings
+    and warnings.
+    """
     search = later_data.Search(store, outcome.warnings)
     call = _call(store, config)
     search.read_databases(store.path)
@@ -251,13 +282,16 @@ class _Facts:
         self.observed = Observed()
 
     def ask(self, target: orders.Target, query: Query) -> Result:
+        """Raise ``RuntimeError``, because a restore must not query hosts."""
         raise RuntimeError(f"a restore does not ask {target.host} for {query['query']}")
 
     def last_id(self, table: str) -> None:
+        """Return None: a stopped zone has allocated no IDs beyond those in its tables."""
         del table
 
 
 def _call(store: Store, config: Config) -> Call:
+    """Return a ``Call`` by the server itself, for running resource code on a stopped database."""
     return Call(
         method="onedb restore",
         caller=SERVER,

@@ -55,13 +55,14 @@ def write(var: Path, path: Path, text: str) -> None:
 
 
 def missing_forecasts(var: Path) -> Iterator[tuple[Path, str]]:
-    """Yield the file that FireEdge needs in ``var``, unless it has such a folder."""
+    """Yield the path and text of FireEdge's forecast.conf, unless ``var`` has a probes folder."""
     probes = var / "remotes" / "etc" / "im"
     if not any(probes.glob("*-probes.d")):
         yield probes / "kvm-probes.d" / "forecast.conf", FORECASTS
 
 
 def _wanted(var: Path, reader: Reader) -> Iterator[tuple[Path, str]]:
+    """Yield the path and text of each service file that has to be written in ``var``."""
     yield from _missing_credentials(var, reader)
     # In a pod, the parent of mounted hook scripts belongs to root, and FireEdge runs elsewhere.
     remotes = var / "remotes"
@@ -70,6 +71,10 @@ def _wanted(var: Path, reader: Reader) -> Iterator[tuple[Path, str]]:
 
 
 def _missing_credentials(var: Path, reader: Reader) -> Iterator[tuple[Path, str]]:
+    """Yield the path and text of each missing or invalid auth file, and of a missing FireEdge key.
+
+    Yield nothing if the zone stores no password for the services.
+    """
     password = services.password(reader)
     if not password:
         return
@@ -85,11 +90,14 @@ def _missing_credentials(var: Path, reader: Reader) -> Iterator[tuple[Path, str]
 
 
 def _give_to_owner(path: Path, var: Path) -> None:
-    """Let the owner of ``var`` read a file in it: a server may run as root, the services do not."""
+    """As root, chown a file and its parent folders below ``var`` to the owner of ``var``.
+
+    A server may run as root, but the services that read the file do not.
+    """
     if os.geteuid() == 0:
         owner = var.stat()
-        for made in (path, *path.parents[: len(path.relative_to(var).parts) - 1]):
-            os.chown(made, owner.st_uid, owner.st_gid)
+        for entry in (path, *path.parents[: len(path.relative_to(var).parts) - 1]):
+            os.chown(entry, owner.st_uid, owner.st_gid)
 
 
 def _has_valid_credentials(path: Path, reader: Reader) -> bool:

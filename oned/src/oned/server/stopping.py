@@ -28,6 +28,7 @@ class StopEvents:
     hurried: asyncio.Event = field(default_factory=asyncio.Event)
 
     def ask(self) -> None:
+        """Handle a stop signal: set ``stopped`` the first time, and ``hurried`` afterwards."""
         (self.hurried if self.stopped.is_set() else self.stopped).set()
 
 
@@ -37,6 +38,8 @@ async def retire(node: Node, route_seconds: float, hurried: asyncio.Event) -> No
     Routers see two changes: this server terminates, and another one leads. kube-proxy applies one
     change per second, so the second would be delayed if it came immediately. Calls that still
     arrive here are forwarded.
+
+    Do nothing if ``route_seconds`` is 0, the node has failed, or the zone has only one voter.
     """
     if not route_seconds or node.failed.done() or len(node.core.voters) < VOTERS_TO_HAND_OVER:
         return
@@ -47,6 +50,7 @@ async def retire(node: Node, route_seconds: float, hurried: asyncio.Event) -> No
 
 
 async def _pause(seconds: float, hurried: asyncio.Event) -> None:
+    """Sleep for ``seconds``, or until ``hurried`` is set."""
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(seconds):
             await hurried.wait()

@@ -17,14 +17,17 @@ from oned.transactions.vault import Vault
 
 
 def check_zone_id(config: Config, reader: Reader | None = None) -> None:
-    """Raise ``ConfigError`` if oned.conf contradicts the zone in ``reader``, or a new one."""
+    """Raise ``ConfigError`` if oned.conf's FEDERATION contradicts the zone's ID or role.
+
+    The zone is the one in ``reader``, or a new, standalone zone if that is None.
+    """
     own = membership.ALONE if reader is None else membership.read(reader)
     if problem := contradiction(config, own.zone_id, own.role):
         raise ConfigError(problem)
 
 
 def key_files(config: Config, environment: Environment) -> tuple[Path, Path]:
-    """Where a server looks for the key of encrypted attributes, in this order."""
+    """Return the paths at which a server looks for ``one_key``, the encryption key, in order."""
     return environment.key_file, config.peer.directory / environment.key_file.name
 
 
@@ -43,15 +46,16 @@ def warnings(reader: Reader, config: Config, environment: Environment) -> Iterat
 
 
 def _master_warnings(reader: Reader, config: Config) -> Iterator[str]:
-    given = config.federation.master_oned
+    """Yield a warning if MASTER_ONED is not the stored endpoint of the federation's master."""
+    url = config.federation.master_oned
     epoch = membership.read(reader).epoch
-    master = Zone.load(reader, epoch.master.zone_id) if epoch and given else None
-    if master is not None and (endpoint := master.template.get("ENDPOINT")) != given:
-        yield f"FEDERATION/MASTER_ONED is {given}, but the master is zone {master.oid}, {endpoint}"
+    master = Zone.load(reader, epoch.master.zone_id) if epoch and url else None
+    if master is not None and (endpoint := master.template.get("ENDPOINT")) != url:
+        yield f"FEDERATION/MASTER_ONED is {url}, but the master is zone {master.oid}, {endpoint}"
 
 
 def key_warnings(reader: Reader, config: Config, environment: Environment) -> Iterator[str]:
-    """Say how to get the zone's key, if this server lacks it."""
+    """Yield a warning, with the remedy, if this server lacks the zone's encryption key."""
     places = key_files(config, environment)
     present = [it for it in places if it.exists()]
     if sealing.is_zones_key(reader, Vault(present).cipher() if present else None):

@@ -32,7 +32,9 @@ class Server(NamedTuple):
 
 
 async def find(database: Path) -> list[Server]:
-    """Read the members from a database, which may be in use, and ask each. Change nothing.
+    """Ask each member in ``database`` whether it still has the zone's data; return the results.
+
+    The database may be in use, and is not changed.
 
     Raises:
         StorageError: the database cannot be read, or has no zone.
@@ -44,6 +46,7 @@ async def find(database: Path) -> list[Server]:
         history = zone_history.read(Frozen(connection))
 
     async def ask(member: Member) -> Server:
+        """Query one member, and return its state. This server counts as left even if it is down."""
         answer = await original_probe.ask(member.endpoint)
         server = Server(member)
         theirs = (answer and answer["history"]) or ""

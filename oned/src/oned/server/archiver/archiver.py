@@ -1,7 +1,8 @@
-"""Decides when this server writes to the archive, and holds back the purge until it has.
+"""Decides when this server writes to the archive, and delays purging the log until it has.
 
-The leader appends its entries at each interval. Every other server adds missing entries once after
-each change of leader, which covers a new leader with a short log, and a lost quorum.
+The leader appends its entries at each interval, in a *round*. Every other server *assists*: it adds
+missing entries once after each change of leader, which covers a new leader with a short log, and a
+lost quorum. *Upkeep* takes base snapshots, and deletes expired files.
 """
 
 from __future__ import annotations
@@ -78,12 +79,16 @@ class Archiver:
             node.observers.unarchived = self._unarchived
 
     def start(self) -> None:
+        """Remove left-over temporary files, and start the archiving task if one is configured."""
         process.clear(self._node.store.path.parent)
         if self._is_on:
             self._tasks.keep("archive", self._run)
 
     def note_leadership(self) -> None:
-        """Call this before the leadership transfer at shutdown, to archive up to this moment."""
+        """Record the time if this server is the confirmed leader, so ``close`` archives up to it.
+
+        Call this before the leadership transfer at shutdown.
+        """
         now = self._now_us()
         self._last_confirmed_us = now if self._leads(is_confirmed=True) else None
 
@@ -92,7 +97,7 @@ class Archiver:
         self._is_urgent = True
 
     async def close(self) -> None:
-        """Upload what is left, for FLUSH_SECONDS at most."""
+        """Upload the remaining entries, for ``FLUSH_SECONDS`` at most, and stop all workers."""
         if self._tasks.count:
             self._is_ending.set()
             await self._tasks.wait(FLUSH_SECONDS)
@@ -100,46 +105,59 @@ class Archiver:
             await self._stop_workers()
 
     def report(self) -> dict[str, Any] | None:
-        """Return the archive's section of ``/status``: see docs/reference/admin-api.md."""
+        """Return the archive's section of ``/status``; None unless this leader is archiving.
+
+        See docs/reference/admin-api.md.
+        """
         if not (self._is_on and self._leading_since_us and self._node.leads()):
             return None
-        found = self._progress
-        late = self._now_us() - (found.until_us or self._leading_since_us)
+        progress = self._progress
+        late = self._now_us() - (progress.until_us or self._leading_since_us)
         times = {
-            "since": found.since_us,
-            "until": found.until_us,
-            "base": found.base_us,
-            "last_gap": found.gap_us,
+            "since": progress.since_us,
+            "until": progress.until_us,
+            "base": progress.base_us,
+            "last_gap": progress.gap_us,
         }
         return {
-            "history": found.history or None,
+            "history": progress.history or None,
             **{name: timestamps.show(at) if at else None for name, at in times.items()},
-            "first_index": found.first or None,
-            "gaps": found.gaps,
+            "first_index": progress.first or None,
+            "gaps": progress.gaps,
             "lag_seconds": round(max(late, 0) / timestamps.SECOND, 3),
             "backlog": self._backlog(),
             "errors": {job: error for job, error in self._errors.items() if error},
         }
 
     def _now_us(self) -> int:
+        """Return the zone's time, in microseconds since the epoch."""
         return int(self._node.sources.wall() * timestamps.SECOND)
 
     def _is_allowed(self) -> bool:
+        """Return True if the database works, the zone may archive, and ``is_held`` is false."""
         with suppress(StorageError):  # the store has reported it
             return self._node.database == "ok" and self._may_archive.value and not self.is_held()
         return False
 
     def _leads(self, *, is_confirmed: bool = False) -> bool:
+        """Return True if this server is the leader, and archiving is allowed."""
         return self._node.leads(is_confirmed=is_confirmed) and self._is_allowed()
 
     def _role(self) -> tuple[int, int]:
+        """Return the current term, and the ID of its leader."""
         return self._node.term, self._node.core.leader_id
 
     def _backlog(self) -> int:
+        """Return how many applied entries in the log are not known to be archived."""
         state = self._node.store.state
         return max(state.applied - max(self._archived, state.base_index), 0)
 
     def _unarchived(self) -> int:
+        """Return how many entries a purge must keep for the archive, up to the configured backlog.
+
+        A follower that has assisted first takes the archived index from the leader's last stamp in
+        the log.
+        """
         with suppress(StorageError):  # the store has reported it
             if not self._may_archive.value:  # a standby's archive will begin with a base
                 return 0
@@ -149,6 +167,10 @@ class Archiver:
         return min(self._backlog(), self._settings.backlog)
 
     async def _run(self) -> None:
+        """Run rounds when they are due, until ``close``, and then append the remaining entries.
+
+        The workers are stopped whenever the term or the leader changes.
+        """
         role = None
         due = 0.0
         while not self._is_ending.is_set():
@@ -171,11 +193,15 @@ class Archiver:
             await self._append(self._last_confirmed_us)
 
     def _must_assist(self) -> bool:
+        """Return True if this server may archive, and has not assisted the current leader yet."""
         is_usable = self._node.store.state.initialised and self._is_allowed()
         return is_usable and self._served != self._role()
 
     async def _round(self, *, leads: bool) -> bool:
-        """Return whether the next round should follow at once."""
+        """Run one round as leader or assistant. Return True if the next should not wait.
+
+        An unexpected exception is reported, and stops the worker that appends.
+        """
         try:
             return await (self._lead() if leads else self._assist())
         except Exception as error:  # noqa: BLE001 - a restart would end a base snapshot
@@ -185,6 +211,10 @@ class Archiver:
             return False
 
     async def _assist(self) -> bool:
+        """Append entries that the archive lacks, and return True if more remain.
+
+        Once all are there, record that for the current leader, and stop the worker.
+        """
         role = self._role()
         reply = await self._append(None)
         if not (reply.error or reply.progress.has_more):
@@ -193,24 +223,32 @@ class Archiver:
         return reply.progress.has_more
 
     async def _lead(self) -> bool:
+        """Confirm leadership, append new entries, record the progress, and start upkeep if due.
+
+        Return True to be called again soon: more entries remain, or leadership was not confirmed.
+        """
         confirmed_us = self._now_us()
         try:
             await self._node.read_barrier()
         except ProposalError:
             return True
         reply = await self._append(confirmed_us)
-        if (found := reply.progress).history:
-            self._announce(found)
-            self._progress = found
-            self._archived = found.archived
+        if (progress := reply.progress).history:
+            self._announce(progress)
+            self._progress = progress
+            self._archived = progress.archived
             now = time.monotonic()
-            is_due = found.needs_upkeep or now >= self._upkeep_at
+            is_due = progress.needs_upkeep or now >= self._upkeep_at
             is_free = not self._upkeep.count
             if is_due and is_free and now >= self._upkeep_not_before:
-                self._upkeep.spawn("archive upkeep", self._keep_up(found.history))
-        return found.has_more
+                self._upkeep.spawn("archive upkeep", self._keep_up(progress.history))
+        return progress.has_more
 
     async def _append(self, confirmed_us: int | None) -> Reply:
+        """Have the worker append log entries, record any error, and return its reply.
+
+        ``confirmed_us`` is a time at which this server certainly led, or None if it assists.
+        """
         job = Append(confirmed_us, self._list_again)
         self._list_again = False
         reply = await self._appender.do(job, ROUND_SECONDS)
@@ -218,6 +256,7 @@ class Archiver:
         return reply
 
     async def _keep_up(self, history: str) -> None:
+        """Run upkeep in a new worker process, record any error, and schedule the next upkeep."""
         worker = Worker(
             self._node.store.path, self._settings, self._node.sources.wall, self._keyring
         )
@@ -234,25 +273,29 @@ class Archiver:
         self._list_again = True
 
     async def _stop_workers(self) -> None:
-        """Stop the workers of the previous role."""
+        """Cancel upkeep, stop the worker that appends, and reset the reported progress."""
         await self._upkeep.stop()
         await self._appender.close()
-        self._progress, self._errors["base"] = Progress(), ""
+        self._progress = Progress()
+        self._errors["base"] = ""
 
     def _note(self, job: str, error: str) -> None:
-        """Log a failure and the recovery from it once, not at each attempt."""
+        """Store a job's error ("" for success), and log when the job starts or stops failing."""
         if error and not self._errors[job]:
             _log.error("the archive cannot be written", job=job, error=error)
         elif self._errors[job] and not error:
             _log.info("the archive can be written again", job=job)
         self._errors[job] = error
 
-    def _announce(self, found: Progress) -> None:
+    def _announce(self, progress: Progress) -> None:
+        """Log it if ``progress`` shows a new history, base snapshot or gap in the archive."""
         before = self._progress
-        if found.history != before.history:
-            _log.info("archiving the log", location=self._settings.location, history=found.history)
-        if found.base_us != before.base_us:
-            _log.info("the archive has a base snapshot", taken=timestamps.show(found.base_us))
-        if found.gap_us > before.gap_us:
-            ended = timestamps.show(found.gap_us)
+        if progress.history != before.history:
+            _log.info(
+                "archiving the log", location=self._settings.location, history=progress.history
+            )
+        if progress.base_us != before.base_us:
+            _log.info("the archive has a base snapshot", taken=timestamps.show(progress.base_us))
+        if progress.gap_us > before.gap_us:
+            ended = timestamps.show(progress.gap_us)
             _log.warning("the archive has a gap: see 'onedb archive-list'", ended=ended)

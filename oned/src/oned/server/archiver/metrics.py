@@ -41,10 +41,12 @@ class Metrics:
         report: Callable[[], Mapping[str, Any] | None] = lambda: None,
     ) -> None:
         def number(key: str) -> float:
+            """Return a field of the archive's report: a date as a Unix time, and 0 if absent."""
             value = (report() or {}).get(key) or 0
             return timestamps.parse(value) / timestamps.SECOND if isinstance(value, str) else value
 
         def fails(job: str) -> float:
+            """Return 1 if the archive's report has an error for ``job``, and otherwise 0."""
             return job in (report() or {}).get("errors", ())
 
         for key, (name, text) in _GAUGES.items():

@@ -52,7 +52,11 @@ class Worker:
         self._scratch = ""
 
     async def do(self, job: Job, seconds: float) -> Reply:
-        """Return the reply, or an error if there is none within ``seconds``."""
+        """Run a job in the worker process, starting that if necessary, and return its reply.
+
+        If the process fails, or does not answer within ``seconds``, kill it and return a reply with
+        an error.
+        """
         try:
             async with asyncio.timeout(seconds):
                 process = self._process or await self._start()
@@ -70,6 +74,7 @@ class Worker:
         return Reply(error=error)
 
     async def close(self) -> None:
+        """Kill the process, if any, and delete its temporary files. The next job starts another."""
         process = self._process
         self._process = None
         if process is not None:
@@ -85,6 +90,7 @@ class Worker:
             self._scratch = ""
 
     async def _start(self) -> Process:
+        """Start the process with a new temporary directory, send it the setup, and return it."""
         self._scratch = tempfile.mkdtemp(prefix=_SCRATCH, dir=self._database.parent)
         self._process = await asyncio.create_subprocess_exec(
             *(sys.executable, "-m", "oned.storage.archive.worker"),
@@ -99,5 +105,6 @@ class Worker:
 
 
 def _send(process: Process, message: msgspec.Struct) -> None:
+    """Write a message to the process's standard input, as one line of JSON."""
     assert process.stdin is not None
     process.stdin.write(msgspec.json.encode(message) + b"\n")

@@ -1,4 +1,4 @@
-"""The client of the CA's port."""
+"""Calls the *CA's port*: the HTTPS service that joins servers and renews their certificates."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def find_authority(address: Address, fingerprint: str) -> x509.Certificate:
     Raises:
         JoinError: the port is unreachable, or has another CA.
     """
-    text = _exchange(address, _trusting_anybody(), "GET", messages.AUTHORITY, None)
+    text = _exchange(address, _unverified_context(), "GET", messages.AUTHORITY, None)
     try:
         shown = x509.load_pem_x509_certificates(text)
     except ValueError:
@@ -92,20 +92,25 @@ def get_authorities(address: Address, context: ssl.SSLContext) -> bytes:
 
 
 def get_successions(address: Address) -> list[Succession]:
-    """Fetch what an unauthenticated port says of former rotations. Release 0.5 says nothing.
+    """Fetch the signed records of former CA rotations, without authenticating the port.
+
+    Return [] if the port refuses, as that of release 0.5 does, or its answer is invalid.
 
     Raises:
         JoinError: the port is unreachable.
     """
     try:
-        text = _exchange(address, _trusting_anybody(), "GET", messages.SUCCESSIONS, None)
+        text = _exchange(address, _unverified_context(), "GET", messages.SUCCESSIONS, None)
         return msgspec.json.decode(text, type=list[Succession])
     except (_Refused, msgspec.MsgspecError):
         return []
 
 
 def get_sealing_files(address: Address, context: ssl.SSLContext) -> dict[str, bytes]:
-    """Fetch a member's files for sealing backups, if the zone has any; raises JoinError."""
+    """Fetch the files for sealing (encrypting) backups, by name; {} if the zone has none.
+
+    Raise ``JoinError`` if the request fails.
+    """
     try:
         text = _exchange(address, context, "GET", messages.SEALING, None)
         return msgspec.json.decode(text, type=dict[str, bytes])
@@ -115,7 +120,8 @@ def get_sealing_files(address: Address, context: ssl.SSLContext) -> dict[str, by
         raise JoinError(f"{address} answered something else than files: {error}") from None
 
 
-def _trusting_anybody() -> ssl.SSLContext:
+def _unverified_context() -> ssl.SSLContext:
+    """Return a TLS client context that accepts any certificate."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE
@@ -134,6 +140,11 @@ def trusting(authorities: str) -> ssl.SSLContext:
 def _exchange(
     address: Address, context: ssl.SSLContext, method: str, path: str, body: bytes | None
 ) -> bytes:
+    """Send one HTTPS request to the CA's port, and return the body of its 200 response.
+
+    Raise ``JoinError`` for any other status, if the connection fails, or if ``context`` verifies
+    certificates and the other end is not the CA's port.
+    """
     connection = http.client.HTTPSConnection(
         address.host, address.port, timeout=SECONDS, context=context
     )

@@ -96,7 +96,10 @@ def decide(found: Found) -> tuple[Step, ...]:
 def look(
     config: Config, environment: Environment, authority: Path, environ: Mapping[str, str]
 ) -> Found:
-    """Observe the state of the machine."""
+    """Return which credentials, certificates and database this machine has, for ``decide``.
+
+    ``authority`` is the CA's directory.
+    """
     path = environment.var / "one.db"
     wanted = config.federation.server_id
     owner = identity.read(path)
@@ -121,6 +124,10 @@ def look(
 def _is_renamed(
     owner: identity.Owner, config: Config, authority: Path, environ: Mapping[str, str]
 ) -> bool:
+    """Return True if the server lacks a certificate for the name that its database has.
+
+    The zone's CA must also be on this machine, and ONED_SERVER_NAME must not demand another name.
+    """
     name = owner.name
     return (
         bool(name)
@@ -138,7 +145,7 @@ def make(
     authority: Path,
     environ: Mapping[str, str],
 ) -> None:
-    """Carry out the steps.
+    """Create the credentials, certificate and database that ``steps``, from ``decide``, list.
 
     Raises:
         OnedError: a step failed. The next call resumes the setup.
@@ -163,6 +170,7 @@ def make(
 
 
 def _certify(config: Config, environment: Environment, directory: Path) -> None:
+    """Issue and write this server's certificate, creating the CA in ``directory`` if needed."""
     if (directory / pki.AUTHORITY_KEY).exists():
         authority = pki.load_authority(directory)
     else:

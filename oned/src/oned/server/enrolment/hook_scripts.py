@@ -55,7 +55,10 @@ class Scripts(msgspec.Struct):
     left_out: list[str] = []
 
     def add(self, path: str, entry: Entry) -> None:
-        """Take an entry if it is safe to install, or else note why not."""
+        """Add an entry if it is safe to install, and otherwise record why in ``left_out``.
+
+        Backups of scripts are skipped silently. Setuid, setgid and sticky bits are dropped.
+        """
         if _BACKUP.search(path):
             return
         if reason := self._refusal(path, entry):
@@ -64,12 +67,14 @@ class Scripts(msgspec.Struct):
             self.entries[path] = Entry(stat.S_IFMT(entry.mode) | entry.mode & 0o777, entry.content)
 
     def leave_out(self, path: str, reason: str) -> None:
+        """Record in ``left_out`` why a path is not copied. Only ``NAMED_MAX`` paths are named."""
         if len(self.left_out) < NAMED_MAX:
             self.left_out.append(f"{path[:PATH_BYTES]!a}: {reason}")
         else:
             self.left_out[NAMED_MAX:] = ["further files"]
 
     def _refusal(self, path: str, entry: Entry) -> str:
+        """Return the reason why an entry must not be added, or "" if it is safe."""
         parent = posixpath.dirname(path)
         if not path.isprintable() or len(path.encode()) > PATH_BYTES:
             return f"its path is not printable, or longer than {PATH_BYTES} bytes"
@@ -90,56 +95,74 @@ _TYPES = (stat.S_IFREG, stat.S_IFDIR, stat.S_IFLNK)
 
 
 def _stays_inside(parent: str, target: str) -> bool:
-    """Only a leading ".." can be judged by its text: after a name, it depends on other links."""
-    parts = [it for it in target.split("/") if it not in ("", ".")]
+    """Return True if a link in ``parent`` to ``target`` is relative, and stays in the folder.
+
+    Only leading ".." parts are accepted: after a name, their meaning depends on other links.
+    """
+    parts = [part for part in target.split("/") if part not in ("", ".")]
     ups = parts.count("..")
     is_relative = bool(target) and target.isprintable() and not target.startswith("/")
     return is_relative and ".." not in parts[ups:] and ups <= len(Path(parent).parts)
 
 
 def folder(var: Path) -> Path:
+    """Return the folder of hook scripts in the state directory ``var``."""
     return var / "remotes" / "hooks"
 
 
 def read(var: Path) -> Scripts:
-    """Read this server's scripts for a join. What cannot be sent is named, and fails no join."""
-    found = Scripts()
+    """Return this server's hook scripts, to send to a joining server.
+
+    Unreadable, unsafe or oversized files are listed in ``left_out``, so that they fail no join.
+    """
+    scripts = Scripts()
     room = JOIN_BYTES
     try:
         with resolved(folder(var)) as root:
-            for path, place in _walk(f"{root}/", found):
+            for path, place in _walk(f"{root}/", scripts):
                 try:
                     entry = _entry(place, room + 1)
                 except OSError as error:
-                    found.leave_out(path, str(error.strerror))
+                    scripts.leave_out(path, str(error.strerror))
                     continue
                 if len(entry.content) <= room:
-                    found.add(path, entry)
-                    if path in found.entries:
+                    scripts.add(path, entry)
+                    if path in scripts.entries:
                         room -= len(entry.content)
                 elif not _BACKUP.search(path):
-                    found.leave_out(path, f"a join copies {JOIN_BYTES >> 20} MiB of scripts")
+                    scripts.leave_out(path, f"a join copies {JOIN_BYTES >> 20} MiB of scripts")
     except FileNotFoundError:
         pass
     except OSError as error:
-        found.leave_out("remotes/hooks", str(error.strerror))
-    return found
+        scripts.leave_out("remotes/hooks", str(error.strerror))
+    return scripts
 
 
-def _walk(root: str, found: Scripts) -> Iterator[tuple[str, Path]]:
-    """Yield each path, and a name for it that no link can redirect, in the folders taken."""
+def _walk(root: str, scripts: Scripts) -> Iterator[tuple[str, Path]]:
+    """Yield each entry below ``root`` as (relative path, a path that no link can redirect).
+
+    Descend only into folders that the caller has added to ``scripts`` meanwhile. Errors go to
+    ``scripts.left_out``.
+    """
 
     def note(error: OSError) -> None:
-        found.leave_out(str(error.filename).removeprefix(root), str(error.strerror))
+        """Record a folder that cannot be read as left out."""
+        scripts.leave_out(str(error.filename).removeprefix(root), str(error.strerror))
 
     for parent, folders, files, descriptor in os.fwalk(root, onerror=note):
-        paths = {it: posixpath.join(parent, it).removeprefix(root) for it in (*folders, *files)}
+        paths = {
+            child: posixpath.join(parent, child).removeprefix(root) for child in (*folders, *files)
+        }
         for name in sorted(paths):
             yield paths[name], Path(f"/proc/self/fd/{descriptor}", name)
-        folders[:] = sorted(it for it in folders if paths[it] in found.entries)
+        folders[:] = sorted(child for child in folders if paths[child] in scripts.entries)
 
 
 def _entry(place: Path, most: int) -> Entry:
+    """Read the file, folder or link at ``place``, without following a link.
+
+    Of a file, read at most ``most`` bytes, or all if that is -1.
+    """
     mode = place.lstat().st_mode
     if stat.S_ISLNK(mode):
         return Entry(mode, os.readlink(bytes(place)))  # noqa: PTH115 (it would rewrite the text)
@@ -150,11 +173,11 @@ def _entry(place: Path, most: int) -> Entry:
 
 
 def checked(entries: Mapping[str, Entry]) -> Scripts:
-    """Sort out what another server has sent."""
-    found = Scripts()
+    """Validate another server's entries: return the safe ones, with the rest in ``left_out``."""
+    scripts = Scripts()
     for path in sorted(entries):
-        found.add(path, entries[path])
-    return found
+        scripts.add(path, entries[path])
+    return scripts
 
 
 def install(
@@ -165,7 +188,9 @@ def install(
     keep: Collection[str] = (),
     dry_run: bool = False,
 ) -> tuple[list[Path], list[Path]]:
-    """Write what differs. Files that exist only here stay, and so do those in ``keep``.
+    """Write the ``scripts`` that differ from the local ones, unless ``dry_run`` is set.
+
+    Files that exist only here stay, and so do existing ones whose paths are in ``keep``.
 
     Returns:
         The files and links that differed, and the backups of what they replaced.
@@ -196,10 +221,12 @@ def install(
 
 
 def _as_installed(entry: Entry) -> Entry:
+    """Return the entry as it is written: a folder's owner gets all permissions."""
     return Entry(entry.mode | stat.S_IRWXU) if stat.S_ISDIR(entry.mode) else entry
 
 
 def _installed(place: Path, most: int) -> Entry | None:
+    """Return the local entry at ``place``, with up to ``most`` bytes; None if there is none."""
     try:
         with resolved(place.parent) as parent:
             entry = _entry(parent / place.name, most)
@@ -209,7 +236,11 @@ def _installed(place: Path, most: int) -> Entry | None:
 
 
 def _put_aside(place: Path, old: Entry, new: Entry, suffix: str) -> list[Path]:
-    """Keep what will be replaced. A file stays in its place meanwhile, for hooks that run."""
+    """Back up ``place`` under its name plus ``suffix``, and return a list with that path.
+
+    Return [] if ``old`` and ``new`` have the same type and content. A file that a file will replace
+    is copied, so that running hooks still find it. Anything else is renamed.
+    """
     if stat.S_IFMT(old.mode) == stat.S_IFMT(new.mode) and old.content == new.content:
         return []
     backup = place.with_name(place.name + suffix)
@@ -222,7 +253,10 @@ def _put_aside(place: Path, old: Entry, new: Entry, suffix: str) -> list[Path]:
 
 
 def _create(place: Path, entry: Entry) -> None:
-    """As root, give it to the owner of its folder, who runs the server."""
+    """Write ``entry`` at ``place`` as a file, link or folder, and set its permissions.
+
+    Root gives a new file or folder to the owner of its parent, who runs the server.
+    """
     with resolved(place.parent) as parent:
         if stat.S_ISREG(entry.mode):
             write(place, entry.content, PRIVATE)
@@ -234,5 +268,5 @@ def _create(place: Path, entry: Entry) -> None:
                 owner = parent.stat()
                 os.chown(parent / place.name, owner.st_uid, owner.st_gid, follow_symlinks=False)
     if not stat.S_ISLNK(entry.mode):
-        with resolved(place) as made:
-            made.chmod(stat.S_IMODE(entry.mode))
+        with resolved(place) as created:
+            created.chmod(stat.S_IMODE(entry.mode))

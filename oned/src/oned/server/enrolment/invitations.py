@@ -58,7 +58,9 @@ class Invitations:
             raise JoinError(f"an invitation cannot be written: {error}") from error
 
     def redeem(self, secret: str, key: str, now: float) -> Invitation | None:
-        """Return the invitation with this secret, and bind it to this key. None if there is none.
+        """Bind the invitation with this secret to this key, store it, and return it.
+
+        Return None if there is no valid one, or it is bound to another key.
 
         Args:
             secret: SHA-256 of the secret.
@@ -75,7 +77,9 @@ class Invitations:
         return None
 
     def _valid(self, now: float) -> Iterator[Invitation]:
-        """Yield the invitations that have not expired, and delete the others."""
+        """Yield the valid invitations, and delete those that have expired or date from the
+        future.
+        """
         for path in sorted(self._folder.glob("*.json")):
             try:
                 invitation = msgspec.json.decode(path.read_bytes(), type=Invitation)
@@ -88,4 +92,5 @@ class Invitations:
                     path.unlink()
 
     def _place(self, server: str) -> Path:
+        """Return the path of a server's invitation."""
         return self._folder / f"{server}.json"

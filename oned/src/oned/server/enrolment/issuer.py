@@ -58,6 +58,7 @@ class Issuer:
         self._guesses = Guesses()
 
     def application(self) -> web.Application:
+        """Return an aiohttp application with the port's routes."""
         application = web.Application(client_max_size=REQUEST_BYTES, middlewares=[_explain])
         application.add_routes(
             [
@@ -72,7 +73,10 @@ class Issuer:
         return application
 
     async def _get_authority(self, request: web.Request) -> web.Response:
-        """Return the CAs. Every member asks daily, which keeps the record of its key current."""
+        """Respond with the trusted CAs (PEM), and record the key of a member that asks.
+
+        Every member asks daily, which keeps the record of its key current.
+        """
         authority = pki.load_authority(self._zone.authority)
         if presented := _presented(request):
             try:
@@ -86,10 +90,15 @@ class Issuer:
         return web.Response(body=authority.issuing_first_pem)
 
     async def _get_successions(self, _request: web.Request) -> web.Response:
+        """Reload the port's certificate, and respond with the signed records of CA rotations."""
         self._reload()  # A renewal begins here, perhaps right after a rotation.
         return _answer(successions.read(self._zone.authority))
 
     async def _readmit(self, request: web.Request) -> web.Response:
+        """Issue a certificate to a member that has no valid one, but still has its latest key.
+
+        Any other client gets status 403.
+        """
         asked = await _read(request, messages.ReturnRequest)
         name = asked.server
         key = _requested_key(asked.request)
@@ -104,6 +113,7 @@ class Issuer:
         return self._issue(name, messages.CertificateRequest(asked.request), None)
 
     async def _get_sealing(self, request: web.Request) -> web.Response:
+        """Send a member the files for sealing (encrypting) backups. Nobody else gets them."""
         name = self._caller(request)
         files = self._sealing_files()
         if files and self._zone.server_id(name) is None:
@@ -111,6 +121,7 @@ class Issuer:
         return web.Response(body=msgspec.json.encode(files), content_type="application/json")
 
     def _sealing_files(self) -> dict[str, bytes]:
+        """Return the files that members need for sealing (encrypting) backups, by name."""
         zone = self._zone
         return deposits.share(Layout(zone.config, zone.environment), zone.authority)
 
@@ -123,6 +134,10 @@ class Issuer:
             raise web.HTTPForbidden(text=str(error)) from None
 
     async def _join(self, request: web.Request) -> web.Response:
+        """Redeem a join token, and respond with a certificate and the files that a server needs.
+
+        A wrong token gets status 403, and too many from one network get 429.
+        """
         asked = await _read(request, messages.JoinRequest)
         who = network_of(request.remote or "").encode()
         now = self._clock()
@@ -158,6 +173,7 @@ class Issuer:
         )
 
     async def _certify(self, request: web.Request) -> web.Response:
+        """Issue a new peer or API certificate to a member that presents its current certificate."""
         asked = await _read(request, messages.CertificateRequest)
         name = self._caller(request)
         _requested_key(asked.request)
@@ -166,6 +182,10 @@ class Issuer:
     def _issue(
         self, name: str, asked: messages.CertificateRequest, presented: x509.Certificate | None
     ) -> web.Response:
+        """Sign the request of the server ``name``, and return the response with the certificate.
+
+        Raise HTTP 503 if the CA cannot issue now, and 403 if the server is no member.
+        """
         if reason := why_not_issuing(pki.load_authority(self._zone.authority)):
             raise web.HTTPServiceUnavailable(text=reason)
         certified = self._zone.certify(name, asked, presented)
@@ -215,6 +235,7 @@ async def serve(zone: Zone, host: str, port: int) -> None:
 
 
 async def _read(request: web.Request, kind: type[_T]) -> _T:
+    """Decode the request's JSON body as ``kind``. Raise HTTP 400 if invalid, or 408 on timeout."""
     try:
         async with asyncio.timeout(REQUEST_SECONDS):
             return msgspec.json.decode(await request.read(), type=kind)
@@ -225,6 +246,7 @@ async def _read(request: web.Request, kind: type[_T]) -> _T:
 
 
 def _requested_key(text: str) -> ec.EllipticCurvePublicKey:
+    """Return the public key of a signing request (PEM), or raise HTTP 400 if that is invalid."""
     try:
         return pki.requested_key(text)
     except PeerError as error:
@@ -232,13 +254,14 @@ def _requested_key(text: str) -> ec.EllipticCurvePublicKey:
 
 
 def _presented(request: web.Request) -> x509.Certificate | None:
-    """Return the client's certificate, which the handshake has verified."""
+    """Return the client's certificate, which the handshake has verified; None if it sent none."""
     connection = request.get_extra_info("ssl_object")
     content = connection and connection.getpeercert(binary_form=True)
     return x509.load_der_x509_certificate(content) if content else None
 
 
 def _answer(answer: object) -> web.Response:
+    """Return a response with ``answer`` as its JSON body."""
     return web.Response(body=msgspec.json.encode(answer), content_type="application/json")
 
 
@@ -246,7 +269,10 @@ def _answer(answer: object) -> web.Response:
 async def _explain(
     request: web.Request, handler: Callable[[web.Request], Awaitable[Any]]
 ) -> web.StreamResponse:
-    """Log the cause of an internal error, but hide it from the client, who may be anyone."""
+    """Run the handler, and turn an ``OnedError`` into a log line and a generic 500 response.
+
+    The cause is hidden from the client, who may be anyone.
+    """
     try:
         response: web.StreamResponse = await handler(request)
     except OnedError as error:

@@ -109,6 +109,7 @@ def join(
 
 
 def _left_out(joined: messages.Joined) -> tuple[str, ...]:
+    """Return a line, with the reason, for each hook script that the join does not install."""
     if joined.scripts is None:
         return ("all, if any: the CA's server runs a former release. Run 'onezone serversync'",)
     return *joined.scripts.left_out, *hook_scripts.checked(joined.scripts.entries).left_out
@@ -156,12 +157,16 @@ def retire_certificates(directory: Path, *, keep: str, suffix: str = BEFORE) -> 
 
 
 def _put_database_aside(database: Path) -> Path:
+    """Lock and rename the database of another zone, and return its new path."""
     with backup.claimed(database):
         return Store.put_aside(database, foreign=True)
 
 
 def _forget_lost_database(database: Path) -> None:
-    """Delete the durability note of a lost database. By joining, the admin accepts the loss."""
+    """If the database is missing, delete the durability note that shows it once existed.
+
+    By joining, the administrator accepts the loss.
+    """
     if not database.exists():
         with suppress(FileNotFoundError):
             durability_note.path_of(database).unlink()
@@ -170,7 +175,11 @@ def _forget_lost_database(database: Path) -> None:
 def _install(
     joined: messages.Joined, config: Config, environment: Environment, pending: Path
 ) -> list[Path]:
-    """Install all files. oned.conf comes last, because nothing refers to the others before."""
+    """Write all files that the CA sent, and return the paths of the backups of replaced ones.
+
+    The file ``pending`` becomes the server's private key, and is deleted. oned.conf comes last,
+    because nothing refers to the other files before.
+    """
     peers = config.peer.directory
     kept = retire_certificates(peers, keep=joined.server)
     write(peers / pki.AUTHORITY_CERTIFICATE, joined.authorities.encode(), PUBLIC)
@@ -195,6 +204,10 @@ def _install(
 
 
 def _move_aside(path: Path, suffix: str = BEFORE) -> Path:
+    """Rename ``path`` by appending ``suffix``, and return the new path.
+
+    If a directory has that name, a timestamp is appended too.
+    """
     aside = path.with_name(path.name + suffix)
     if aside.is_dir():  # the CA of a still earlier zone
         aside = aside.with_name(f"{aside.name}-{int(time.time())}")

@@ -2,6 +2,8 @@
 
 Run this daily. A certificate is renewed in the last third of its validity, which lasts months, so
 the CA's server may be down for a long time. A running server reloads the files without a restart.
+
+A ``Source`` gives access to the CA: ``Here`` on this machine, and ``There`` on another server.
 """
 
 from __future__ import annotations
@@ -52,9 +54,14 @@ class Here:
     zone: Zone
 
     def authorities(self) -> bytes:
+        """Return the local CA's trusted certificates (PEM), the issuing one first."""
         return pki.load_authority(self.zone.authority).issuing_first_pem
 
     def certify(self, question: messages.CertificateRequest) -> messages.Certified:
+        """Sign this server's request locally.
+
+        Raise ``JoinError`` if it is no member of the zone.
+        """
         name = self.zone.environment.server_name
         certified = self.zone.certify(name, question)
         if certified is None:
@@ -77,7 +84,10 @@ class There:
     vouched: str = ""
 
     def authorities(self) -> bytes:
-        """Return the CAs, and show the CA which key this server has."""
+        """Fetch the trusted CAs (PEM), the issuing one first, also after missed rotations.
+
+        If this server's certificate is usable, present it too, so that the CA records its key.
+        """
         known = self._trusted()
         if self.vouched:
             known += (self._fetch_vouched(),)
@@ -89,6 +99,10 @@ class There:
         return text
 
     def certify(self, question: messages.CertificateRequest) -> messages.Certified:
+        """Send a signing request to the CA, and return the answer.
+
+        If this server's peer certificate is unusable, first replace its file with a valid one.
+        """
         trusted = self._trusted()
         path = messages.CERTIFICATE
         if not is_usable(self._certificate, trusted):
@@ -96,23 +110,30 @@ class There:
         return calls.call(self.address, self._context(trusted), path, question, messages.Certified)
 
     def sealing_files(self) -> dict[str, bytes]:
+        """Fetch the zone's files for sealing (encrypting) backups, by name."""
         return calls.get_sealing_files(self.address, self._context(self._trusted()))
 
     @property
     def _certificate(self) -> Path:
+        """The path of this server's peer certificate."""
         return self.directory / f"{self.name}.crt"
 
     def _trusted(self) -> tuple[x509.Certificate, ...]:
+        """Return the CAs in this server's ``ca.crt``."""
         return load_certificates(self.directory / pki.AUTHORITY_CERTIFICATE)
 
     def _fetch_vouched(self) -> x509.Certificate:
+        """Fetch the CA with the fingerprint ``vouched``; raise ``JoinError`` if of another zone."""
         authority = calls.find_authority(self.address, self.vouched)
         if pki.zone_of(authority) != pki.identity(self._certificate).zone_uuid:
             raise JoinError(f"{self.address} has the CA of another zone than {self._certificate}")
         return authority
 
     def _return(self, context: ssl.SSLContext) -> None:
-        """Get a valid certificate for the present key, with which to ask for others."""
+        """Replace the unusable peer certificate with a new one for the same key.
+
+        The CA recognises the server by that key. Raise ``JoinError`` if it refuses.
+        """
         request = pki.create_request(load_key(self._certificate.with_suffix(".key")))
         question = messages.ReturnRequest(self.name, request)
         try:
@@ -129,12 +150,14 @@ class There:
         write(self._certificate, _valid_now(answer, self._certificate), PUBLIC)
 
     def _context(self, trusted: Sequence[x509.Certificate]) -> ssl.SSLContext:
+        """Return a TLS client context that trusts these CAs, and presents the peer certificate."""
         context = _trusting(trusted)
         context.load_cert_chain(self._certificate, self._certificate.with_suffix(".key"))
         return context
 
 
 def _trusting(authorities: Sequence[x509.Certificate]) -> ssl.SSLContext:
+    """Return a TLS client context that trusts only these CAs."""
     return calls.trusting(b"".join(ca.public_bytes(Encoding.PEM) for ca in authorities).decode())
 
 
@@ -150,7 +173,10 @@ def is_usable(path: Path, trusted: Sequence[x509.Certificate]) -> bool:
 
 
 def _has_key(path: Path) -> bool:
-    """Whether a peer certificate matches its key. A crash in a renewal can part them."""
+    """Return True if the certificate at ``path`` matches the ``.key`` file beside it.
+
+    A crash during a renewal can leave them mismatched.
+    """
     try:
         key = load_key(path.with_suffix(".key"))
     except PeerError:
@@ -159,7 +185,7 @@ def _has_key(path: Path) -> bool:
 
 
 def is_due(certificate: x509.Certificate, issuing: x509.Certificate, now: datetime) -> bool:
-    """Whether to renew a certificate: it is not valid for long, or another CA issues now."""
+    """Return True if a certificate is in its last third, not valid yet, or not from ``issuing``."""
     begun = certificate.not_valid_before_utc
     end = certificate.not_valid_after_utc
     is_old = end - now < (end - begun) * LIFE_LEFT
@@ -203,7 +229,11 @@ def possible_sources(
     address: Address | None = None,
     vouched: str = "",
 ) -> list[Source]:
-    """Return where the CA may be, without asking. See ``find_source``."""
+    """Return the places where the CA may be, without contacting any. See ``find_source``.
+
+    That is ``address`` if given, else the local CA if its key is here, else all other members.
+    Raise ``JoinError`` if that local CA is another zone's.
+    """
     directory = config.peer.directory
     name = environment.server_name
     own = directory / f"{name}.crt"
@@ -216,6 +246,7 @@ def possible_sources(
 
 
 def _members(environment: Environment) -> Iterator[Address]:
+    """Yield the address that the CA's port would have on each other member's machine."""
     for member in identity.members(environment).members:
         if member.name != environment.server_name:
             yield Address(member.peer_endpoint.rpartition(":")[0].strip("[]"))
@@ -239,7 +270,11 @@ def renew(
 def replace_due(
     config: Config, environment: Environment, source: Source, now: datetime
 ) -> list[Path]:
-    """Like ``renew``, but also while this machine's clock is in doubt."""
+    """Update the trusted CAs, renew the certificates that are due, and return their paths.
+
+    Unlike ``renew``, this does not first check that this machine's clock can be trusted. An API
+    certificate from a foreign CA is left alone.
+    """
     own = config.peer.directory / f"{environment.server_name}.crt"
     authority = own.with_name(pki.AUTHORITY_CERTIFICATE)
     before = load_certificates(authority)
@@ -297,18 +332,25 @@ def _add_hosts(source: Source, certificate: Path, key_path: Path) -> None:
 
 
 def _trust(path: Path, text: bytes, trusted: Sequence[x509.Certificate]) -> None:
+    """Write the CA bundle ``text`` to ``path``, unless that has exactly the ``trusted`` CAs."""
     if not path.exists() or set(load_certificates(path)) != set(trusted):
         write(path, text, PUBLIC)
 
 
 def _is_from_zone(path: Path, known: set[x509.Certificate]) -> bool:
-    """Whether a file has a certificate from a CA of this zone. Former ones had the same name."""
+    """Return True if a certificate in the file names one of the ``known`` CAs as its issuer.
+
+    Only names are compared, so the zone's former CAs, which had the same name, count too.
+    """
     names = {authority.subject for authority in known}
     return any(certificate.issuer in names for certificate in load_certificates(path))
 
 
 def _replace(source: Source, certificate: Path, key_path: Path, *, api: bool) -> None:
-    """Write a new key and certificate. Between the two writes, readers see a mismatched pair."""
+    """Create a key, get a peer or ``api`` certificate for it from the CA, and write both.
+
+    Between the two writes, readers see a mismatched pair.
+    """
     key = pki.create_key()
     replaces = certificate.read_text(encoding="ascii") if api and certificate.exists() else ""
     question = messages.CertificateRequest(pki.create_request(key), api, replaces)
@@ -318,11 +360,18 @@ def _replace(source: Source, certificate: Path, key_path: Path, *, api: bool) ->
 
 
 def _certified(source: Source, question: messages.CertificateRequest, certificate: Path) -> bytes:
-    """Return a successor of ``certificate``, or raise ``JoinError`` if its dates are off."""
+    """Request a certificate, and return it (PEM). Raise ``JoinError`` unless it is valid now.
+
+    ``certificate``, the file that it will replace, is only named in the error.
+    """
     return _valid_now(source.certify(question), certificate)
 
 
 def _valid_now(certified: messages.Certified, certificate: Path) -> bytes:
+    """Return the newly issued certificate (PEM), or raise ``JoinError`` unless it is valid now.
+
+    ``certificate``, the file that it will replace, is only named in the error.
+    """
     new = x509.load_pem_x509_certificate(certified.certificate.encode())
     begin = new.not_valid_before_utc
     end = new.not_valid_after_utc

@@ -19,7 +19,7 @@ from oned.server import identity
 from oned.server.enrolment import renewal
 
 ASKING_SECONDS = 2.0
-"""The longest that a server with valid certificates waits to hear of a new CA."""
+"""The longest that a server with valid certificates waits to learn whether the CA has changed."""
 
 
 def catch_up(config: Config, environment: Environment, authority: Path) -> list[Path]:
@@ -52,6 +52,7 @@ def catch_up(config: Config, environment: Environment, authority: Path) -> list[
 
 
 def _has_api_expired(config: Config, now: datetime) -> bool:
+    """Return True if the API port has a certificate file, and that certificate has expired."""
     if config.api_tls is None or not config.api_tls.certificate.exists():
         return False
     return load_certificate(config.api_tls.certificate).not_valid_after_utc <= now
@@ -60,10 +61,15 @@ def _has_api_expired(config: Config, now: datetime) -> bool:
 def _has_missed_rotation(
     config: Config, environment: Environment, authority: Path, trusted: tuple[x509.Certificate, ...]
 ) -> bool:
-    """Ask all members at once, in threads, so that no dead machine or resolver delays the start."""
+    """Return True if the zone's CA reports other CAs than ``trusted`` within ``ASKING_SECONDS``.
+
+    All possible locations are asked concurrently, in threads, so that no dead machine or resolver
+    delays the start.
+    """
     has_changed = threading.Event()
 
     def ask(source: renewal.Source) -> None:
+        """Set ``has_changed`` if this source's CAs differ from ``trusted``. Ignore a failure."""
         with suppress(OnedError):
             if set(x509.load_pem_x509_certificates(source.authorities())) != set(trusted):
                 has_changed.set()

@@ -33,6 +33,9 @@ class Token:
 
     @classmethod
     def create(cls, authority: str) -> Self:
+        """Return a token with a new random secret, for the CA whose fingerprint is
+        ``authority``.
+        """
         return cls(secrets.token_bytes(_SECRET_BYTES), authority)
 
     @classmethod
