@@ -65,9 +65,11 @@ def _begin(draft: Draft, credentials: Credentials, addresses: Sequence[str]) -> 
 
 
 def store(draft: Draft, new: Membership) -> None:
-    """Put the zone's membership, and the check value of its ``one_key``, into ``draft``.
+    """Put the zone's membership ``new`` into ``draft``, with a check value of the zone's key.
 
-    The call is marked so that the federation's log gets no record of it.
+    The check value lets each server verify that it has the right ``one_key``, which encrypts the
+    membership's private key. This also sets ``call.replicates``, so that the transaction adds no
+    record to the federation's log.
     """
     draft.call.replicates = True
     draft.put(attributes.ROWS, new.row())
@@ -169,9 +171,11 @@ def is_in_contact(call: Call, zone_id: int | None) -> bool:
 
 
 def require_vacant(call: Call, zone_id: int | None, name: str) -> None:
-    """Raise ``Failure`` if ``zone_id`` is this zone, or a slave that is in contact with it.
+    """Raise ``Failure`` if a joining zone may not take the place of the zone ``zone_id``.
 
-    A silent zone may be replaced, because it may have lost its admission.
+    That is so if ``zone_id`` is this zone, or a slave that has contacted it recently. A silent
+    slave may be replaced, because it may have missed the reply to its join. ``name`` is for the
+    error text.
     """
     if is_in_contact(call, zone_id):
         raise action_error(
@@ -191,8 +195,9 @@ def forget_members(draft: Draft) -> None:
 def leave(call: Call) -> None:
     """Make this zone standalone, with the same ID and its copy of the shared objects.
 
-    No other zone is contacted. The zone's state is recorded for a later join, and a slave moves its
-    ID counters to a block of its own.
+    This deletes the member rows, the invitations and any unfinished plan of a join. No other zone
+    is contacted. The zone's state is recorded for a later join, and a slave moves its ID counters
+    to a range that no other member uses.
 
     Raises:
         Failure: the zone is in no federation, is a master with slaves, or is still renumbering an

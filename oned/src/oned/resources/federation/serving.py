@@ -74,7 +74,11 @@ def batch(call: Call, asked: Pull) -> Batch | UnknownCursor:
 
 
 def surveyed(call: Call, asked: Survey) -> Surveyed:
-    """In a slave: return its version, expulsions and any requested pages to a recovering master."""
+    """In a slave: build the answer to a restored master that asks how new this zone's copy is.
+
+    The answer has this zone's log position, the expelled zones, the highest shared ID, and the
+    snapshot pages that ``asked`` requests, if any.
+    """
     reader = call.reader
     own = call.membership
     assert own.epoch is not None
@@ -127,13 +131,19 @@ def _pages(reader: Reader, scan: Scan) -> list[Page]:
 
 
 def _sizes(reader: Reader, part: Part, after: Row, limit: int) -> list[int]:
-    """Return the body size in bytes, or 0, of up to ``limit`` rows after the key ``after``."""
+    """Return the size in bytes of the column ``body`` in up to ``limit`` rows after a key.
+
+    ``after`` is that key. Each size is 0 if the table has no such column.
+    """
     size = "length(CAST(body AS BLOB))" if "body" in part.table.columns else "0"
     return [int(length or 0) for (length,) in part.select(reader, size, after, limit)]
 
 
 def caller_now(reader: Reader, sent: Caller, zone_id: int) -> Caller:
-    """Return a slave's caller with the groups that the user has here.
+    """Refresh the caller ``sent`` of a call that slave ``zone_id`` has forwarded, and return it.
+
+    The copy has the user's current name and groups in this zone. A caller whose token is restricted
+    to one group keeps only that group.
 
     Raises:
         Failure: the user was deleted or disabled, or has lost the group of its token.

@@ -35,9 +35,10 @@ def _host(url: str) -> str:
 
 
 def contradiction(config: Config, zone_id: int, role: Role) -> str:
-    """Say how oned.conf contradicts a zone with this ID and role; empty if it fits.
+    """Return a message if oned.conf's MODE and ZONE_ID contradict this role and ID, and else "".
 
-    The values that earlier releases accepted fit every zone, so that no file has to be edited.
+    ZONE_ID 0 with any MODE but SLAVE fits every zone. Earlier releases accepted those values, so no
+    existing file has to be edited.
     """
     mode = config.federation.mode
     wanted = config.federation.zone_id

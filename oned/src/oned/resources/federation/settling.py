@@ -67,7 +67,7 @@ def moves(call: Call) -> list[Move]:
 
 
 def _put(draft: Draft, name: str, value: object) -> None:
-    """Store ``value`` as JSON in the system attribute ``name``, or delete that if it is empty."""
+    """Store ``value`` as JSON in the system attribute ``name``. An empty value deletes the row."""
     if value:
         draft.put(attributes.ROWS, attributes.Attribute(name, msgspec.json.encode(value).decode()))
     else:

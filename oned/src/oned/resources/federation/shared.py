@@ -66,12 +66,20 @@ class Part:
         return tuple(str if name in texts else int for name in self.table.columns)
 
     def fits(self, values: Row, width: int) -> bool:
-        """Whether these can be the first ``width`` columns of one of its rows."""
+        """Return True if ``values`` can be the first ``width`` columns of a row of this part.
+
+        Their number and types must match. If the part is a subset of a table, so must the first
+        value.
+        """
         types = tuple(map(type, values))
         return types == self._types[:width] and self.only in (None, values[0])
 
     def select(self, reader: Reader, columns: str, after: Row, limit: int) -> list[Row]:
-        """Read the rows that follow a key, in order. The read is not tracked for conflicts."""
+        """Read ``columns`` of up to ``limit`` rows of this part after the key ``after``, in key
+        order.
+
+        An empty key starts at the first row. The read is not tracked for conflicts.
+        """
         key = ", ".join(self.table.key)
         tests = ["1"]
         values = list[Value]()
@@ -118,7 +126,10 @@ _BY_TABLE = {
 
 
 def part_of(table: str, first: Value) -> Part | None:
-    """Return the part that has a table's row with this first column; None if the row is local."""
+    """Return the part that contains the row of ``table`` whose first column is ``first``.
+
+    Returns None if the row is local.
+    """
     parts = _BY_TABLE.get(table)
     return (parts.get(None) or parts.get(first)) if parts else None
 
@@ -190,7 +201,10 @@ def recovering(zone_id: int) -> Failure:
 
 
 def record(call: Call, event: str = "") -> list[Statement]:
-    """Return the statements that log a call's shared changes, and its hook ``event``.
+    """Return the statements that add a call's shared changes to the federation's log.
+
+    ``event`` describes the API call for the hooks of other zones, and goes into the same record. A
+    slave ignores an event without changes.
 
     There are none in a standalone zone, for a call that only replicates, or if there is nothing to
     log.

@@ -108,10 +108,12 @@ LOST_WRITES = Table(
 
 
 def report(draft: Draft, branch: Branch, dropped: Sequence[Record], in_common: int) -> None:
-    """Store the ``dropped`` records after the sequence number ``in_common`` as lost writes.
+    """Record as lost writes those ``dropped`` log records that the new master does not have.
 
-    Records that change only member rows, or no rows, are skipped. One further row covers the lost
-    records that this zone's log no longer has.
+    ``in_common`` is the sequence number of the last record that both zones have, and ``branch``
+    identifies this zone's history. Records that change only member rows, or no rows, are skipped.
+    If older records are lost too, but are no longer in this zone's log, one further entry gives
+    their range.
     """
     for record in dropped:
         # Expulsions and keys are kept beside the rows, and each zone tells its addresses again.
@@ -152,7 +154,9 @@ def lost_writes(reader: Reader) -> list[LostWrite]:
 
 
 def dismiss_lost_writes(call: Call) -> int:
-    """Delete those that ``lost_writes`` lists, and return their number."""
+    """Delete the first ``LISTED_MAX`` lost writes from the report, and return how many they
+    were.
+    """
     listed = lost_writes(call.reader)
     with Draft(call) as draft:
         for write in listed:

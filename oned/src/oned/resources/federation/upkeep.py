@@ -1,6 +1,7 @@
 """In the master: keeps the member rows and the federation's level up to date.
 
-The *level* is the version of the shared rows and messages. It is stored in the current epoch.
+The *level* is the version of the shared rows and messages. It is stored in the *epoch*, the record
+of the current master's term.
 """
 
 from __future__ import annotations
@@ -34,7 +35,10 @@ def leveled(draft: Draft, members: Iterable[MemberZone]) -> Epoch:
 
 
 def keep_up(call: Call, zone_id: int, level: int) -> None:
-    """Record pending expulsions and a member's supported level, then raise the federation's if due.
+    """Store that the member ``zone_id`` supports ``level``, and bring the federation up to date.
+
+    The member rows of expelled zones that still have a certificate are cleared. The federation's
+    level rises if all members now support a higher one.
 
     Nothing happens unless this zone is a master that may write shared rows.
     """

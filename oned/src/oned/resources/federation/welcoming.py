@@ -2,6 +2,9 @@
 
 An *applicant* is a zone that asks to join, and an ``Admission`` is the reply to it. These functions
 do not check the caller's rights: the module ``admission`` checks the password.
+
+The federation's *level* is the version of its shared rows and messages. The *epoch* is the record
+that names the current master.
 """
 
 from __future__ import annotations
@@ -192,7 +195,8 @@ def _claimed_id(call: Call, applicant: Applicant) -> int | None:
 
 
 def _check_unused(call: Call, claimed: int, invited: str, named: int | None) -> None:
-    """Raise ``Failure`` unless the ID ``claimed`` is valid and free, and the name ``invited`` too.
+    """Raise ``Failure`` if the zone ID ``claimed`` is invalid or taken, or the name ``invited`` is
+    taken.
 
     ``named`` is the ID of the zone that has this name, if any.
     """

@@ -55,7 +55,11 @@ _VIEWS: dict[type[PoolObject], Callable[[Call, int, str], str]] = {
 
 
 def render(view: Call, model: type[PoolObject], oid: int, body: str) -> str:
-    """Return the XML of a stored body. ``view`` is a read-only call by ``SUBSCRIBER``."""
+    """Return an object's XML as an event shows it, given its stored ``body``.
+
+    Data from other tables is added, and secrets are encrypted or removed. ``view`` is a read-only
+    call by ``SUBSCRIBER``, a caller who sees every object and owns none.
+    """
     body = sealing.shown(view, model, body)
     if model in _VIEWS:
         body = _VIEWS[model](view, oid, body)
