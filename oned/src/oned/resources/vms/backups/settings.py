@@ -1,4 +1,8 @@
-"""Applies a VM's BACKUP_CONFIG, and selects the disks to back up."""
+"""Applies a VM's BACKUP_CONFIG, and selects the disks to back up.
+
+A *chain* is a full backup with its increments. Ending it makes the next backup a full one. The
+zone's *level* is the version of the stored formats that all of its servers support.
+"""
 
 from __future__ import annotations
 
@@ -30,10 +34,10 @@ _DEFAULTS = {
 
 
 def take(call: Call, vm: Vm, origin: Origin) -> None:
-    """Move a new VM's BACKUP_CONFIG from its user template to ``vm.backups``, from level 4 on.
+    """Move a new VM's BACKUP_CONFIG from its user template to ``vm.backups``.
 
-    Invalid DISK_IDS are ignored, and an impossible incremental mode becomes FULL. Both add to
-    ``origin.warnings``.
+    Invalid DISK_IDS are ignored, and an impossible incremental mode becomes FULL. Each of these
+    adds a warning to ``origin.warnings``. Does nothing if the zone's level is below 4.
     """
     config = vm.template.vector(NAME)
     if config is None or not call.has(Level.OPERATIONS):
@@ -50,8 +54,8 @@ def take(call: Call, vm: Vm, origin: Origin) -> None:
 def update(call: Call, vm: Vm, given: Mapping[str, str], *, appends: bool) -> None:
     """Apply the BACKUP_CONFIG of ``one.vm.updateconf`` to the VM, merging it if ``appends``.
 
-    Raises ``Failure`` for invalid DISK_IDS, or if the mode is incremental and the disks do not
-    support that.
+    Full mode, or another selection of disks, ends the chain. Raises ``Failure`` for invalid
+    DISK_IDS, or if the mode is incremental and the disks do not support that.
     """
     apply(vm, given, appends=appends)
     if vm.backups.is_incremental and (reason := obstacle(vm, call)):
@@ -140,7 +144,8 @@ def selected(vm: Vm) -> list[Vector]:
 def obstacle(vm: Vm, call: Call | None = None) -> str:
     """Return why the VM's disks do not support incremental backups, or "" if they do.
 
-    Without a ``call``, an image that was still being imported for the VM counts as qcow2.
+    A DISK has no FORMAT if its image was still being imported. ``call`` is used to look up that
+    image's format. Without a ``call``, such a disk is assumed to support increments.
     """
     for disk in selected(vm):
         image = volumes.image_of(call, disk) if call else None

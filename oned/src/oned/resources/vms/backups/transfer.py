@@ -2,6 +2,9 @@
 
 This is the second part of a backup. It runs as *orders*, stored requests to a host, that belong to
 the backup's image and not to the VM. A *chain* is a full backup with its increments.
+
+KEEP_LAST is the number of backups to retain. The VM's *operation* is the task that keeps the VM in
+a BACKUP state.
 """
 
 from __future__ import annotations
@@ -57,8 +60,10 @@ def begin(draft: Draft, backup: Backup, host: Target, staging: str, size_mb: int
 def finish(draft: Draft, order: OpenOrder, result: Result) -> None:
     """Apply the result of a backup image's order to store, merge, prune or discard.
 
-    That may create the next order. After the last one, unlock the image, and end the backup and the
-    VM's operation.
+    A stored backup is recorded, and KEEP_LAST may then merge or delete older ones. A failed upload
+    is discarded, and the backup fails or is queued again. Other failures are only logged. When the
+    image has no further order, it is unlocked, or deleted if it is empty, and the backup and the
+    VM's operation end.
     """
     image = draft.edit(Image, order.oid)
     is_done = result["outcome"] == "done"
@@ -128,9 +133,11 @@ def _add(draft: Draft, image: Image, backup: Backup, source: str) -> None:
 
 
 def _deletable(draft: Draft, vm: Vm, backup: Backup, candidates: Iterable[Image]) -> list[Image]:
-    """Return the images without a lock or hold that the VM's owner and the requester may delete.
+    """Return those backup images in ``candidates`` that KEEP_LAST may delete.
 
-    Logs a warning in the VM's log if either lacks the permission.
+    An image must have no lock, and must not await reconciliation after a restore of the zone. Both
+    the VM's owner and the user who requested ``backup``, or else the owner of its job, must be
+    allowed to delete it. A missing permission adds a warning to the VM's log.
     """
     call = draft.call
     unlocked = [image for image in candidates if not (image.lock or backups.hold(call, image))]
@@ -156,7 +163,11 @@ def _deletable(draft: Draft, vm: Vm, backup: Backup, candidates: Iterable[Image]
 
 
 def _delete_older(draft: Draft, candidates: list[Image], keep: int) -> None:
-    """Start to delete all but the last ``keep`` usable images, skipping those that are in use."""
+    """Start to delete the READY images in ``candidates``, except for the newest ``keep`` backups.
+
+    ``candidates`` are sorted oldest first. LOCKED images count towards ``keep`` too. An image that
+    a restore is reading is not deleted.
+    """
     usable = [
         candidate for candidate in candidates if candidate.state in (State.READY, State.LOCKED)
     ]
@@ -182,9 +193,10 @@ def _merge(draft: Draft, image: Image, label: str, keep: int) -> None:
 
 
 def _replace_merged(draft: Draft, image: Image, order: OpenOrder, result: Result) -> None:
-    """Replace the merged increments of an image with the result, and order their deletion.
+    """Replace the merged increments in ``image`` with the single one that the merge produced.
 
-    The image's size and its owner's quota are adjusted.
+    Also order the host to delete the old increments' files, and adjust the image's size and its
+    owner's quota.
     """
     merged = order.order["work"]["chain"]
     image.source = result["details"]["source"]

@@ -53,9 +53,10 @@ def usage(vm: Vm) -> Usage:
 
 
 def _standing(vm: Vm) -> _Standing:
-    """Return whether a VM exists and counts as running, and the cluster keys of its quotas.
+    """Return the parts of a VM's state that decide its quota usage.
 
-    The key "" stands for the zone-wide quota.
+    They are whether it exists (has not ended), whether it counts as running, and the keys of the
+    quotas that apply: "" for the zone-wide one, and its cluster's ID while it is on a host.
     """
     state = vm.lifecycle_state
     clusters = ("", str(vm.current_history.cid)) if state.is_on_host else ("",)
@@ -119,14 +120,19 @@ def recounted(draft: Draft, vm: Vm, *, check: bool) -> Iterator[None]:
 
 
 def check_running_quota(draft: Draft, vm: Vm) -> None:
-    """Refuse if the RUNNING_* quotas that the VM has taken exceed a limit."""
+    """Raise ``Failure`` if the VM's user or group exceeds a RUNNING_* quota that the VM counts for.
+
+    The VM's usage must already have been charged. A successful check changes no usage.
+    """
     taken = {key: amount for key, amount in usage(vm).items() if key[2].startswith("RUNNING_")}
     refund(draft, vm.uid, vm.gid, taken)
     charge(draft, vm.uid, vm.gid, taken)
 
 
 def check_cluster_quota(draft: Draft, vm: Vm, cluster_id: int) -> None:
-    """Refuse if the VM does not fit into its owners' quotas for another cluster."""
+    """Raise ``Failure`` if moving the VM to ``cluster_id`` would exceed a quota of its user or
+    group.
+    """
     record = vm.current_history
     current_cluster = vm.current_history.cid
     with recounted(draft, vm, check=True):

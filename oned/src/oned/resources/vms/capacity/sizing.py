@@ -36,10 +36,11 @@ def size_of(vm: Vm) -> Size:
 
 
 def maximum(vm: Vm, name: str) -> int:
-    """Return the limit for a live resize of "VCPU" or "MEMORY" (MB), or 0 if there can be none.
+    """Return the VM's VCPU_MAX or MEMORY_MAX (in MB), for the ``name`` "VCPU" or "MEMORY".
 
-    The limit is VCPU_MAX or MEMORY_MAX. Legacy VMs and VMs bound to NUMA nodes ignore both, and
-    aarch64 guests ignore VCPU_MAX.
+    This is the limit for a live resize, and 0 means that none is possible. It is 0 if the attribute
+    is missing, for VMs that release 0.2 created or that are bound to NUMA nodes, and for VCPU on
+    aarch64. VCPU_MAX is capped at ``VCPUS_MAX``.
     """
     is_fixed = hardware.is_legacy(vm) or numa.is_bound(vm)
     value = 0 if is_fixed else int(vm.spec.get(f"{name}_MAX") or 0)
@@ -54,7 +55,7 @@ def plugs_memory(vm: Vm) -> bool:
 
 
 def check_live(vm: Vm, new: Size) -> None:
-    """Refuse a size that the VM's template does not allow while it runs."""
+    """Raise ``Failure`` if the VM's vCPUs or memory cannot change to ``new`` while it runs."""
     old = size_of(vm)
     switches = vm.template.vector("HOT_RESIZE") or Vector()
     for name, switch, before, after in (
@@ -89,9 +90,10 @@ def check_live(vm: Vm, new: Size) -> None:
 
 
 def _topology(vm: Vm, vcpus: int, *, is_live: bool) -> dict[str, int]:
-    """Return the TOPOLOGY item that must change for ``vcpus``, or {} if the VM lacks that item.
+    """Return {item: new count} for the TOPOLOGY item that is scaled to reach ``vcpus``.
 
-    That is SOCKETS for a running guest, and otherwise CORES. Raises ``Failure`` if no integer fits.
+    The item is SOCKETS if ``is_live``, and otherwise CORES. Returns {} if the VM does not set it.
+    Raises ``Failure`` if the new count would not be an integer.
     """
     topology = hardware.section(vm, "TOPOLOGY")
     old = hardware.vcpus(vm)

@@ -58,9 +58,11 @@ def assign(draft: Draft, vm: Vm, host: int) -> int:
 
 
 def assign_second(draft: Draft, vm: Vm, host: int) -> int:
-    """Reserve and return a port on a migration's target, the current number if possible.
+    """Reserve and return a port on a migration's target ``host``, the VM's current port if
+    possible.
 
-    Returns 0 if the VM has no port. Raises ``Failure`` as ``assign`` does.
+    Returns 0 if the VM has no port. Raises ``Failure`` if no port is free, or if the VM's template
+    named its port and that one is not available.
     """
     if (port := port_of(vm)) is None:
         return 0
@@ -71,7 +73,7 @@ def assign_second(draft: Draft, vm: Vm, host: int) -> int:
 def assign_next(draft: Draft, vm: Vm) -> int | None:
     """Reserve and return the next free port on the VM's host, without releasing the current one.
 
-    Returns None if the VM has no port, if it asked for its port, or if no other is free.
+    Returns None if the VM has no port, if its template named the port, or if no other is free.
     """
     host = vm.current_history.hid
     old = port_of(vm)
@@ -82,7 +84,11 @@ def assign_next(draft: Draft, vm: Vm) -> int | None:
 
 
 def release(draft: Draft, host: int, port: int) -> None:
-    """Free a port, unless a restore has given it to a guest that the zone does not manage."""
+    """Delete the reservation of a port on a host.
+
+    A row that is marked ``UNKNOWN`` stays. It protects the port of an unmanaged guest that was
+    found after the zone's database was restored.
+    """
     row = draft.get(attributes.ROWS, row_name(host, port))
     if row and not row.body.endswith(UNKNOWN):
         draft.delete(attributes.ROWS, row.name)
@@ -143,4 +149,5 @@ def _is_reserved(call: Call, port: int) -> bool:
 
 
 def row_name(host: int, port: int) -> str:
+    """Return the name of the ``system_attributes`` row that reserves a port on a host."""
     return f"VNC_PORT_{host}_{port}"

@@ -75,7 +75,13 @@ def resolve(
 
 
 def update(draft: Draft, vm: Vm, wanted: Mapping[str, str]) -> None:
-    """Replace the context of an existing VM. Only new and changed items are expanded."""
+    """Replace the CONTEXT of an existing VM with ``wanted``, keeping its TARGET and DISK_ID.
+
+    Variables are expanded only in new and changed items. The network and OneGate items are added,
+    and the images of FILES_DS are recorded, as for a new VM. Raises ``Failure`` for an invalid
+    item, for items given to a VM without a context, and for a changed ETHn_ variable that the
+    configuration forbids.
+    """
     old = hardware.section(vm, "CONTEXT")
     items = attributes.VECTORS["CONTEXT"].canonical(wanted)
     if not old:
@@ -172,10 +178,10 @@ def _items(draft: Draft, nic: Mapping[str, str]) -> dict[str, str]:
 
 
 def _as_items(nics: dict[str, dict[str, str]]) -> dict[str, str]:
-    """Return the ETHn_ variables for the settings of all NICs, which are given by NIC_ID.
+    """Flatten ``nics``, which maps each NIC_ID to its settings, into variables such as ETH0_MAC.
 
     If no NIC has a static IPv4 address, IP and the empty IP* settings are first deleted from
-    ``nics``.
+    ``nics``. They would keep cloud-init from using DHCP.
     """
     if all(nic["METHOD"] == "dhcp" or not nic["IP"] for nic in nics.values()):
         # cloud-init ignores METHOD. Any ETHn_IP* variable, even an empty one, makes it configure

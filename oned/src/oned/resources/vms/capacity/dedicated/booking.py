@@ -57,7 +57,9 @@ def make(draft: Draft, vm: Vm, host: Host, former: str = "", *, keeps_memory: bo
 def refusals(call: Call, vm: Vm, former: str, *, keeps_memory: bool) -> Callable[[Host], str]:
     """Return a function that gives the reason why a host cannot take the VM, or "" if it can.
 
-    The scheduler uses it. ``former`` and ``keeps_memory`` are as in ``make``.
+    It checks the host's PIN_POLICY, NUMA nodes and PCI devices, for the scheduler. ``former`` is
+    the VM's booking on the host that it comes from, or "". ``keeps_memory`` is True if the guest
+    moves without a reboot.
     """
     is_pinned = numa.is_pinned(vm)
     needs_booking = is_needed(vm)
@@ -89,7 +91,12 @@ def show(vm: Vm, text: str) -> None:
 
 
 def _fixed(vm: Vm, former: str, keeps_memory: bool) -> Booking | None:
-    """Return the ``former`` booking if the next host must provide exactly that, or else None."""
+    """Return the parsed ``former`` booking if the VM needs the same nodes and CPUs on its next
+    host.
+
+    It does if ``keeps_memory`` is set or it may have a checkpoint, unless it has PCI devices.
+    Otherwise return None.
+    """
     has_memory = keeps_memory or stored_files.may_have_checkpoint(vm)
     return Booking.parse(former) if former and has_memory and "PCI" not in vm.spec else None
 

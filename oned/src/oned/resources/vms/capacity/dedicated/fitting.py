@@ -45,9 +45,11 @@ def choose_devices(
     owners: dict[str, int] = {}
 
     def assign(number: int, visited: set[str]) -> bool:
-        """Give selector ``number`` a device in ``owners``, and return False if none is left.
+        """Find a free device for the selector with PCI_ID ``number``, and return True on success.
 
-        This is bipartite matching: other selectors are moved to their alternatives if necessary.
+        The choice is recorded in ``owners``, which maps device addresses to PCI_IDs. This is
+        bipartite matching: other selectors are moved to their alternatives if necessary.
+        ``visited`` collects the addresses that were tried.
         """
         for address in sorted(options[number], key=owners.__contains__):
             if address not in visited:
@@ -97,7 +99,10 @@ def choose_cells(host: Occupancy, wanted: Topology, near: Collection[str]) -> tu
 
 
 def claim_cells(host: Occupancy, wanted: Topology, cells: Sequence[Cell]) -> None:
-    """Add exactly these cells to ``host``, or raise ``NoFit``."""
+    """Mark exactly the memory and CPUs of ``cells`` as used in ``host``.
+
+    Raises ``NoFit`` if they are not free. ``wanted`` gives the pinning policy and the page size.
+    """
     for cell in cells:
         node = host.nodes.get(cell.node)
         if (
@@ -168,4 +173,5 @@ def _usable(host: Occupancy, node: Node, policy: str) -> list[list[int]]:
 
 
 def _no_fit(reason: str) -> NoFit:
+    """Return the exception that says why a VM's NUMA topology cannot be allocated."""
     return NoFit(f"Cannot allocate NUMA topology ({reason})")

@@ -43,8 +43,9 @@ def is_pinned(vm: Vm) -> bool:
 
 
 def settings(vm: Vm) -> dict[str, str]:
-    """Return the effective items of the VM's TOPOLOGY, or {} for a legacy VM, which ignores
-    them.
+    """Return the items of the VM's TOPOLOGY that are in effect.
+
+    Returns {} for a VM that release 0.2 created, because that release ignored them.
     """
     return {} if hardware.is_legacy(vm) else hardware.effective(vm, "TOPOLOGY")
 
@@ -64,8 +65,9 @@ def topology(vm: Vm) -> Topology:
 def resolve(vm: Vm) -> None:
     """Add NUMA_NODE to a new VM's ``spec`` if it uses pinning, node affinity or huge pages.
 
-    The nodes are moved from the user template, or derived from TOPOLOGY. Call this after
-    ``hardware.resolve``. Raises ``Failure`` for inconsistent settings.
+    The nodes are moved from the user template, or derived from TOPOLOGY. For a pinned VM, also
+    complete TOPOLOGY and set CPU to VCPU. Call this after ``hardware.resolve``. Raises ``Failure``
+    for inconsistent settings.
     """
     nodes = attributes.take(vm, "NUMA_NODE")
     if nodes and not is_pinned(vm):
@@ -91,7 +93,10 @@ def resolve(vm: Vm) -> None:
 
 
 def resize(vm: Vm) -> None:
-    """Scale the NUMA nodes to the VM's new VCPU and MEMORY."""
+    """Scale the NUMA_NODE attributes to the VM's new VCPU and MEMORY, keeping their proportions.
+
+    A pinned VM's CPU is set to VCPU. Raises ``Failure`` if the new size cannot be divided that way.
+    """
     cells = topology(vm).cells
     cpus = _scale("VCPU", [it.cpus for it in cells], hardware.vcpus(vm))
     memory = _scale("MEMORY", [it.memory_kb for it in cells], int(vm.spec.get("MEMORY")))
@@ -99,7 +104,10 @@ def resize(vm: Vm) -> None:
 
 
 def show(vm: Vm, booked: Sequence[Cell]) -> None:
-    """Write the booked host node and CPUs into each NUMA_NODE. An empty ``booked`` removes them."""
+    """Write the host node and CPUs of each reserved cell in ``booked`` into its NUMA_NODE.
+
+    An empty ``booked`` removes those items, and leaves only each NUMA_NODE's size.
+    """
     vectors = vm.spec.vectors("NUMA_NODE")
     vm.spec.remove("NUMA_NODE")
     for number, vector in enumerate(vectors):
@@ -173,9 +181,9 @@ def _split(vcpus: int, memory_mb: int, count: int) -> list[CellSize]:
 
 
 def _scale(name: str, parts: list[int], total: int) -> list[int]:
-    """Divide ``total`` in the ratio of ``parts``.
+    """Return ``total`` divided into integers in the ratio of ``parts``.
 
-    Raise ``Failure`` for ``name`` if it is inexact.
+    If that leaves a remainder, raise a ``Failure`` that names the attribute ``name``.
     """
     scaled = [part * total // sum(parts) for part in parts]
     if sum(scaled) != total:

@@ -1,4 +1,8 @@
-"""A VM's PCI vectors: the devices that it asks for, and those that it has on its host."""
+"""A VM's PCI vectors: the devices that it asks for, and those that it has on its host.
+
+A *vector* is one attribute ``PCI = [ ... ]``, and its *items* are its key-value pairs. A *selector*
+holds the vendor, device and class IDs and the address that a vector asks for.
+"""
 
 from __future__ import annotations
 
@@ -35,6 +39,10 @@ class Selector(NamedTuple):
     address: str
 
     def matches(self, device: Device) -> bool:
+        """Return True if a host's device has the requested IDs and address.
+
+        Empty ones match any.
+        """
         return has_ids(device, self.ids) and self.address in ("", short_address(device["address"]))
 
 
