@@ -27,20 +27,22 @@ class SampleChannel:
 
     def peers(self) -> list[str]:
         """Return the names of the connected members that exchange samples."""
-        return sorted({link.name for link in self._connections.greeted() if self._takes_part(link)})
+        return sorted(
+            {link.name for link in self._connections.greeted() if self._exchanges_samples(link)}
+        )
 
     def send(self, name: str, data: bytes) -> None:
         """Send samples to the member ``name``; drop them if it is unavailable or backlogged."""
         link = self._connections.link(name)
-        if link is not None and self._takes_part(link) and link.queued_bytes < BACKLOG_BYTES:
+        if link is not None and self._exchanges_samples(link) and link.queued_bytes < BACKLOG_BYTES:
             link.send(SampleData(data))
 
     def received(self, link: Link, frame: SampleData) -> None:
         """Pass a frame's data to ``deliver``, if its sender is a member that exchanges samples."""
-        if self._takes_part(link):
+        if self._exchanges_samples(link):
             self.deliver(link.name, frame.data)
 
-    def _takes_part(self, link: Link) -> bool:
+    def _exchanges_samples(self, link: Link) -> bool:
         """Return True if the peer is a member that supports samples, and is not refused."""
         is_member = self._replica.core.configuration.named(link.name) is not None
         return is_member and not link.refused and link.supports(SAMPLES)

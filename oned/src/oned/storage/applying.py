@@ -114,7 +114,7 @@ def apply_entry(
     except (DriverError, ValueError) as error:
         if not is_by_statement(error):
             raise
-        raise _unfit(entry, error) from error
+        raise _error_for_entry(entry, error) from error
     applied.tables |= tables
     applied.rows += rows
     if uses_savepoint:
@@ -149,7 +149,7 @@ def _known_subject(entry: Entry, statement: Statement) -> Subject:
     return row
 
 
-def _unfit(entry: Entry, error: Exception) -> NewerRelease | Nondeterminism:
+def _error_for_entry(entry: Entry, error: Exception) -> NewerRelease | Nondeterminism:
     """Return the exception for an entry whose statement has failed with ``error``.
 
     It is ``NewerRelease`` for a missing table or column, and otherwise ``Nondeterminism``.

@@ -34,11 +34,11 @@ PAUSES_SECONDS = (0.5, 1.0, 2.0)
 
 _ANSWER_BYTES_MAX = 64 * 1024
 _MESSAGE_CHARACTERS = 200
-_PASSING = frozenset({"IDPCommunicationError", "Throttling"})
+_TRANSIENT_CODES = frozenset({"IDPCommunicationError", "Throttling"})
 """Error codes that are transient, although their status is 400."""
 
 
-class _PassingError(StorageError):
+class _TransientError(StorageError):
     """A transient failure: a retry may succeed."""
 
 
@@ -88,7 +88,7 @@ class WebIdentity:
             for pause in PAUSES_SECONDS:
                 try:
                     return self._exchange()
-                except _PassingError:
+                except _TransientError:
                     time.sleep(pause)
             return self._exchange()
         except StorageError as error:
@@ -99,7 +99,7 @@ class WebIdentity:
         """Send the token to the service once, and return the temporary keys.
 
         Raises:
-            StorageError: the exchange failed; ``_PassingError`` if a retry may succeed.
+            StorageError: the exchange failed; ``_TransientError`` if a retry may succeed.
         """
         role = self._environ["AWS_ROLE_ARN"]
         token = self._read_token()
@@ -115,8 +115,10 @@ class WebIdentity:
         code = answer.get("Code", "")
         reason = _without_secrets(f"{status} {code} {answer.get('Message', '')}", token)
         is_busy = status >= http.client.INTERNAL_SERVER_ERROR
-        is_transient = is_busy or status == http.client.TOO_MANY_REQUESTS or code in _PASSING
-        kind = _PassingError if is_transient else StorageError
+        is_transient = (
+            is_busy or status == http.client.TOO_MANY_REQUESTS or code in _TRANSIENT_CODES
+        )
+        kind = _TransientError if is_transient else StorageError
         raise kind(f"the token service {self.endpoint} gives no keys for {role}: {reason}")
 
     def _read_token(self) -> str:
@@ -149,7 +151,7 @@ class WebIdentity:
             cause = getattr(error, "reason", error)
             reason = cause if isinstance(cause, OSError) else type(cause).__name__
             kind = (
-                StorageError if isinstance(cause, ssl.SSLCertVerificationError) else _PassingError
+                StorageError if isinstance(cause, ssl.SSLCertVerificationError) else _TransientError
             )
             raise kind(f"the token service {self.endpoint} cannot be reached: {reason}") from None
         try:

@@ -317,12 +317,12 @@ class Peers:
                 raise TimeoutError(_SILENT if is_resolved else "DNS does not answer") from None
             except (aiohttp.ClientOSError, aiohttp.ServerDisconnectedError) as error:
                 is_connected = not isinstance(error, aiohttp.ClientConnectorError)
-                if is_connected and (dates := self._own_date_trouble()):
+                if is_connected and (dates := self._expiry_message()):
                     raise PeerError(dates) from None
                 raise
             return await self._serve_link(Link(name, socket, remembered))
 
-    def _own_date_trouble(self) -> str:
+    def _expiry_message(self) -> str:
         """Return an error message if this server's certificate has expired, or else "".
 
         Peers then close the connection without giving a reason.

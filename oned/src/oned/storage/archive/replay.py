@@ -133,22 +133,24 @@ def _read(
     return previous, entries
 
 
-def _point(previous: Point, found: list[Timed], index: int) -> Point:
+def _point(previous: Point, entries: list[Timed], index: int) -> Point:
     """Return the point at ``index``: ``previous``, or that of one of the ``entries`` after it."""
-    return segments.point(found[index - previous.at - 1].entry) if index > previous.at else previous
+    return (
+        segments.point(entries[index - previous.at - 1].entry) if index > previous.at else previous
+    )
 
 
-def _until(found: list[Timed], target: Target) -> list[Timed]:
+def _until(entries: list[Timed], target: Target) -> list[Timed]:
     """Return the entries before the first one that is beyond the target's index or time.
 
     So the result is a prefix of the log, even if a clock went back.
     """
-    for count, (entry, time_us) in enumerate(found):
+    for count, (entry, time_us) in enumerate(entries):
         if target.index is not None and entry.index > target.index:
-            return found[:count]
+            return entries[:count]
         if target.time_us is not None and time_us > target.time_us:
-            return found[:count]
-    return found
+            return entries[:count]
+    return entries
 
 
 def _forked(route: Route, end: Point) -> StorageError:
