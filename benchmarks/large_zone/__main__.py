@@ -37,7 +37,9 @@ def compare_speed(commit: str, directory: Path, size: stages.Size) -> Table:
 
 def _ratios(table: Table, old: Values, new: Values) -> Table:
     for name, cost in new.items():
-        table.add(name, f"{old[name]:.3g}", f"{cost:.3g}", f"{cost / old[name]:.2f}")
+        table.add(
+            name, f"{old[name]:.3g}", f"{cost:.3g}", f"{cost / old[name]:.2f}" if old[name] else "-"
+        )
     return table
 
 

@@ -1,6 +1,7 @@
 """Compares how fast two source trees create and start VMs, and how busy their idle leaders are.
 
-Each gets a copy of one zone, and runs alone. So the machine must be quiet.
+Each gets a copy of one zone, and runs alone. So the machine must be quiet. They take several turns,
+because the speed of a shared CPU can change by half from one minute to the next.
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
+from statistics import median
 
 from benchmarks.large_zone import stages, workload
 from benchmarks.large_zone.stages import Size
@@ -25,11 +27,13 @@ from lab.processes import cpu_seconds
 TIMED_PART = 10
 """The last tenth of the VMs is timed."""
 
+TURNS = 3
+
 _FILLED_AT_ONCE = 1000
 
 
 def run(checkouts: Sequence[Path], seed: Path, size: Size) -> list[Values]:
-    """Return the figures of each source tree. The first fills the zone in ``seed``, or goes on."""
+    """Return the median figures of each source tree. The first one fills the zone in ``seed``."""
     before = size.vms - size.vms // TIMED_PART
     with _zone(checkouts[0], seed, servers=1) as zone:
         leader = Leader(zone)
@@ -38,7 +42,25 @@ def run(checkouts: Sequence[Path], seed: Path, size: Size) -> list[Values]:
         for vms in (*range(first + _FILLED_AT_ONCE, before, _FILLED_AT_ONCE), before):
             say(f"growing to {vms} VMs")
             stages.grow(zone, vms)
-    return [_measure(checkout, seed, size) for checkout in checkouts]
+    turns = [[_measure(checkout, seed, size) for checkout in checkouts] for _ in range(TURNS)]
+    return [
+        {name: median(figures[name] for figures in runs) for name in runs[0]}
+        for runs in zip(*turns, strict=True)
+    ]
+
+
+def _costs(zone: Oned) -> Values:
+    """Return the running totals that show where the time of a step goes."""
+    pids = zone.pids()
+    leader = pids.pop(zone.leader())
+    running_ns, waiting_ns, _ = map(int, Path(f"/proc/{leader}/schedstat").read_text().split())
+    return {
+        "the leader's CPU ms": 1000 * cpu_seconds([leader]),
+        "ms that its event loop computes": running_ns / 1e6,
+        "ms that its event loop waits for a core": waiting_ns / 1e6,
+        "both followers' CPU ms": 1000 * cpu_seconds(list(pids.values())),
+        "log entries": Leader(zone).select("max(log_index) FROM logdb"),
+    }
 
 
 def _measure(checkout: Path, seed: Path, size: Size) -> Values:
@@ -49,13 +71,14 @@ def _measure(checkout: Path, seed: Path, size: Size) -> Values:
             seed, copy := Path(folder) / "zone", ignore=shutil.ignore_patterns("*.home")
         )
         with _zone(checkout, copy, servers=SERVERS) as zone:
-            leader, figures = [zone.pids()[zone.leader()]], dict[str, float]()
+            figures = dict[str, float]()
             time.sleep(size.rest_seconds)  # until the new leader has heard from every host
             for name, step in (("created", stages.create), ("started", stages.start)):
-                before = cpu_seconds(leader)
+                before = _costs(zone)
                 figures[f"VMs {name} a second"] = step(zone, size.vms)["rate"]
-                each = (cpu_seconds(leader) - before) / (size.vms // TIMED_PART)
-                figures[f"the leader's CPU ms for each VM {name}"] = 1000 * each
+                for cost, total in _costs(zone).items():
+                    spent = total - before[cost]
+                    figures[f"{cost} for each VM {name}"] = spent / (size.vms // TIMED_PART)
             time.sleep(size.rest_seconds)  # until each host has reported with its new VMs
             figures["the leader at rest, % of a core"] = stages.rest(zone, size.rest_seconds)["cpu"]
     return figures
