@@ -20,7 +20,7 @@ def require(handle: VolumeHandle, found: Found) -> Lv:
     """Return the volume, or its pending replacement. Raise ``Failed`` if neither exists."""
     if (volume := handle.current(found)) is None:
         raise Failed(
-            f"{handle.path} is missing or belongs to another VM. Check with: handle {handle.path}"
+            f"{handle.path} is missing or belongs to another VM. Check with: lvs {handle.path}"
         )
     return volume
 

@@ -44,7 +44,7 @@ async def image(handle: VolumeHandle) -> None:
 def _require(handle: VolumeHandle, listing: Found) -> Lv:
     """Return the volume. Raise ``Failed`` if it is missing, or has another owner or holder."""
     if (volume := listing.get(handle.name)) is None or volume.kind == "pool":
-        raise Failed(f"{handle.path} is missing. Check with: handle {handle.group_name}")
+        raise Failed(f"{handle.path} is missing. Check with: lvs {handle.group_name}")
     if not handle.is_owned(volume) and (owners := tags.named(volume, tags.OWNER)):
         raise Failed(
             f"{handle.path} belongs to another zone. If that no longer uses it, remove its tags"
