@@ -135,6 +135,15 @@ async def test_explain_plans_fixtures_and_writes_nothing(run, server):
     assert (refused.exit_code, "may not read: Secret" in refused.stderr) == (3, True)
 
 
+async def test_explain_plans_a_fixture_whose_status_is_from_before_a_restore(run, server):
+    server.world.set("OneCluster", "restored")
+    await server.world.until_in_sync()
+    server.world.objects["OneCluster", "restored"]["status"]["history"] = "earlier"
+    answer = await run("explain", "-f", "-", input=yaml.safe_dump(manifest("OneCluster", "later")))
+    assert "Create the cluster later" in answer.stdout
+    assert all("dryRun=All" in each for each in server.written)
+
+
 async def test_explain_tells_where_the_changes_will_stop(run, server):
     server.world.set("OneTemplate", "half", attributes={"CPU": 1})
     await server.world.until_in_sync()

@@ -294,8 +294,8 @@ class FixtureReconciler:
             passwords=await list_passwords(self.kube, namespace),
         )
         connection = Connection(ZoneObjects(self.zone_api, address, credentials.session), cloud)
-        if unclaimed.is_just_restored(cloud):
-            memory = self.memories[namespace, name]
+        memory = self.memories.get((namespace, name))  # A preview has none, and writes nothing.
+        if memory is not None and unclaimed.is_just_restored(cloud):
             if memory.restore != cloud.history:
                 memory.restore = cloud.history
                 await report_unclaimed(self.kube, zone, connection, self.clock())
