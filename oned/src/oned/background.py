@@ -252,8 +252,14 @@ def until_tick(seconds: float) -> float:
 
 
 def failing() -> list[str]:
-    """Return the names of this server's tasks that failed three times in the last five minutes."""
-    loop = asyncio.get_running_loop()
+    """Return the names of this server's tasks that failed three times in the last five minutes.
+
+    Outside of a server's event loop, the list is empty.
+    """
+    try:
+        loop = asyncio.get_running_loop()
+    except RuntimeError:
+        return []
     return sorted(
         name
         for name, times in _failure_times.get(loop, {}).items()
