@@ -1,4 +1,4 @@
-"""What OpenNebula's command lines have in common: usage texts, messages and exit codes.
+"""Gives click programs OpenNebula's usage texts, error messages and exit codes.
 
 The exit code is 0 for success, and 255 (-1) for every error: a refused call, an unreachable server
 or wrong usage. Errors go to standard error.
@@ -25,11 +25,12 @@ EXIT_ERROR = 255
 
 
 def version_text(program: str) -> str:
-    """What ``-V`` prints."""
+    """Return the line that ``--version`` prints."""
     return f"{program} {__version__} (API of OpenNebula {OPENNEBULA_VERSION})"
 
 
 def _print_version(context: click.Context, _parameter: click.Parameter, given: bool) -> None:
+    """Print the version and exit, if ``--version`` was given."""
     if given and not context.resilient_parsing:
         echo(version_text(context.find_root().info_name or "oned"))
         context.exit()
@@ -50,7 +51,7 @@ class ArityError(click.UsageError):
     """Too few or too many arguments; shown with the usage of the command."""
 
     def text(self) -> str:
-        """The message, and the command's help below it."""
+        """Return the error message, followed by the command's help."""
         return f"{self.message}\n\n{self.ctx.get_help()}" if self.ctx else self.message
 
 
@@ -98,7 +99,7 @@ class ResourceCommand(click.Command):
         return _usage(self)
 
     def get_help(self, ctx: click.Context) -> str:
-        """Usage, description and options."""
+        """Return the command's help text: usage, description and options."""
         described = inspect.cleandoc(self.help or "").splitlines()
         lines = ["## USAGE", self.usage, *(f"        {line}".rstrip() for line in described)]
         return "\n".join([*lines, "", *_options(self, ctx)])
@@ -121,17 +122,20 @@ class ResourceGroup(click.Group):
 
     @property
     def usage(self) -> str:
-        """The name of a group within a program, and its argument."""
+        """The usage line of a group that is nested in a program: ``NAME <command>``."""
         return _usage(self)
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
-        """Return the command, or report one of OpenNebula's as unsupported."""
+        """Look up a subcommand.
+
+        Raise a usage error for an OpenNebula command that is not supported yet.
+        """
         if cmd_name in self.later and cmd_name not in self.commands and not ctx.resilient_parsing:
             raise _unsupported(ctx, cmd_name)
         return super().get_command(ctx, cmd_name)
 
     def get_help(self, ctx: click.Context) -> str:
-        """Synopsis, options, and each command with its arguments."""
+        """Return the group's help text: synopsis, options, and each command with its arguments."""
         lines = ["## SYNOPSIS", "", f"{ctx.command_path} <command> [<args>] [<options>]", ""]
         lines += [*_options(self, ctx), "", "## COMMANDS", ""]
         for name in self.list_commands(ctx):
@@ -153,11 +157,13 @@ def summary(command: click.Command) -> list[str]:
 
 
 def _unsupported(ctx: click.Context, word: str) -> click.UsageError:
+    """Return the error which says that the command or option ``word`` is not supported yet."""
     path = ctx.command_path
     return click.UsageError(f"{path} {word} is not supported yet. See: {path} --help")
 
 
 def _options(command: click.Command, ctx: click.Context) -> list[str]:
+    """Return the lines of the help's OPTIONS section, or none if there are no options."""
     options = [param for param in command.get_params(ctx) if isinstance(param, click.Option)]
     records = filter(None, (option.get_help_record(ctx) for option in options))
     lines = [f"     {names:<27} {meaning}".rstrip() for names, meaning in records]
@@ -165,6 +171,7 @@ def _options(command: click.Command, ctx: click.Context) -> list[str]:
 
 
 def _usage(command: click.Command) -> str:
+    """Return the command's name and positional arguments, as one line of help."""
     if isinstance(command, click.Group):
         return f"{command.name} <command>"
     arguments = (param for param in command.params if isinstance(param, click.Argument))
@@ -172,6 +179,7 @@ def _usage(command: click.Command) -> str:
 
 
 def _metavar(argument: click.Argument) -> str:
+    """Return ``<name>`` for a required argument, or ``[<name>]`` for an optional one."""
     name = (argument.metavar or argument.name or "").strip("<>[]")
     return f"<{name}>" if argument.required else f"[<{name}>]"
 
@@ -179,7 +187,7 @@ def _metavar(argument: click.Argument) -> str:
 def argument(
     name: str, *, required: bool = True, metavar: str | None = None, **settings: Any
 ) -> Callable[..., Any]:
-    """A positional parameter, shown as ``<name>`` or ``[<name>]``."""
+    """Return a decorator that adds a positional argument, shown as ``<name>`` or ``[<name>]``."""
     shown = metavar or name
     return click.argument(name, required=required, metavar=f"<{shown}>", **settings)
 
@@ -191,7 +199,11 @@ def run(
     *,
     failure: int = EXIT_ERROR,
 ) -> NoReturn:
-    """Run a program and end the process with its exit code. Even a bug ends in a message."""
+    """Run a program, and end the process with its exit code.
+
+    An unexpected exception is printed as a short message and exits with ``failure``. With ONE_DEBUG
+    it is raised instead.
+    """
     try:
         sys.exit(exit_code(command, program, arguments, failure=failure))
     except Exception as error:
@@ -203,6 +215,7 @@ def run(
 
 
 def _wants_traceback() -> bool:
+    """Return True if the environment variable ONE_DEBUG is on."""
     from oned.template.types import BOOLEAN  # noqa: PLC0415 (--help needs no XML parser)
 
     return BOOLEAN.read(os.environ.get("ONE_DEBUG", ""), False)
@@ -245,6 +258,7 @@ def exit_code(
 
 
 def _cause(error: OSError | UnicodeError) -> str:
+    """Describe an I/O or encoding error for the user."""
     if isinstance(error, UnicodeEncodeError | UnicodeDecodeError):
         return f"an argument, a variable or an input is not valid {error.encoding.upper()}"
     if isinstance(error, OSError) and error.strerror:

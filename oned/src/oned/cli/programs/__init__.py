@@ -1,7 +1,9 @@
-"""The API clients, one module or folder each.
+"""The API clients, such as ``onevm``: one module or folder each.
 
-Each declares a ``PROGRAM``. In a folder, ``commands`` adds the commands that are more than one API
-call. They are kept apart because programs read each other's declarations to look up names.
+Each declares a ``PROGRAM``: its table columns, the sections of ``show``, and the commands that map
+to one API method (see ``oned.cli.declare``). In a folder, ``commands`` adds the commands that need
+code of their own. The two are kept apart because programs import each other's declarations to look
+up names. Begin with ``onesecgroup``, which is only a declaration, and then ``onegroup``.
 """
 
 from __future__ import annotations
@@ -19,7 +21,7 @@ from oned.cli.toolkit.builder import build
 
 
 def main() -> None:
-    """Run the program whose name this process was started by."""
+    """Run the program that ``sys.argv[0]`` names, and exit."""
     name = PurePath(sys.argv[0]).name
     with startup.fast_imports():
         program = load(name)
@@ -36,5 +38,5 @@ def load(name: str) -> click.Command:
     module = importlib.import_module(f"{__name__}.{name}")
     if not hasattr(module, "__path__"):
         return build(module.PROGRAM)
-    found: click.Command = getattr(importlib.import_module(f"{module.__name__}.commands"), name)
-    return found
+    program: click.Command = getattr(importlib.import_module(f"{module.__name__}.commands"), name)
+    return program

@@ -1,4 +1,4 @@
-"""``oned``: run a server, prepare one, or have a whole zone on this machine."""
+"""The commands of ``oned``, which set up and run a server, or a whole zone on this machine."""
 
 from __future__ import annotations
 
@@ -29,10 +29,12 @@ _HELP = {"help_option_names": ["-h", "--help"]}
 
 
 def _default_ca() -> Path:
+    """Return the default directory of the zone's CA: ``ca`` beside oned.conf."""
     return default_path().with_name("ca")
 
 
 def _adopt_variables(_context: click.Context, _option: click.Parameter, path: Path) -> Path:
+    """Load the oned.env beside the ``--config`` path into ``os.environ``, and return the path."""
     adopt_server_variables(path)
     return path
 

@@ -1,4 +1,9 @@
-"""Builds a program's click commands from its declaration."""
+"""Builds a program's click commands from its declaration.
+
+Each ``_add_*`` function registers a command whose callback is the nested function ``command``. In
+the callbacks, ``typed`` holds the unparsed arguments and options by name, ``identity`` the IDs or
+names of the objects, and ``form`` is "xml", "json", "yaml", or None for plain text.
+"""
 
 from __future__ import annotations
 
@@ -39,13 +44,17 @@ Prepare: TypeAlias = "Callable[[Session, list[_Element]], None]"
 
 
 def _nothing(_session: Session, _objects: list[_Element]) -> None:
-    return None
+    """Leave the objects unchanged. This is the default ``Prepare`` function."""
+    return
 
 
 def build(
     program: Program, *, in_list: Prepare = _nothing, in_show: Prepare = _nothing
 ) -> ResourceGroup:
-    """The program with ``list``, ``show`` and the commands that it declares."""
+    """Return a click group with ``list``, ``show`` and the commands that ``program`` declares.
+
+    ``in_list`` and ``in_show`` may add data to the objects' XML before those commands print it.
+    """
     group = ResourceGroup(
         name=f"{PREFIX}{program.noun}", help=f"Manage OpenNebula {program.plural}."
     )
@@ -64,6 +73,7 @@ def build(
 
 
 def _add_list(group: click.Group, program: Program, prepare: Prepare) -> None:
+    """Add the ``list`` command to ``group``, and ``top`` if the program has it."""
     resource = Resource(program.noun)
     table = Table(program.columns)
 
@@ -73,22 +83,27 @@ def _add_list(group: click.Group, program: Program, prepare: Prepare) -> None:
     def command(
         session: Session, options: ListOptions, form: str | None, typed: inputs.Words
     ) -> None:
-        chosen = (str(each.value) for each in program.filters if each.name in typed)
+        chosen = (str(flag.value) for flag in program.filters if flag.name in typed)
         options = replace(options, filters=(*options.filters, *chosen))
-        wanted = table if form else layouts.read(str(group.name), options.layout, program.columns)
-        needs_more = wanted.needed(options).intersection(program.extended_columns)
+        user_table = (
+            table if form else layouts.read(str(group.name), options.layout, program.columns)
+        )
+        needs_more = user_table.needed(options).intersection(program.extended_columns)
         method = program.extended_pool if _EXTENDED.name in typed or needs_more else resource.pool
         parameters = inputs.values(session, program.pool_parameters, typed)
 
         def rows(pool: _Element) -> list[_Element]:
+            """Return the objects in ``pool``, after adding to the XML the data that columns
+            need.
+            """
             if program.beside:
                 pool.insert(0, session.pool(Resource(program.beside)))
-            found = pool.findall(resource.word)
-            prepare(session, found)
-            return found
+            objects = pool.findall(resource.word)
+            prepare(session, objects)
+            return objects
 
         if form is None:
-            wanted.show(lambda: rows(session.document(method, *parameters)), options)
+            user_table.show(lambda: rows(session.document(method, *parameters)), options)
             return
         # Imported late: help needs no XML parser.
         from oned.cli.toolkit.documents import print_document  # noqa: PLC0415
@@ -97,7 +112,7 @@ def _add_list(group: click.Group, program: Program, prepare: Prepare) -> None:
         pool = session.document(method, *parameters)
         if options.filters:
             kept = table.filtered(rows(copy.deepcopy(pool)), options)
-            _keep_only(pool, resource.word, {each.findtext("ID") for each in kept})
+            _keep_only(pool, resource.word, {element.findtext("ID") for element in kept})
         print_document(pool, form, lists=(resource.word, *program.lists))
 
     function = takes(list_options(program.columns)(document_options(command)))
@@ -120,27 +135,34 @@ def _add_list(group: click.Group, program: Program, prepare: Prepare) -> None:
 
 
 def _keep_only(pool: _Element, word: str, ids: set[str | None]) -> None:
-    """Drop the other objects, and their QUOTAS siblings."""
-    for each in list(pool):
-        if each.tag in {word, "QUOTAS"} and each.findtext("ID") not in ids:
-            pool.remove(each)
+    """Remove from ``pool`` the ``word`` and QUOTAS elements whose ID is not in ``ids``."""
+    for element in list(pool):
+        if element.tag in {word, "QUOTAS"} and element.findtext("ID") not in ids:
+            pool.remove(element)
 
 
 def _add_orphans(group: click.Group, program: Program, vector: str, attribute: str) -> None:
+    """Add the ``orphans`` command, which prints the IDs of objects that no VM template uses.
+
+    Templates refer to an object by ``attribute`` within ``vector``, such as IMAGE within DISK.
+    """
+
     def command(session: Session) -> None:
         devices = session.pool(Resource("template")).findall(f"*/TEMPLATE/{vector}")
-        ids = {each.findtext(f"{attribute}_ID") for each in devices}
-        # A name resolves by who instantiates the template, so it counts for all owners.
-        used = {each.findtext(attribute) for each in devices}
-        for each in session.pool(Resource(program.noun)):
-            if each.findtext("ID") not in ids and each.findtext("NAME") not in used:
-                echo(each.findtext("ID") or "")
+        ids = {device.findtext(f"{attribute}_ID") for device in devices}
+        # Which object a name means depends on the user who instantiates the template. So objects
+        # with that name count as used, whatever their owner.
+        used = {device.findtext(attribute) for device in devices}
+        for element in session.pool(Resource(program.noun)):
+            if element.findtext("ID") not in ids and element.findtext("NAME") not in used:
+                echo(element.findtext("ID") or "")
 
     about = f"Print the ids of {program.plural} that no VM template refers to."
     _register(group, "orphans", about, command)
 
 
 def _add_show(group: click.Group, program: Program, prepare: Prepare) -> None:
+    """Add the ``show`` command, which prints one object, to ``group``."""
     resource = Resource(program.noun)
 
     def command(
@@ -150,37 +172,46 @@ def _add_show(group: click.Group, program: Program, prepare: Prepare) -> None:
         parameters = inputs.values(session, program.info_parameters, typed)
         if _DECRYPT.name in typed:
             parameters.append(True)
-        found = session.document(f"{resource.prefix}.info", int(number or 0), *parameters)
-        prepare(session, [found])
+        document = session.document(f"{resource.prefix}.info", int(number or 0), *parameters)
+        prepare(session, [document])
         from oned.cli.toolkit.documents import print_document  # noqa: PLC0415 (as above)
         from oned.cli.toolkit.sections import print_sections  # noqa: PLC0415
 
         if form:
-            print_document(found, form, lists=program.lists)
+            print_document(document, form, lists=program.lists)
             return
-        sections = [each for each in program.sections if not each.flag or each.flag.name in typed]
+        sections = [
+            section
+            for section in program.sections
+            if not section.flag or section.flag.name in typed
+        ]
         if _ALL.name in typed:
-            sections = [each._replace(hidden=()) for each in sections]
-        print_sections(session, found, sections)
+            sections = [section._replace(hidden=()) for section in sections]
+        print_sections(session, document, sections)
 
     is_needed = program.own is None
     takes = argument("identity", metavar=f"{program.noun}id", required=is_needed)
     also = "" if is_needed else ", or your own"
     flags = [_DECRYPT, *program.info_parameters]
-    flags += [each.flag for each in program.sections if each.flag]
-    if any(each.hidden for each in program.sections):
+    flags += [section.flag for section in program.sections if section.flag]
+    if any(section.hidden for section in program.sections):
         flags.append(_ALL)
     function = takes(inputs.takes(*flags)(document_options(command)))
     _register(group, "show", program.describe(f"Show {{one}}{also}."), function)
 
 
 def _add_command(group: click.Group, program: Program, declared: Command) -> None:
+    """Add a command to ``group`` that calls, or schedules, the API method of ``declared``."""
     resource = Resource(program.noun)
     method = f"{resource.prefix}.{declared.method or declared.name}"
     parameters = declared.parameters
     id_at = parameters.index(Placeholder.ID) if Placeholder.ID in parameters else 0
     timing = scheduling.OPTIONS if declared.schedules else ()
-    templates = [each for each in parameters if isinstance(each, TemplateFile) and each.parts]
+    templates = [
+        parameter
+        for parameter in parameters
+        if isinstance(parameter, TemplateFile) and parameter.parts
+    ]
 
     def command(
         session: Session, typed: inputs.Words, identity: str | None = None, multiple: int = 1
@@ -197,12 +228,13 @@ def _add_command(group: click.Group, program: Program, declared: Command) -> Non
             return
 
         def call(number: int) -> None:
+            """Call the method for the object with this ID, and print the result if so declared."""
             answer = session.call(method, *values[:id_at], number, *values[id_at:])
             if declared.prints:
                 echo(f"{declared.prints}: {answer}")
 
         ids = session.identify_all(resource, identity, many=declared.on is On.EACH)
-        if any(each.name in typed for each in timing):
+        if any(option.name in typed for option in timing):
             words = values if declared.method == "action" else [declared.name, *values]
             schedule(session, resource, ids, words, typed)
         else:
@@ -227,11 +259,12 @@ def schedule(
         resource,
         ids,
         f"{action} scheduled",
-        lambda each: session.call(f"{resource.prefix}.schedadd", each, text),
+        lambda oid: session.call(f"{resource.prefix}.schedadd", oid, text),
     )
 
 
 def _add_edit(group: click.Group, program: Program, declared: Edit) -> None:
+    """Add a command to ``group`` that sends a template from a file, a pipe or the editor."""
     resource = Resource(program.noun)
     method = declared.method if "." in declared.method else ""
     method = method or f"{resource.prefix}.{declared.method or declared.name}"
@@ -249,18 +282,19 @@ def _add_edit(group: click.Group, program: Program, declared: Edit) -> None:
             ids = session.identify_all(resource, identity, many=declared.on is On.EACH)
 
         def current() -> str:
+            """Fetch the text that the editor starts with; "" if appending or none is declared."""
             from oned.cli.toolkit import documents  # noqa: PLC0415 (as above)
 
             if append or not declared.shown:
                 return ""
-            found = session.document(declared.info or f"{resource.prefix}.info", *ids)
+            document = session.document(declared.info or f"{resource.prefix}.info", *ids)
             show = (
                 documents.shown_as_vectors
                 if declared.shows_vectors
                 else documents.shown_as_template
             )
             paths = (path.format(*part.values()) for path in declared.shown)
-            return "\n".join(filter(None, (show(found, path) for path in paths)))
+            return "\n".join(filter(None, (show(document, path) for path in paths)))
 
         text = edited(file, current, comment=declared.help)
         flags = (int(append),) if declared.appends else ()
@@ -271,7 +305,7 @@ def _add_edit(group: click.Group, program: Program, declared: Edit) -> None:
             resource,
             ids,
             "modified",
-            lambda each: session.call(method, each, *part.values(), text, *flags),
+            lambda oid: session.call(method, oid, *part.values(), text, *flags),
         )
 
     function: Callable[..., Any] = argument("file", required=False)(command)
@@ -290,7 +324,7 @@ def _add_edit(group: click.Group, program: Program, declared: Edit) -> None:
 
 
 def _takes(on: On, program: Program) -> Callable[..., Any]:
-    """The argument that names the objects."""
+    """Return a decorator that adds the ``identity`` argument, or nothing for ``On.NEW``."""
     if on is On.NEW:
         return lambda function: function
     listed = f"range|{program.noun}id_list" if on is On.EACH else f"{program.noun}id"
@@ -300,9 +334,13 @@ def _takes(on: On, program: Program) -> Callable[..., Any]:
 def _register(
     group: click.Group, name: str, about: str, function: Callable[..., Any]
 ) -> ResourceCommand:
+    """Add ``function`` to ``group`` as a command with the connection options, and return it.
+
+    ``about`` is the command's help text.
+    """
     own = list(getattr(function, "__click_params__", ()))
     command: ResourceCommand = click.command(name, ResourceCommand, help=about)(connected(function))
     group.add_command(command)
     # List a command's own options before the common ones.
-    command.params.sort(key=lambda each: each not in own)
+    command.params.sort(key=lambda parameter: parameter not in own)
     return command

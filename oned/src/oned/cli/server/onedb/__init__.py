@@ -1,7 +1,13 @@
-"""``onedb``: each module here adds its commands to ``group.onedb``.
+"""``onedb``: backs up, restores, imports, checks and edits a zone's database.
 
-A module is imported only when one of its commands runs. ``commands.json`` lists them for that and
-for ``--help``: run ``make generate`` after you add a command or change its summary.
+Each module here adds its commands to ``group.onedb``, and is imported only when one of them runs.
+``commands.json`` lists them for that and for ``--help``: run ``make generate`` after you add a
+command or change its summary. Some commands work on the database file, and others through the API
+of the running zone (see ``live``).
+
+A *location* is a path, or a ``file://`` or ``s3://`` URL. A *sealed* backup is encrypted, and
+includes the zone's keys and settings. An *archive* holds backups and the log entries after them,
+for a restore to a point in time. Begin with ``group``, and then ``backups``.
 """
 
 from oned.cli.command import run

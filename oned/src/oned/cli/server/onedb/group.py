@@ -52,15 +52,20 @@ database_option = click.option(
 
 
 def force_option(what: str) -> Callable[[F], F]:
+    """Return a decorator that adds ``--force``, with the help text ``what``."""
     return click.option("-f", "--force", is_flag=True, help=what)
 
 
 def database_path(given: Path | None, config_path: Path) -> Path:
+    """Return ``given``, or else the database of the server that ``config_path`` describes."""
     return given or settings(config_path)[1].var / "one.db"
 
 
 def _default_scratch() -> Path:
-    """In a server's pod, only the data volume has room for a copy of the database."""
+    """Return the directory for temporary copies: ONED_VAR if writable, else the system's.
+
+    In a server's pod, only the data volume has room for a copy of the database.
+    """
     var = os.environ.get("ONED_VAR", "")
     return Path(var if os.access(var, os.W_OK) else tempfile.gettempdir())
 
@@ -76,7 +81,10 @@ scratch_option = click.option(
 
 
 def fetch_backup(location: str, directory: str) -> Path:
-    """Fetch a backup under its own file name, which error messages show."""
+    """Fetch the backup at ``location`` into ``directory``, and return its path there.
+
+    It keeps its file name, which error messages show. An SQL dump or a database file is refused.
+    """
     from oned.storage import locations  # noqa: PLC0415 (--help needs no storage)
 
     path = Path(directory) / (Path(location).name or f"zone{locations.SUFFIX}")
