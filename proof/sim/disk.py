@@ -65,7 +65,7 @@ class Disk:
         unsynced: the images of later commits, oldest first.
         full: writes fail (ENOSPC).
         broken: syncs fail (EIO), and it is unknown what they have kept.
-        doubtful: a sync has failed, and the database has not been reopened since.
+        sync_failed: a sync has failed, and the database has not been reopened since.
         lying: syncs succeed without syncing; ``durable`` is the claim, ``kept`` the truth.
         rotten: its content is corrupt.
         sync_seconds: the typical duration of a sync.
@@ -80,7 +80,7 @@ class Disk:
     def __init__(self, chance: random.Random) -> None:
         self.durable = NOTHING
         self.unsynced: list[Image] = []
-        self.full = self.broken = self.doubtful = self.lying = False
+        self.full = self.broken = self.sync_failed = self.lying = False
         self.rotten = self.foreign = self.forgetful = self.altered = False
         self.kept = NOTHING
         self.lost: list[Image] = []
@@ -107,7 +107,7 @@ class Disk:
             OSError: the sync failed, and it is unknown which commits are durable.
         """
         if self.broken:
-            self.doubtful = True
+            self.sync_failed = True
             raise OSError(errno.EIO, "Input/output error")
         self.durable, self.unsynced = self.newest, []
         if not self.lying:
@@ -128,7 +128,7 @@ class Disk:
             self.lost.append(self.durable)
             self.durable = self.kept
         self.kept = self.durable
-        self.unsynced, self.connection, self.doubtful = [], None, False
+        self.unsynced, self.connection, self.sync_failed = [], None, False
 
     def mend(self) -> None:
         """The disk works again."""
@@ -142,7 +142,7 @@ class Disk:
         self.lost.append(self.durable)
         self.durable = self.kept = NOTHING
         self.rotten = self.foreign = self.forgetful = self.altered = False
-        self.unsynced, self.connection, self.doubtful = [], None, False
+        self.unsynced, self.connection, self.sync_failed = [], None, False
 
     def roll_back(self, image: Image) -> None:
         """Replace the disk's content with an older image."""
@@ -282,12 +282,12 @@ class Engine:
     """Replaces ``oned.storage.engine.SQLiteEngine`` with a simulated disk.
 
     Attributes:
-        doubtful: as in the shipped engine, but stored in the disk.
+        has_failed: set by the store, and unused: the disk records a failed sync itself.
     """
 
     def __init__(self, disk: Disk, path: Path) -> None:
         self.path = path
-        self.doubtful = False
+        self.has_failed = False
         self._disk = disk
 
     def open(self) -> sqlite3.Connection:
@@ -295,7 +295,7 @@ class Engine:
         disk = self._disk
         if disk.broken:
             raise OSError(errno.EIO, "Input/output error")
-        if disk.doubtful:
+        if disk.sync_failed:
             disk.crash(power_lost=True)
         connection = sqlite3.connect(
             ":memory:", isolation_level=None, check_same_thread=False, factory=Connection

@@ -52,7 +52,7 @@ def test_a_sync_of_a_broken_disk_fails_and_leaves_open_what_is_kept() -> None:
     with pytest.raises(OSError, match="Input/output"):
         disk.sync()
     assert disk.durable is NOTHING
-    assert disk.doubtful
+    assert disk.sync_failed
 
 
 def test_a_lying_disk_loses_what_it_said_it_had() -> None:

@@ -40,7 +40,7 @@ def fail_sync(node: Node, number: int = errno.EIO) -> None:
     """The next sync fails; those of a database that is reopened do not."""
 
     def sync() -> None:
-        node.store._engine.doubtful = True
+        node.store._engine.has_failed = True
         raise OSError(number, "Input/output error")
 
     node.store._engine.sync = sync

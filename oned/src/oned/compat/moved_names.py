@@ -315,6 +315,8 @@ NAMES = {
     "oned.server.probes.network:SILENT_ROUNDS": "oned.fitness.floating_ip:SILENT_ROUNDS",
     "oned.server.stopping:Ends": "oned.server.stopping:StopEvents",
     "oned.storage.durability_note:Mark": "oned.storage.durability_note:NoteFile",
+    "oned.storage.engine:Engine.doubtful": "has_failed",
+    "oned.storage.engine:SQLiteEngine.doubtful": "has_failed",
     "oned.storage.mirror:BATCH_BYTES": "oned.storage.mirror_source:BATCH_BYTES",
     "oned.storage.mirror:BATCH_ENTRIES": "oned.storage.mirror_source:BATCH_ENTRIES",
     "oned.storage.mirror_schema:Misfit": "oned.storage.mirror_schema:SchemaMismatch",

@@ -146,7 +146,7 @@ class Engine(Protocol):
     """The files of one database. ``SQLiteEngine`` documents the details."""
 
     path: Path
-    doubtful: bool
+    has_failed: bool = False
 
     def open(self) -> sqlite3.Connection:
         """Lock and check the file, create missing tables, and return the writer's connection."""
@@ -183,13 +183,14 @@ class SQLiteEngine:
     the newest transactions, never one in the middle.
 
     Attributes:
-        doubtful: an operation failed, so the write-ahead log may not be on disk. ``close`` must
+        has_failed: an operation failed, so the write-ahead log may not be on disk. ``close`` must
             then not checkpoint it.
     """
 
+    has_failed = False
+
     def __init__(self, path: Path) -> None:
         self.path = path
-        self.doubtful = False
         self._lock = self._wal = self._data = -1
         self._refreshed = 0
         self._connections: list[sqlite3.Connection] = []
@@ -208,11 +209,11 @@ class SQLiteEngine:
         try:
             return self._open()
         except (sqlite3.Error, OSError) as error:
-            self.doubtful = True
+            self.has_failed = True
             self.close()
             raise translated(error, f"open the database {self.path}") from error
         except StorageError:
-            self.doubtful = True
+            self.has_failed = True
             self.close()
             raise
 
@@ -346,7 +347,7 @@ class SQLiteEngine:
         try:
             _sync_data(descriptor)
         except OSError:
-            self.doubtful = True
+            self.has_failed = True
             raise
 
     def checkpoint(self) -> bool:
@@ -365,7 +366,7 @@ class SQLiteEngine:
 
     def close(self) -> None:
         """Close all connections and files. Idempotent."""
-        guard = self._take_shared_lock() if self.doubtful and self._connections else -1
+        guard = self._take_shared_lock() if self.has_failed and self._connections else -1
         self._read_backs.close()
         while self._connections:
             self._connections.pop().close()

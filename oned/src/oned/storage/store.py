@@ -167,7 +167,7 @@ class Store(Purging, Replacing):
 
     def abandon(self) -> None:
         """Close a failed database without checkpointing it."""
-        self._engine.doubtful = True
+        self._engine.has_failed = True
         if self._mirror is not None:
             self._mirror.stop()
         self.close()
