@@ -88,8 +88,9 @@ class Request(NamedTuple):
         return shown
 
     def _extra(self, view: Call, oid: object, entry: Sequence[Statement]) -> str:
-        """Return the XML of the object that an allocate or delete call concerns, and otherwise
-        "".
+        """Return the XML of the object ``oid`` that this call allocates or deletes.
+
+        Returns "" for any other method.
         """
         noun, _, verb = self.method.name.removeprefix("one.").partition(".")
         root = _ROOTS.get(noun, noun.upper())
@@ -112,10 +113,11 @@ def topic(name: str, *, succeeded: bool) -> str:
 
 
 def ready_report(oid: int, before: str, after: str) -> CallEvent | None:
-    """Return a ``one.vm.update`` event if READY became YES between two bodies of a VM, else None.
+    """Return a ``one.vm.update`` event if a change sets READY to YES in VM ``oid``, and else None.
 
-    OneFlow waits for this call by the guest. Only the leader sees the call itself, so it is
-    reconstructed.
+    ``before`` and ``after`` are the VM's stored XML. A new VM gives None. OneFlow waits for the
+    call by which a guest reports READY. Only the leader sees that call, so its event is rebuilt
+    from the change.
     """
     if not before or "YES" not in _READY.texts(after) or "YES" in _READY.texts(before):
         return None

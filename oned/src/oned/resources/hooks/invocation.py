@@ -19,10 +19,13 @@ _SCRIPT = re.compile(r"(\./)?\w[\w.+@-]*(/\w[\w.+@-]*)*")
 
 
 def build(hook: Hook, arguments: str, config: Config) -> Invocation:
-    """Combine the hook's command with the arguments of one event.
+    """Return the program, arguments, input and timeout for one run of a hook. Nothing is run.
+
+    The event's ``arguments`` go on the command line, or to standard input with ARGUMENTS_STDIN.
 
     Raises:
-        Failure: this zone does not run such a command.
+        Failure: COMMAND is neither an absolute path nor a script's name. On Kubernetes, a local
+            hook must name a script, and its arguments must be quoted correctly.
     """
     template = hook.template
     program, *rest = template.get("COMMAND").split(maxsplit=1)
@@ -53,8 +56,9 @@ def build(hook: Hook, arguments: str, config: Config) -> Invocation:
 
 
 def _is_in_pod(config: Config) -> bool:
-    """Return True if this server runs on Kubernetes, judging by its leader hook.
+    """Return True if this server runs on Kubernetes, where its Raft leader hook is "kubernetes".
 
-    There the operator's administrator decides which commands may run, not the zone's.
+    There, the administrator of the Kubernetes operator decides which commands may run, and the
+    zone's administrator does not.
     """
     return config.leader_hook is not None and config.leader_hook.command == "kubernetes"

@@ -70,7 +70,10 @@ def record(call: Call, queued: Queued, outcome: Outcome) -> None:
 
 
 def search(call: Call, hook: int, since: int = ANY, until: int = ANY, result: int = ALL) -> Parts:
-    """Yield the XML of the matching records."""
+    """Yield the XML of each logged run of ``hook`` between ``since`` and ``until``, inclusive.
+
+    ``ANY`` switches each of these filters off. ``result`` is ``FAILED``, ``SUCCEEDED`` or ``ALL``.
+    """
     limits = {"hook = ?": hook, "time >= ?": since, "time <= ?": until}
     filters = {condition: value for condition, value in limits.items() if value != ANY}
     by_result = {FAILED: "code != 0", ALL: "1", SUCCEEDED: "code = 0"}[result]

@@ -70,8 +70,10 @@ def register(registry: Registry) -> None:
 
 
 def _complete(registry: Registry, call: Call, hook: Hook) -> None:
-    """Validate and normalize a hook's template in place, and warn if federation affects the
-    hook.
+    """Validate and normalize a hook's template in place. Raise ``Failure`` if it is invalid.
+
+    For a hook on a method that a federation's master runs, add a warning to ``call`` that says
+    which zones' calls trigger it.
     """
     attributes.normalize(hook, registry, call.config)
     if hook.type == API:

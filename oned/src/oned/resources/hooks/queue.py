@@ -86,9 +86,11 @@ def triggered(
     call: CallEvent | None,
     copied: Iterable[CallEvent] = (),
 ) -> Iterator[tuple[int, Job]]:
-    """Yield the ID of each hook that an entry or its API call triggers, and the job to queue.
+    """Yield a hook's ID and the job to queue, for each hook run that the Raft ``entry`` causes.
 
-    ``copied`` are the calls whose changes the entry copies from the master zone.
+    Hooks are triggered by the entry's state changes, and by its API ``call``. Without a ``call``,
+    the calls in ``copied`` count, whose changes the entry copies from a federation's master. A job
+    whose arguments are too long is marked as oversized, and will fail.
     """
     room = ENTRY_MAX
     encoded = cache(lambda text: b64encode(text.encode()).decode())
@@ -106,10 +108,10 @@ def triggered(
 def _matches(
     view: Call, hooks: Subscriptions, entry: Sequence[Statement], calls: Iterable[CallEvent]
 ) -> Iterator[tuple[Hook, str, tuple[str, str]]]:
-    """Yield each hook that the entry's state changes or the ``calls`` trigger.
+    """Yield each hook that the state changes in ``entry``, or the API ``calls``, trigger.
 
-    With it come the event's XML, and the driver and host to run on, which are empty for a local
-    run.
+    Each item is ``(hook, the event's XML, (driver, host))``. Driver and host say where a remote
+    hook runs, and are empty for a local run.
     """
     for source in state_events.SOURCES.values():
         for oid, body in dict(bodies.written(source.model.KIND.rows, entry)).items():

@@ -21,9 +21,9 @@ from oned.resources.hooks.call_events import CallEvent, has_event
 
 
 def are_carried(own: Membership) -> bool:
-    """Return True if the zone is in a federation whose level lets log records carry events.
+    """Return True if the zone is in a federation whose log records carry hook events.
 
-    Below that level, only the master's hooks run.
+    That needs version 2 of the federation's formats. Before, only the master's hooks run.
     """
     return own.epoch is not None and own.epoch.level >= RECOVERY
 
@@ -34,7 +34,10 @@ def is_shared(method: Method) -> bool:
 
 
 def copied(entry: Sequence[Statement]) -> Iterator[CallEvent]:
-    """Yield the events of the records that an entry stores."""
+    """Yield the API call event of each federation log record that the Raft ``entry`` stores.
+
+    Records without an event are skipped.
+    """
     for _, body in bodies.written(LOG, entry):
         if body and (record := msgspec.json.decode(body, type=Record)).event:
             yield CallEvent(record.method, succeeded=True, info=record.event)

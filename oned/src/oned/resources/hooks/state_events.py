@@ -53,7 +53,10 @@ class Source(NamedTuple):
 
 
 def _named(**numbers: int) -> dict[Numbers, tuple[str, str]]:
-    """Build ``Source.states`` from the names and numbers of states that have no LCM_STATE."""
+    """Turn ``NAME=number`` arguments into a table of states: ``{(number, 0): (NAME, "")}``.
+
+    The second items are the number and name of the LCM_STATE, which only VMs have.
+    """
     return {(int(number), 0): (name, "") for name, number in numbers.items()}
 
 
@@ -130,7 +133,7 @@ class StateEvent:
         ]
 
     def message(self, view: Call) -> str:
-        """Build the HOOK_MESSAGE of an event that has been applied."""
+        """Return the event as a HOOK_MESSAGE in XML. Its change must be in the database already."""
         state, lcm_state = self.source.states[self.state]
         fields = {
             "HOOK_TYPE": "STATE",
@@ -146,7 +149,10 @@ class StateEvent:
         return f"<HOOK_MESSAGE>{head}{self.render(view)}</HOOK_MESSAGE>"
 
     def render(self, view: Call, entry: Sequence[Statement] = ()) -> str:
-        """Return the object's XML. ``entry`` is the event's log entry, if it is not applied yet."""
+        """Return the object's XML with its new and previous state, and a VM's earlier history.
+
+        If the event's change is not in the database yet, ``entry`` must have its statements.
+        """
         body = bodies.render(view, self.source.model, self.oid, self.body)
         count = 2 if self.source is VM else 1
         numbers = (*self.state[:count], *self.previous[:count])

@@ -33,7 +33,11 @@ class Affected(NamedTuple):
 
 
 def summarize(objects: Sequence[Affected]) -> Finding:
-    """Describe the objects that have one problem. The result names them only by their IDs."""
+    """Return one finding for ``objects``, which all have the same problem.
+
+    It describes one object, and lists or counts the others. Objects are named only by their IDs.
+    The severity is lowered to a notice if the problem is expected for all of them.
+    """
     first, *others = sorted(objects, key=lambda affected: affected.is_expected)
     if first.oid == ALL_HOSTS:
         text = f"The hosts {first.text}"

@@ -41,8 +41,12 @@ def of_vm_state(_call: Call, body: str) -> Iterator[Affected]:
 
 
 def of_vm_schedules(call: Call, body: str) -> Iterator[Affected]:
-    """Yield a problem if a VM's backups fail or are refused, and one if another schedule is
-    refused.
+    """Yield the problems of a VM's scheduled actions and backups.
+
+    One is that an action other than a backup is refused. The other is that a scheduled backup is
+    refused, or that the last backup failed. Without a schedule or backup job, only repeated
+    failures count, while the VM shows an ERROR. A refusal does not count while another operation is
+    running.
     """
     vm = Vm.parse(body)
     state = vm.lifecycle_state

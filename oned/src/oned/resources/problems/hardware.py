@@ -80,7 +80,7 @@ def _of_datastore(store: Datastore) -> Iterator[Affected]:
 
 
 def _shortage(total_mb: int, free_mb: int) -> str:
-    """Return a sentence about the free space if the fraction ``FULL`` is used, and otherwise ""."""
+    """Return a sentence that states the free space if at least 90% is used, and otherwise ""."""
     if total_mb and total_mb - free_mb >= FULL * total_mb:
         return f"{wording.size(free_mb)} of {wording.size(total_mb)} are free."
     return ""

@@ -1,4 +1,8 @@
-"""Declares the rows from which the problems of objects follow."""
+"""Declares which tables to read to find the problems of objects, and combines the results.
+
+A ``Source`` examines the objects of one pool. It yields *facts*: either an object's problem, or the
+data of a host or datastore, which can only be checked together.
+"""
 
 from __future__ import annotations
 
@@ -48,7 +52,10 @@ class Source:
     suspects: Mapping[int, str] = field(default_factory=dict)
 
     def narrow(self, call: Call, ids: list[int]) -> set[int]:
-        """Return those of these objects that may have a problem."""
+        """Return those ``ids`` whose objects may have a problem, and so must be read.
+
+        The source's SQL filters select them. A source without filters returns all.
+        """
         if not self.suspects:
             return set(ids)
         queries = [sql for level, sql in self.suspects.items() if call.has(level)]
@@ -82,7 +89,11 @@ ALL = (
 
 
 def conclude(facts: list[Fact]) -> dict[str, list[Affected]]:
-    """Return the affected objects by problem, in the order of declarations and then of IDs."""
+    """Check the hosts and datastores in ``facts``, and group all affected objects by problem.
+
+    The keys are the names of the problems that occur, in their declared order. Each list is sorted
+    by ID.
+    """
     hosts = [fact for fact in facts if isinstance(fact, hardware.HostFacts)]
     stores = [fact for fact in facts if isinstance(fact, Datastore)]
     objects = [fact for fact in facts if isinstance(fact, Affected)]

@@ -53,7 +53,11 @@ def _update_vms(draft: Draft, host: Host) -> Steps[None]:
     """Return the steps that copy a host's name and cluster into the rows of its VMs."""
 
     def update(vm: Vm) -> None:
-        """Update one VM's placements, open order, current history record and quota usage."""
+        """Copy the host's name and cluster into one VM's rows, and recount its quota usage.
+
+        The rows are its placements on the host, any pending action for the host, and its current
+        history record if the VM resides there.
+        """
         draft.update(vm)
         with store.editing(draft, vm) as run, demand.recounted(draft, vm, check=False):
             for placement in (each for each in run.placements if each.host_id == host.oid):

@@ -61,7 +61,7 @@ def grant(call: Call, group: str, holder: Holder) -> None:
 
 
 def release(call: Call, group: str, finished: Collection[Holder]) -> None:
-    """Remove the holders that have finished, and those that are powered off."""
+    """Remove the ``finished`` holders, and all fenced hosts, from a volume group's lock."""
     fenced = (fences.parse(row.body) for row in fences.FENCES.find(call.reader))
     off = {fence.hostname for fence in fenced if fence.phase is fences.Phase.FENCED}
     before = holders(call, group)

@@ -63,10 +63,11 @@ def _finish_image(draft: Draft, sent: OpenOrder, result: Result) -> None:
 
 
 def copy_account(call: Call, row: OpenOrder) -> tuple[int, int]:
-    """Return the IDs of the owner and the datastore that an image's or app's order counts against.
+    """Return the owner's ID and the datastore's ID for the order of an image or marketplace app.
 
-    Both are -1 if the app is gone. The datastore is included so that one which hangs does not delay
-    another.
+    The pair groups orders when concurrent copies are limited, so that a datastore which hangs does
+    not delay another. An app has the datastore of its source image. Both IDs are -1 if the app is
+    gone.
     """
     if row.kind == App.KIND.root:
         if (app := App.load(call.reader, row.oid)) is None:  # lost in a forced promotion

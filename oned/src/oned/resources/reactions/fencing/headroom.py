@@ -22,7 +22,11 @@ class Size(NamedTuple):
 
 
 def without_room(call: Call, hosts: Sequence[Host]) -> Steps[dict[int, int]]:
-    """Count for each host the VMs that would find no CPU or memory if it failed."""
+    """Return, by host ID, how many of a host's VMs would fit on no other host if it failed.
+
+    Only the free CPU and memory of MONITORED ``hosts`` with the same hypervisor count. The
+    generator yields the cost of each step, so that the server can pause.
+    """
     offers = sorted(
         (
             (Size(other.free.memory_kb, other.free.cpu), other.oid, other.vm_mad)
@@ -42,7 +46,10 @@ def without_room(call: Call, hosts: Sequence[Host]) -> Steps[dict[int, int]]:
 
 
 def pack(counts: Mapping[Size, int], free: Iterable[Size]) -> int:
-    """Place VMs first-fit, the largest first. Return how many are left."""
+    """Return how many VMs do not fit into the ``free`` capacities, one for each host.
+
+    ``counts`` has the number of VMs of each size. They are packed first-fit, the largest first.
+    """
     left = dict(sorted(counts.items(), reverse=True))
     least = Size(*map(min, zip(*left, strict=True))) if left else Size(0, 0)
     for room in free:
