@@ -21,10 +21,10 @@ from oned.resources.vms.model import Vm
 
 
 def grant(call: Call, vm: Vm) -> dict[str, str]:
-    """Make the VM's owner the signer unless it has a valid token, and return the context items.
+    """Enable OneGate for a VM, and return the context items ONEGATE_ENDPOINT and VMID.
 
-    These are ONEGATE_ENDPOINT and VMID. Raises ``Failure`` if OneGate is not available, or the
-    owner has no usable key.
+    Unless the VM already has a valid token, its owner becomes the signer. Raises ``Failure`` if
+    OneGate is not available, or if the new signer's TOKEN_PASSWORD is too short.
     """
     call.require(Level.OPERATIONS, "CONTEXT/TOKEN")
     if not call.config.onegate.endpoint:
@@ -56,9 +56,10 @@ def caller_of(user: User) -> Caller:
 
 
 def owner_of(user: User, vm: Vm) -> Caller:
-    """Return the ``Caller`` for a guest's calls: ``user``, limited to ``vm.egid`` if that is set.
+    """Return the ``Caller`` for a guest's calls to OneGate, which acts as ``user``.
 
-    So a login that is restricted to one group cannot gain other groups through a VM.
+    If the VM has a group restriction (``vm.egid``), the caller is limited to that group. So a login
+    that is restricted to one group cannot gain other groups through a VM.
     """
     return callers.limited(caller_of(user), vm.egid)
 

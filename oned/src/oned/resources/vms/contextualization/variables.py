@@ -60,6 +60,11 @@ class Variables:
     """
 
     def __init__(self, draft: Draft, vm: Vm, context: Mapping[str, str]) -> None:
+        """Prepare to expand variables with the values of ``vm``.
+
+        Its disks and NICs must be resolved, and its secrets decrypted. ``context`` is its CONTEXT
+        as the user wrote it.
+        """
         self._draft = draft
         self._vm = vm
         self._context = context
@@ -161,7 +166,8 @@ class Variables:
     def _item(self, name: str, key: str, by: str, wanted: str) -> str:
         """Return the value of ``$name[key, by=wanted]``, or "" if it is missing or secret.
 
-        ``by`` is empty if the variable has no condition.
+        ``by`` is empty if the variable has no condition. Raises ``Failure`` for the key TEMPLATE of
+        a USER, NETWORK or IMAGE, and for an owner's attribute that the caller may not read.
         """
         if key == "TEMPLATE" and name in {"USER", "NETWORK", "IMAGE"}:
             raise not_supported(f"${name}[TEMPLATE]")
@@ -190,9 +196,11 @@ class Variables:
         return self._owner.template.get(key)
 
     def _through(self, vector: Vector, name: str, key: str) -> str:
-        """Return ``key`` of a vector, or of the NETWORK or IMAGE (``name``) that it refers to.
+        """Return the value of ``$name[key]``, given the VM's attribute ``vector`` that it selects.
 
-        Returns "" for a missing or secret value. URLs in an image's value lose their credentials.
+        For the ``name`` NETWORK, ``vector`` is a NIC, and ``key`` is read from its network. For
+        IMAGE, it is a DISK, and ``key`` is read from its image, with credentials removed from URLs.
+        Otherwise ``key`` is read from ``vector`` itself. A missing or secret value gives "".
         """
         if name == "NETWORK":
             if "NETWORK_ID" not in vector or self._is_secret(Network.KIND, key, f"AR/{key}"):
@@ -216,7 +224,9 @@ class Variables:
 
     @cached_property
     def _secrets(self) -> dict[str, str]:
-        """The VM's plain attributes that are stored encrypted."""
+        """The decrypted values of the top-level USER_TEMPLATE attributes that are stored
+        encrypted.
+        """
         template = self._vm.template
         paths = sealing.encrypted_paths(self._draft.call, Vm.KIND)
         return {name: template.get(name) for name in paths if name in template}

@@ -33,9 +33,11 @@ RESOURCE: Resource[Vm] = Resource(
 
 
 def allocate(draft: Draft, template: Template, *, hold: bool, origin: Origin | None = None) -> Vm:
-    """Create a VM of the caller, with its images, leases and quota usage.
+    """Create and return a VM of the caller, acquire its images and leases, and charge its quotas.
 
-    Restricted attributes are not checked here: a VM template may have them.
+    ``hold`` keeps it from being scheduled. ``origin`` has the stored VM template that ``template``
+    comes from, if any. Raises ``Failure`` for an invalid template, a missing right or an exceeded
+    quota. Restricted attributes are not checked here, because a stored VM template may have them.
     """
     call = draft.call
     origin = origin or Origin()

@@ -26,10 +26,11 @@ _REMOVED_BY_CLIENT = ("BRIDGE", "VLAN_ID")
 
 
 def tidy(call: Call, new: Template, old: Template) -> None:
-    """Remove generated and inherited items from ``new``, if that update comes from ``onevm save``.
+    """Clean up the updated VM template ``new`` in place, if the update comes from ``onevm save``.
 
-    A changed SAVED_TEMPLATE_ID marks such an update. Its DISKs and NICs keep the items that were
-    set on them, and OS loses a copied UUID. No permission check is bypassed.
+    It does if SAVED_TEMPLATE_ID is set and differs from that in ``old``. DISKs and NICs then lose
+    the items that were generated or inherited, NICs get their NETWORK_ID, and OS loses a copied
+    UUID. A template with too many NICs is left unchanged. No permission check is bypassed.
     """
     if new.get(_MARK) in ("", old.get(_MARK)) or len(new.vectors("NIC")) > attributes.NICS_MAX:
         return

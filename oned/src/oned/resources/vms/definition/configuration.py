@@ -1,4 +1,8 @@
-"""Changes the machine settings and the context of an existing VM, for ``updateconf``."""
+"""Changes the machine settings and the context of an existing VM, for ``updateconf``.
+
+A *vector* is a compound attribute, such as ``DISK = [ ... ]``, and its *items* are its key-value
+pairs.
+"""
 
 from __future__ import annotations
 
@@ -155,8 +159,8 @@ def _set_machine(run: Run, merged: Template) -> None:
 def _keep_port(run: Run) -> None:
     """Set a deployed VM's GRAPHICS/PORT to its reserved port, reserving one if it has none.
 
-    Warns if the update asked for another port. A port stays reserved even without GRAPHICS, since
-    the guest may still use it.
+    Warns if the update asked for another port. Does nothing for a VM without a host or without
+    GRAPHICS. A port stays reserved after GRAPHICS is removed, since the guest may still use it.
     """
     vm = run.vm
     if not run.state.is_on_host or run.is_stored or not hardware.section(vm, "GRAPHICS"):
@@ -173,10 +177,12 @@ def _keep_port(run: Run) -> None:
 
 
 def _fit_devices(vm: Vm, old: Vm) -> None:
-    """Adapt the VM's boot order and bus addresses to its changes since ``old``.
+    """Adapt the VM's boot order and bus addresses to its new settings.
 
-    Devices move only if their buses change. Raises ``Failure`` if the buses or the firmware of a
-    running VM would change.
+    ``old`` is the VM before them.
+
+    Devices keep their addresses, unless the machine type or a disk's bus has changed. Raises
+    ``Failure`` if the buses or the firmware of a running VM would change.
     """
     if hardware.section(vm, "OS").get("BOOT") != hardware.section(old, "OS").get("BOOT"):
         spec.reset_boot_order(vm)
@@ -213,7 +219,9 @@ def _buses(vm: Vm) -> tuple[object, ...]:
 
 
 def _copy(source: Template, target: Template, names: tuple[str, ...]) -> None:
-    """Replace the attributes ``names`` in ``target`` with those vectors of ``source``."""
+    """Replace the attributes ``names`` in ``target`` with the vectors of the same names in
+    ``source``.
+    """
     for name in names:
         target.remove(name)
         for vector in source.vectors(name):

@@ -30,7 +30,11 @@ def forget_disk(draft: Draft, vm: Vm, number: int, *, is_new: bool = False) -> N
     """
 
     def is_outdated(action: ScheduledAction) -> bool:
-        """Return True if the action names the disk, unless it is a first snapshot of a new one."""
+        """Return True if the scheduled action refers to disk ``number``, and must be deleted.
+
+        With ``is_new``, a disk-snapshot-create that has never run is kept, since it is meant for
+        the new disk.
+        """
         is_ahead = is_new and action.action == "disk-snapshot-create" and action.done < 0
         return _arguments(action).get("disk_id") == number and not is_ahead
 
@@ -73,7 +77,11 @@ def _forget_boot(draft: Draft, vm: Vm, kind: str, number: int) -> None:
 
 
 def _forget_selection(draft: Draft, vm: Vm, number: int) -> None:
-    """Remove a disk from BACKUP_CONFIG/DISK_IDS and log that, unless the VM's job sets DISK_IDS."""
+    """Remove the disk ID ``number`` from BACKUP_CONFIG/DISK_IDS, and warn in the VM's log.
+
+    Does nothing if the VM's backup job sets DISK_IDS. The last ID stays too, if the zone's servers
+    are too old to store an empty selection.
+    """
     if number not in vm.backups.disk_ids:
         return
     job = BackupJob.load(draft.call.reader, vm.backups.job) if vm.backups.job >= 0 else None

@@ -1,4 +1,9 @@
-"""Resolves a user's template into a VM's TEMPLATE, and takes its images and leases."""
+"""Resolves a user's template into a VM's TEMPLATE, and takes its images and leases.
+
+``vm.spec`` is the VM's TEMPLATE, as the server resolved it, and ``vm.template`` is its
+USER_TEMPLATE. The zone's *level* is the version of the stored formats that all of its servers
+support.
+"""
 
 from __future__ import annotations
 
@@ -55,11 +60,12 @@ def validate(call: Call, vm: Vm, origin: Origin) -> None:
 
 
 def check_template(new: Template, old: Template) -> None:
-    """Replace the warnings in the VM template ``new`` with those about its current faults.
+    """Validate a VM template's new content, and replace the warnings that are stored in ``new``.
 
-    Most faults are accepted, since a template may be incomplete or meant for another zone. A newly
-    misspelt protective item, such as SECURITY_GROUPS, raises ``Failure``, because ``instantiate``
-    only warns of a stored one.
+    ``old`` is its previous content. Most faults only cause a warning, since a template may be
+    incomplete or meant for another zone. ``Failure`` is raised for an unusable new console
+    password, and for a new misspelling of a protective item such as SECURITY_GROUPS:
+    ``instantiate`` would only warn of that.
     """
     devices = Template.stored(
         attribute for attribute in new if attribute.name in attributes.VECTORS
@@ -71,11 +77,11 @@ def check_template(new: Template, old: Template) -> None:
 
 
 def updated(call: Call, vm: Vm, old: Template) -> None:
-    """Replace the warnings in a VM's updated USER_TEMPLATE, and normalize its requirements.
+    """Refresh the warnings and scheduling requirements in ``vm.template``, after an update.
 
-    The update changes no hardware, so only settings that need a higher zone level raise
-    ``Failure``. Clients may repeat the VM's TEMPLATE, and a plain value such as OS = linux is a
-    label.
+    ``old`` is the user template before the update. An update changes no hardware, so faults only
+    cause warnings. ``Failure`` is raised only for settings that need a higher zone level. Values
+    that repeat the VM's TEMPLATE, and plain labels such as OS = linux, cause no warning.
     """
     ranks = Template.stored(attribute for attribute in vm.template if attribute.name in RANKS)
     attributes.check_level(call, ranks, old)
@@ -98,7 +104,8 @@ def updated(call: Call, vm: Vm, old: Template) -> None:
 def resolve(draft: Draft, vm: Vm, origin: Origin) -> None:
     """Move the known attributes from ``vm.template`` to ``vm.spec``, and acquire images and leases.
 
-    The VM must have passed ``validate``.
+    Also create the VM's scheduled actions, add it to its VM group, expand its variables and encrypt
+    its secrets. Warnings are added to ``origin.warnings``. The VM must have passed ``validate``.
 
     Raises:
         Failure: the template is wrong, or the caller may not use what it names.

@@ -4,6 +4,9 @@ TEMPLATE is stored in canonical form (``YES``, ``x86_64``, no empty items), whic
 servers of level 3 rely on. Clients compare what they sent with what they get, so other
 spellings are recorded in one item of OS and put back when the VM is shown. Numbers and sizes are
 always shown in canonical form, because clients calculate with them.
+
+``vm.spec`` is that TEMPLATE. A *vector* is a compound attribute, such as ``DISK = [ ... ]``, and
+its *items* are its key-value pairs.
 """
 
 from __future__ import annotations
@@ -28,7 +31,11 @@ _RECORDED = BodyPath(Vm.KIND, f"TEMPLATE/OS/{_KEY}")
 
 
 def record(vm: Vm, given: Template, secrets: Collection[str]) -> None:
-    """Record how ``given`` spells the items of ``vm.spec``, except at the paths ``secrets``."""
+    """Replace the VM's recorded spellings with those of the client's template ``given``.
+
+    ``secrets`` has the paths of encrypted items, such as ``CONTEXT/PASSWORD``, which are never
+    recorded.
+    """
     spellings: dict[str, str] = {}
     for name in filter(set(given.names()).__contains__, attributes.VECTORS):
         vectors = given.vectors(name)
@@ -40,7 +47,11 @@ def record(vm: Vm, given: Template, secrets: Collection[str]) -> None:
 
 
 def record_last(vm: Vm, name: str, given: Vector, secrets: Collection[str]) -> None:
-    """Record how ``given`` spells the DISK or NIC that was just appended."""
+    """Add the spellings of the client's vector ``given`` to the VM's recorded ones.
+
+    ``given`` must be the source of the VM's last vector ``name``, a DISK or NIC that was just
+    appended. Items whose paths are in ``secrets`` are skipped.
+    """
     *others, stored = vm.spec.vectors(name)
     _store(vm, _recorded(vm) | _spellings(name, len(others), given, stored, secrets))
 
@@ -125,13 +136,19 @@ def _apply(vm: Vm, spellings: list[tuple[str, str]]) -> None:
 def _stored(vm: Vm, name: str) -> list[Vector]:
     """Return the vectors ``name`` of ``vm.spec``.
 
-    A missing section, such as OS, gives an empty one.
+    For a name that occurs at most once, such as OS, the list always has one vector, which is empty
+    if the VM lacks it.
     """
     return [hardware.section(vm, name)] if name in attributes.SECTIONS else vm.spec.vectors(name)
 
 
 def _is_spelling(name: str, key: str, text: str, stored: Mapping[str, str]) -> bool:
-    """Whether ``text`` differs from the stored item and means the same."""
+    """Return True if ``text`` is another way to write item ``key`` of the ``stored`` vector
+    ``name``.
+
+    Text that was dropped as empty or ignored counts too. Another way to write a stored integer or
+    size does not.
+    """
     if text == stored.get(key):
         return False
     if name == "GRAPHICS" and not stored:  # without a console, none of its items is stored

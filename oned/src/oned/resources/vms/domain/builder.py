@@ -40,9 +40,10 @@ class Domain:
         return parent
 
     def place_on_root_bus(self, device: Node) -> None:
-        """Add an address with a high free PCI slot, if any, to a device that is not in ``layout``.
+        """Append an ``<address>`` with the highest free spare slot of PCI bus 0 to ``device``.
 
-        libvirt would take the lowest free one, which the layout gives to the next disk or NIC.
+        Does nothing if no spare slot is free. This is for devices without an assigned address:
+        libvirt would give them the lowest free slot, which the next attached disk or NIC needs.
         """
         used = {address.get("slot") for address in self.devices.iterfind("*/address[@bus='0']")}
         if slot := next((number for number in _SPARE_SLOTS if str(number) not in used), None):
