@@ -191,9 +191,7 @@ class CallChannel:
             return
 
         async def answer_and_reply() -> None:
-            """Run the request, send the reply if the caller still waits, and unregister the
-            call.
-            """
+            """Run the request, reply if the caller still waits, and unregister the call."""
             try:
                 reply = await answer(message[1:])
                 if number in calls.running and number not in calls.abandoned:

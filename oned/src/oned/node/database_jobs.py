@@ -68,9 +68,7 @@ class _WriterThread(Executor):
 
 
 def _finish(job: asyncio.Future[Any], result: object, error: BaseException | None) -> None:
-    """Set the future's result, or its exception if there is an ``error``, unless it is
-    cancelled.
-    """
+    """Resolve the future with ``result``, or with ``error`` if any, unless it is cancelled."""
     if job.cancelled():
         return
     if error is None:

@@ -535,9 +535,7 @@ class Node:
             self.observers.changed(applied.rows)
 
     def _installed(self) -> None:
-        """Reload the zone's history, repeat the handshakes and notify observers after a
-        snapshot.
-        """
+        """After a snapshot, reload the zone's history, redo handshakes and notify observers."""
         self.lineage.read_history()
         self._peer_handler.meet_again()
         self.observers.installed()

@@ -186,9 +186,7 @@ class Recovery:
         return True
 
     def _reopen(self, trouble: StorageError) -> None:
-        """Reopen the database, or start an empty one if ``trouble`` makes its data
-        untrustworthy.
-        """
+        """Reopen the database, or start an empty one if ``trouble`` means that its data is bad."""
         foreign = isinstance(trouble, ForeignDatabase)
         self._replica.store.reopen(put_aside=_is_lost(trouble), foreign=foreign)
 

@@ -128,9 +128,7 @@ class RoleChanges:
         )
 
     def _note_election(self, *, won: bool) -> None:
-        """Start timing this server's candidacy, or if one is timed, count its outcome in
-        metrics.
-        """
+        """Start timing this server's candidacy, or at its end count the outcome in metrics."""
         now = self._now()
         since = self._candidate_since
         if since is None:

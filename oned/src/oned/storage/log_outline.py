@@ -30,9 +30,7 @@ class LogOutline:
         self._runs: deque[tuple[Index, int]] = deque()  # last index, bytes
 
     def append(self, index: Index, size: int, *, has_configuration: bool) -> None:
-        """Record a new log record's index if it changes the members, and its size if it is
-        large.
-        """
+        """Track a new record's index if it changes the members, and its size if it is large."""
         if has_configuration:
             self.configurations.append(index)
         if size > LARGE_RECORD:

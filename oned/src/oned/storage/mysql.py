@@ -308,9 +308,7 @@ class MySQL:
             return self._rows(sql)
 
     def layout(self) -> dict[str, Any]:
-        """Return the creation time of each table in the schema, by name; unknown ones are
-        skipped.
-        """
+        """Return the creation time of each table in the schema that oned recognizes, by name."""
         created = self.select(
             "SELECT TABLE_NAME, CREATE_TIME FROM information_schema.TABLES"
             " WHERE TABLE_SCHEMA = DATABASE()"

@@ -112,9 +112,7 @@ def position(connection: Connection, state: ServerState) -> tuple[Term, Configur
 
 
 def write(tables_of: Source, header: Header, path: Path) -> None:
-    """Write a snapshot file from the connection ``tables_of``, which must be at
-    ``header.index``.
-    """
+    """Write a snapshot file from a connection whose tables are at ``header.index``."""
     with path.open("wb") as raw, _compressed(raw) as file:
         file.write(msgspec.json.encode(header) + b"\n")
         rows = sum(_write_table(tables_of, table, file) for table in levels.replicated(tables_of))
@@ -122,9 +120,7 @@ def write(tables_of: Source, header: Header, path: Path) -> None:
 
 
 def _compressed(raw: IO[bytes]) -> gzip.GzipFile:
-    """Return a gzip writer on ``raw`` without a name or time, so that its output is
-    reproducible.
-    """
+    """Return a gzip writer on ``raw`` without a name or time, for reproducible output."""
     return gzip.GzipFile(filename="", mode="wb", compresslevel=1, fileobj=raw, mtime=0)
 
 

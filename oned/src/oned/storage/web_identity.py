@@ -164,9 +164,7 @@ class WebIdentity:
         }
 
     def _keys(self, answer: Mapping[str, str]) -> S3Credential:
-        """Extract the keys and their expiry from the service's answer, or raise
-        ``StorageError``.
-        """
+        """Return the keys and their expiry from the service's answer, or raise ``StorageError``."""
         try:
             end = datetime.fromisoformat(answer["Expiration"])
             return {
