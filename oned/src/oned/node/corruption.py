@@ -176,15 +176,17 @@ class CorruptionCheck:
             return
         now = self._now()
         applied = self._replica.store.state.applied
-        due = [each for each in self._awaited if each.request.index <= applied]
+        due = [awaited for awaited in self._awaited if awaited.request.index <= applied]
         self._awaited = [
-            each for each in self._awaited if each.request.index > applied and now < each.expires
+            awaited
+            for awaited in self._awaited
+            if awaited.request.index > applied and now < awaited.expires
         ]
-        for each in due:
-            if each.request.index == applied and self._replica.core.initialised:
-                self._steps.spawn(self._answer(each, self._replica.store.read_back()))
+        for awaited in due:
+            if awaited.request.index == applied and self._replica.core.initialised:
+                self._steps.spawn(self._answer(awaited, self._replica.store.read_back()))
             else:
-                self._reply(each, "")
+                self._reply(awaited, "")
 
     async def _answer(self, awaited: _Awaited, back: ReadBack) -> None:
         """Compute the requested digest from the read snapshot ``back``, and reply with it.
