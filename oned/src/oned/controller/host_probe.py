@@ -115,9 +115,10 @@ class HostProbe(Probe[HostFacts]):
             self._has_work.set()
 
     def judge(self, peers: Mapping[str, HostFacts]) -> Iterable[Finding]:
-        """Return the problems with this server's access to hosts, and forget absent peers.
+        """Return the problems with this server's access to hosts.
 
-        It logs a warning when a peer newly reaches a host that this server does not.
+        It also drops the questions of servers that are not in ``peers``, and logs a warning when a
+        peer newly reaches a host that this server does not.
         """
         self._reach.keep(peers)
         before = self._lost
@@ -342,9 +343,7 @@ class HostProbe(Probe[HostFacts]):
         self._has_news.set()
 
     def _suspect(self, host: str) -> None:
-        """Tell the login schedule that a connection to a host is in trouble, and wake the login
-        loop.
-        """
+        """Request an early test login to a host whose connection may have failed."""
         self._logins.suspect(host, self._now())
         self._has_work.set()
 

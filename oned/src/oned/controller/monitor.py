@@ -1,8 +1,7 @@
 """Receives the monitoring reports of hosts, and measures the space of datastores.
 
 Reports are kept in memory, and only changes are written to the database. A *lost* host is one that
-cannot be reached. A *halted* guest is one that its hypervisor has stopped, for example after an I/O
-error.
+cannot be reached. A *halted* VM is RUNNING, but its domain is paused, sleeping or crashed.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""Tracks which zones have learned a new key. A new leader finds that out again by probing."""
+"""Tracks which zones of a federation know each member's new certificate.
+
+A *succession* is a zone's new certificate, signed with its former key. The state is only in memory:
+a new leader rebuilds it by probing the other zones.
+"""
 
 from __future__ import annotations
 
@@ -16,13 +20,17 @@ class Awareness:
         """The zones that know a member's certificate."""
 
     def note(self, zone_id: int, known: Successions, informed: Iterable[int]) -> None:
-        """Note a zone's successions, and the zones of which it says that they know our key."""
-        theirs = {it.certificate for it in known}
+        """Record which members' certificates the zone ``zone_id`` has, from its successions.
+
+        ``informed`` lists further zones that it says have our certificate. They count only if it
+        has that certificate itself.
+        """
+        certificates = {succession.certificate for succession in known}
         before = self._informed
         self._informed = {}
         for member in membership.members(self._services.database.reader):
             zones = before.get(member.certificate, set()) - {zone_id}
-            if member.certificate in theirs:
+            if member.certificate in certificates:
                 zones |= {zone_id, *(informed if member.zone_id == self._services.zone_id else ())}
             self._informed[member.certificate] = zones
 

@@ -1,4 +1,8 @@
-"""Delivers this zone's denials to the master, which may be this zone by now."""
+"""Delivers this zone's denials to the federation's master, which may be this zone by now.
+
+A *denial* is a user's lockout or a revoked token that this zone has stored locally, because the
+master could not apply it at the time.
+"""
 
 from __future__ import annotations
 
@@ -20,12 +24,13 @@ class Denials:
         self._slave = slave
 
     async def run(self) -> None:
-        """Work off the queue, for as long as the zone keeps its role."""
+        """Deliver each user's denials as soon as that is possible, until cancelled."""
         while await self._peers.wait_until(lambda: self._next() is not None, None):
             if (uid := self._next()) is not None:
                 await self.deliver(uid)
 
     def _next(self) -> int | None:
+        """Return the ID of a user whose denials can be delivered now, or None."""
         reader = self._services.database.reader
         if self._services.membership.is_slave and not self._slave.is_in_step:
             return None
@@ -33,10 +38,10 @@ class Denials:
         return uid if uid is not None and denials.is_settled(reader) else None
 
     async def deliver(self, uid: int) -> None:
-        """Return once this zone's copy has the effect of all denials of a user.
+        """Have the master apply a user's denials, and delete them once their effect is here.
 
         Raises:
-            LinkError, Failure, ProposalError: some are left. Repeating this is safe.
+            LinkError, Failure, ProposalError: some are left. Retrying is safe.
         """
         database = self._services.database
         changes = self._peers.changes
@@ -49,6 +54,10 @@ class Denials:
                 raise transient("this zone does not show the master's change yet")
 
     async def _send(self, sent: list[Denial]) -> None:
+        """Send denials to the master, and wait briefly for its change to be replicated here.
+
+        A zone that is no slave applies them itself. Raises ``Failure`` if the master refuses.
+        """
         own = self._services.membership
         database = self._services.database
         if own.epoch is None or not own.is_slave:

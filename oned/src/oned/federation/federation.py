@@ -1,4 +1,9 @@
-"""Runs the loops that a zone's role needs while this server leads."""
+"""Runs the loops that a zone's role in its federation needs, while this server leads.
+
+An *epoch* is a period in which one zone is the master. A *probe* exchanges epochs, addresses,
+expulsions and *successions* (signed replacements of certificates) with another zone. A *shared
+write* changes rows that all zones have, such as users.
+"""
 
 from __future__ import annotations
 
@@ -49,12 +54,12 @@ _log = structlog.get_logger()
 
 
 class Federation:
-    """One for each server. Call ``leading``, ``following`` and ``changed``.
+    """One server's part in a federation. Call ``leading``, ``following`` and ``changed``.
 
     Args:
-        changes: of this server.
+        changes: runs this server's transactions. Its federation callbacks are set here.
         connect: makes the links to other zones.
-        addresses: returns where they reach this zone; nothing keeps the stored addresses.
+        addresses: returns this zone's addresses. If that is empty, the stored ones are kept.
     """
 
     def __init__(
@@ -76,17 +81,22 @@ class Federation:
         changes.federation_changed = self.changed
 
     def leading(self, _term: Term) -> None:
+        """Restart the loops for the zone's role, because this server has become the leader."""
         self._stop()
         self._is_leading = True
         self.changed()
 
     def following(self, _term: Term) -> None:
+        """Stop the loops and wake waiting calls, because this server does not lead."""
         self._stop()
         self._is_leading = False
         self._peers.wake()
 
     def changed(self, _rows: object = None) -> None:
-        """Follow a change of the zone's role or phase, or of the federation's log."""
+        """Wake waiting tasks, and restart the loops if the zone's membership has changed.
+
+        The loops run only on the leader of an active zone.
+        """
         services = self._services
         is_active = self._is_leading and services.phase is Phase.ACTIVE
         if (own := services.membership if is_active else ALONE) != self._running_for:
@@ -95,44 +105,52 @@ class Federation:
         self._peers.wake()
 
     async def handle(self, zone_id: int, request: Request) -> Reply:
-        """Answer another zone: see ``Master.handle``."""
+        """Run a request of the authenticated zone ``zone_id``, and return the reply.
+
+        See ``Master.handle``.
+        """
         return await self._master.handle(zone_id, request)
 
     async def introduce(self, heard: Successions) -> Successions:
-        """Exchange successions with anybody: see ``Link.introduce``."""
+        """Store the valid successions from an unauthenticated caller, and return ours."""
         await self._peers.learn(heard, is_from_member=False)
         return self._services.membership.successions
 
     async def close(self) -> None:
+        """Cancel the loops, and wait until they have ended."""
         self.following(self._services.database.term)
         await self._tasks.ended()
 
     def report(self) -> dict[str, object] | None:
-        """Describe the federation; None if the zone stands alone. Only a leader knows the lag."""
+        """Return the federation's status for ``/status``. Only a leader includes the lag.
+
+        Returns None if the zone is not federated, or its database cannot be read.
+        """
         with suppress(StorageError):  # The server's own report names that.
             if self._services.membership.epoch:
                 return self._report()
         return None
 
     def _report(self) -> dict[str, object]:
+        """Return the stored status, plus a leader's lag, last contacts and errors."""
         services = self._services
         slave = self._slave
         now = self._services.sources.now()
         stored = status.read(services.database.reader, services.now())
-        found: dict[str, object] = msgspec.to_builtins(stored)
-        found["members"] = [each.zone_id for each in stored.members]
+        report: dict[str, object] = msgspec.to_builtins(stored)
+        report["members"] = [member.zone_id for member in stored.members]
         if services.phase is not Phase.ACTIVE:  # A standby, for one, calls no other zone.
-            return found
+            return report
         if services.membership.is_replaced:
-            return found | {"error": membership.REPLACED, "is_replaced": True}
+            return report | {"error": membership.REPLACED, "is_replaced": True}
         if self._is_leading and (unaware := self._peers.awareness.unaware()):
-            found["unaware_of_key"] = unaware
-        found["is_out"] = self._peers.is_out()
+            report["unaware_of_key"] = unaware
+        report["is_out"] = self._peers.is_out()
         if not services.membership.is_slave:
-            found["refused_by"] = self._peers.refusers()
+            report["refused_by"] = self._peers.refusers()
         if self._is_leading and services.membership.is_slave:
             head = slave.master_head
-            found |= {
+            report |= {
                 "is_in_step": slave.is_in_step,
                 "master_head": head,
                 "lag": None if head is None else max(head - stored.sequence, 0),
@@ -140,20 +158,21 @@ class Federation:
                 "error": slave.error,
             }
         elif self._is_leading:
-            heard = self._master.slaves
-            found["waiting"] = self._master.surveyor.waiting
-            found["slaves"] = [
+            pulls = self._master.slaves
+            report["waiting"] = self._master.surveyor.waiting
+            report["slaves"] = [
                 {
                     "zone_id": zone.zone_id,
                     "lag": max(stored.sequence - last.sequence, 0) if last else None,
                     "contact_seconds_ago": now - last.at if last else None,
                 }
                 for zone in self._peers.others()
-                for last in [heard.get(zone.zone_id)]
+                for last in [pulls.get(zone.zone_id)]
             ]
-        return found
+        return report
 
     def _stop(self) -> None:
+        """Cancel the loops, and reset the in-memory state of the master and slave roles."""
         self._tasks.cancel_all()
         self._running_for = ALONE
         self._slave.reset()
@@ -163,6 +182,10 @@ class Federation:
         self._master.held_until = 0.0
 
     def _start(self, own: Membership) -> None:
+        """Start the loops that the zone's membership ``own`` needs.
+
+        A standalone zone starts none, nor does one that another copy of it has replaced.
+        """
         self._running_for = own
         if own.is_replaced:
             self._slave.error = membership.REPLACED
@@ -184,6 +207,11 @@ class Federation:
             self._tasks.start("federation farewell", partial(self._tell_master, own.left))
 
     async def _probe_all(self, epoch: Epoch) -> None:
+        """Probe all other zones every ``PROBE_SECONDS``, until cancelled.
+
+        A slave that is up to date skips this, unless it has new addresses or a new key to announce.
+        The master also stores new certificates, expulsions, its level and its addresses.
+        """
         while True:
             services = self._services
             addresses = self._changes.read(self._addresses)
@@ -208,6 +236,7 @@ class Federation:
             await asyncio.sleep(PROBE_SECONDS)
 
     async def _probe(self, zone: MemberZone, probe: Probe) -> None:
+        """Send a probe to a zone, and adopt any newer information in its reply. Ignore errors."""
         # Zones need not reach each other, apart from a slave its master.
         with suppress(OnedError, Failure):
             reply = await self._peers.call(zone, probe, PROBE_SECONDS)
@@ -222,7 +251,10 @@ class Federation:
         return self._services.membership.writes_shared or self._slave.is_in_step
 
     async def _follow_jobs(self) -> None:
-        """Begin and withdraw the orders of apps. This needs no master."""
+        """Keep the host orders for marketplace apps in line with their jobs, until cancelled.
+
+        This works without the master.
+        """
         changes = self._changes
         while await self._peers.wait_until(
             lambda: changes.read(jobs.next_to_follow) is not None, None
@@ -231,6 +263,7 @@ class Federation:
                 await changes.decide(jobs.follow, oid)
 
     async def _report_jobs(self) -> None:
+        """Commit the results of marketplace apps' jobs through the master, until cancelled."""
         changes = self._changes
         while await self._peers.wait_until(
             lambda: self._can_write() and changes.read(jobs.next_report), None
@@ -239,11 +272,16 @@ class Federation:
                 await changes.carry_out(jobs.REPORT, [*result], SERVER, lambda: SERVER)
 
     async def _clean_up(self) -> None:
-        """Work off the queue. A zone that was promoted, or has left, does that by itself."""
+        """Have the master delete the ACL rules and VDC members of this zone's deleted objects.
+
+        This processes their queue until cancelled. A zone that was promoted, or has left, deletes
+        them itself.
+        """
         services = self._services
         changes = self._changes
 
         def is_due() -> bool:
+            """Return True if a cleanup is queued, and a shared write should succeed now."""
             return self._can_write() and changes.read(cleanups.first) is not None
 
         while await self._peers.wait_until(is_due, None):
@@ -260,6 +298,10 @@ class Federation:
             await changes.decide(cleanups.close, deleted)
 
     async def _tell_master(self, epoch: Epoch) -> None:
+        """Tell the master of ``epoch`` that this zone has left, and then forget that master.
+
+        After ``_FAREWELLS`` attempts without a confirmation, it logs a warning and gives up.
+        """
         for _ in range(_FAREWELLS):
             with suppress(LinkError):
                 reply = await self._peers.call(epoch.master, Leave(epoch=epoch))

@@ -1,6 +1,10 @@
-"""The exchange in which a zone joins: it inquires, compares, applies, and settles its accounts.
+"""Runs both sides of the exchange in which a zone joins a federation.
 
-Each step can be repeated. Nothing changes in either zone before the application.
+The new zone sends an *inquiry*, a dry run that returns an overview of the master's shared objects.
+From that it makes a *plan* for its own *accounts* (users and groups). Then it sends its
+*application*, becomes a slave, and carries out the plan.
+
+Each step can be retried. Nothing changes in either zone before the application.
 """
 
 from __future__ import annotations
@@ -45,10 +49,11 @@ _log = structlog.get_logger()
 
 
 async def decided(changes: Changes, decision: Callable[..., T], *arguments: Any) -> T:
-    """Run a decision, and return its result."""
+    """Run ``decision(call, *arguments)`` as a transaction, and return its result."""
     results: list[T] = []
 
     def decide(call: Call) -> None:
+        """Run the decision, and append its result to ``results``."""
         results.append(decision(call, *arguments))
 
     decide.__name__ = decision.__name__
@@ -57,7 +62,10 @@ async def decided(changes: Changes, decision: Callable[..., T], *arguments: Any)
 
 
 async def answer(changes: Changes, question: Question) -> Answer:
-    """Answer a zone that wants to join. Anyone can ask."""
+    """Answer an inquiry, or validate an application and store its zone as a member.
+
+    The sender is not authenticated yet. An invalid request raises ``Failure``.
+    """
     if isinstance(question, Inquiry):
         return await decided(changes, admission.inquire, question)
     admitted = await decided(changes, admission.admit, question)
@@ -87,7 +95,11 @@ async def join(changes: Changes, effect: JoinFederation, ask: Ask) -> int:
 
 
 async def _inquire(effect: JoinFederation, ask: Ask) -> tuple[Token, Overview | None]:
-    """Return the token with the present master in it, and its answer, if it knows inquiries."""
+    """Send the inquiry, following referrals, and return the master's token and overview.
+
+    The returned token has the current master's fingerprint and addresses. The overview is None if
+    that master's release does not support inquiries.
+    """
     token = effect.token
     for _ in range(ZONES_MAX):
         try:
@@ -108,7 +120,11 @@ async def _inquire(effect: JoinFederation, ask: Ask) -> tuple[Token, Overview | 
 
 
 async def settle_accounts(peers: Peers) -> bool:
-    """Do the next step of the join's plan. Return False if none is left, so the copy may begin."""
+    """Do the next step of the join's plan. Return False if there was none left.
+
+    A step renumbers an account in a batch of local rows, or offers accounts to the master. The
+    first snapshot may be copied only afterwards.
+    """
     changes = peers.changes
     if changes.read(settling.moves):
         await changes.decide(settling.move)

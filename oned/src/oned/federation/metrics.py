@@ -27,7 +27,7 @@ _GAUGES = {
 
 
 class Metrics:
-    """``report`` returns the federation's section of ``/status``."""
+    """The federation's gauges. ``report`` returns the federation's section of ``/status``."""
 
     def __init__(
         self,
@@ -35,9 +35,11 @@ class Metrics:
         report: Callable[[], Mapping[str, Any] | None] = lambda: None,
     ) -> None:
         def has(role: Role) -> float:
+            """Return 1 if the zone has this role, and otherwise 0."""
             return float((report() or {}).get("role", Role.STANDALONE) == role)
 
         def number(key: str) -> float:
+            """Return a field of the report as a number: 0 if missing or empty, 1 for a text."""
             value = (report() or {}).get(key) or 0
             return 1 if isinstance(value, str) else value
 

@@ -1,4 +1,9 @@
-"""Calls other zones, learns newer epochs from them, and waits for this zone's rows to change."""
+"""Calls the other zones of a federation, and stores the epochs and keys that they report.
+
+An *epoch* is a period in which one zone is the master. A *succession* is a zone's new certificate,
+signed with its former key. A zone *refuses* this one if either does not trust the other's
+certificate.
+"""
 
 from __future__ import annotations
 
@@ -27,15 +32,17 @@ from oned.resources.federation import expulsions, keys, promotion, roles
 from oned.transactions.changes import Changes
 
 PROBE_SECONDS = 5.0
-"""How often the master, and a slave that lacks it, ask the other zones for a newer epoch."""
+"""How often the master, and a slave that is not up to date, ask other zones for a newer epoch."""
 
 _REFUSED_SECONDS = 3.0
-"""A zone that has just been admitted, or has a new key, may be refused for a moment."""
+"""How long a refusal must last to count. A new member or key may be refused for a moment."""
 
 _log = structlog.get_logger()
 
 
 class Peers:
+    """The links to other zones, and a way to wait for changes of this zone's rows."""
+
     def __init__(self, changes: Changes, connect: Connect) -> None:
         self.changes = changes
         self.services = changes.services
@@ -52,7 +59,10 @@ class Peers:
         self._changed = asyncio.Event()
 
     async def wait_until(self, condition: Callable[[], object], seconds: float | None) -> bool:
-        """Return whether the condition holds in time."""
+        """Wait up to ``seconds`` (None: forever) for a condition, and return whether it holds.
+
+        It is checked again after each ``wake``.
+        """
         with suppress(TimeoutError):
             async with asyncio.timeout(seconds):
                 while not condition():
@@ -62,10 +72,12 @@ class Peers:
     async def call(
         self, zone: MemberZone, request: Request, seconds: float = CALL_SECONDS
     ) -> Reply:
-        """Send a request once.
+        """Send a request to a zone, return its reply, and update ``refused_since``.
+
+        The request runs at most once.
 
         Raises:
-            LinkError: there is no reply in time.
+            LinkError: the zone refuses this one, or there is no reply in time.
         """
         try:
             async with asyncio.timeout(seconds):
@@ -79,6 +91,7 @@ class Peers:
         return reply
 
     async def _send(self, zone: MemberZone, request: Request) -> Reply:
+        """Return a zone's reply. If it refuses, exchange successions, and retry if it sent any."""
         try:
             return await self._connect(self._located(zone)).call(request)
         except Untrusted:
@@ -87,10 +100,10 @@ class Peers:
         return await self._connect(self._located(zone)).call(request)
 
     def refusers(self) -> list[int]:
-        """Return the zones that keep refusing this one."""
+        """Return the IDs of the zones that have refused this one for ``_REFUSED_SECONDS``."""
         long_ago = self.services.sources.now() - _REFUSED_SECONDS
-        ids = (it.zone_id for it in self.others())
-        return [it for it in ids if self.refused_since.get(it, math.inf) <= long_ago]
+        ids = (zone.zone_id for zone in self.others())
+        return [zone_id for zone_id in ids if self.refused_since.get(zone_id, math.inf) <= long_ago]
 
     def is_out(self) -> bool:
         """Whether a slave's master, or all of a master's slaves, keep refusing this zone."""
@@ -101,7 +114,7 @@ class Peers:
         return bool(zones) and {it.zone_id for it in zones} <= set(self.refusers())
 
     async def _introduce(self, zone: MemberZone) -> bool:
-        """Exchange successions with a zone. Return whether that may have helped."""
+        """Send a zone our successions, and store its valid ones. Return True if it sent any."""
         known = self.services.membership.successions
         answers = await self._connect(self._located(zone)).introduce(known)
         for heard in answers:
@@ -110,7 +123,10 @@ class Peers:
         return any(answers)
 
     async def learn(self, heard: Successions, *, is_from_member: bool) -> None:
-        """Follow other zones' new keys: see ``keys.learn``."""
+        """Store the new and valid ones of the received successions. See ``keys.learn``.
+
+        Logs an error if they show that another copy of this zone has replaced it.
+        """
         if not set(heard) <= set((before := self.services.membership).successions):
             await self.changes.decide(keys.learn, heard, is_from_member=is_from_member)
             if self.services.membership.is_replaced and not before.is_replaced:
@@ -119,26 +135,38 @@ class Peers:
     async def hear_keys(
         self, zone_id: int, heard: Successions, informed: Sequence[int] = ()
     ) -> None:
-        """Take in what a member's probe, or its reply to one, says of keys."""
+        """Store a member's successions, and record which certificates that member has.
+
+        ``informed`` lists the zones that it says have our current certificate.
+        """
         self.awareness.note(zone_id, heard, informed)
         await self.learn(heard, is_from_member=True)
 
     def heard_from(self, zone_id: int, addresses: Sequence[str]) -> None:
-        """Note a zone's addresses. A slave cannot pull them from a master that has moved."""
+        """Remember the addresses that a zone has reported for itself.
+
+        A slave cannot pull them from a master that has moved.
+        """
         self._heard[zone_id] = addresses
 
     def told_of(self, zone_id: int, addresses: Sequence[str]) -> None:
-        """Note where a third zone reaches it. Two zones that have both moved need that."""
+        """Remember a zone's addresses as another zone has reported them, unless they are empty.
+
+        Two zones that have both moved can find each other only in this way.
+        """
         if addresses:
             self._told[zone_id] = roles.joined_addresses(addresses).split()
 
     def addresses_of(self, zone: MemberZone) -> tuple[str, ...]:
-        """Return the addresses that a zone itself has given last."""
+        """Return the addresses that a zone last reported for itself, or else the stored ones."""
         stored = MEMBERS.get(self.services.database.reader, zone.zone_id) or zone
         return tuple(self._heard.get(zone.zone_id) or stored.addresses.split())
 
     def _located(self, zone: MemberZone) -> MemberZone:
-        """Return a zone with its present certificate and addresses. An epoch may lack them."""
+        """Return a copy of ``zone`` with its current certificate and all its known addresses.
+
+        The copy of the master in an epoch may be outdated.
+        """
         own = self.services.membership
         stored = MEMBERS.get(self.services.database.reader, zone.zone_id)
         zone = own.followed(zone)
@@ -149,13 +177,18 @@ class Peers:
         return known._replace(addresses=" ".join(addresses))
 
     def others(self) -> list[MemberZone]:
-        known = membership.members(self.services.database.reader)
-        return [each for each in known if each.zone_id != self.services.zone_id]
+        """Return the federation's members, without this zone."""
+        members = membership.members(self.services.database.reader)
+        return [zone for zone in members if zone.zone_id != self.services.zone_id]
 
     async def observe(self, heard: Epoch, expelled: Sequence[str] = ()) -> None:
-        """Learn another zone's expulsions, and follow its epoch: see ``promotion.observe``."""
+        """Store the expulsions that another zone reports, and its epoch if that outranks ours.
+
+        This can change the zone's role: see ``promotion.observe``. A recovering master ignores
+        both.
+        """
         own = self.services.membership
-        if own.recovery:  # Its survey hears all zones first, so that no expelled one gets ahead.
+        if own.recovery:  # It asks all zones first, so that no expelled zone's epoch wins.
             return
         is_ours = own.epoch is not None and own.epoch.federation == heard.federation
         if is_ours and not set(expelled) <= set(own.expelled):

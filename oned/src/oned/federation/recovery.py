@@ -1,4 +1,9 @@
-"""Brings a restored master up to date: it surveys its slaves, and takes the newest rows."""
+"""Brings a federation's master up to date from its slaves, after it was restored.
+
+A *survey* asks each zone for its *epoch*, which names the master, and for the version of its shared
+rows. ``Findings`` has the result. The master then copies the differing rows from the *source*, the
+slave with the newest ones.
+"""
 
 from __future__ import annotations
 
@@ -19,10 +24,10 @@ from oned.resources.federation.copying import Rows
 from oned.resources.federation.findings import RESUME, Findings
 
 PAUSE_SECONDS = 1.0
-"""Between two surveys, while the master waits."""
+"""The pause between two surveys while the recovery is blocked."""
 
 CHARACTERS_MAX = 256 * 2**20
-"""Of the rows in which a slave differs. They are kept in memory."""
+"""The size limit for the rows in which a slave differs. They are kept in memory."""
 
 _log = structlog.get_logger()
 
@@ -44,11 +49,15 @@ class Surveyor:
         self._services.observed.recovery = lambda: self.findings
 
     def reset(self) -> None:
+        """Forget the last survey's findings, and the reason for waiting."""
         self.findings = None
         self.waiting = ""
 
     async def run(self) -> None:
-        """Survey until the zone has begun an epoch, or has become a slave."""
+        """Run recovery steps until the zone has begun a new epoch, or has become a slave.
+
+        While the recovery is blocked, ``waiting`` has the reason.
+        """
         while self._services.membership.recovery is not None:
             try:
                 reason = await self._round()
@@ -61,53 +70,69 @@ class Surveyor:
             await asyncio.sleep(PAUSE_SECONDS if reason else 0)
 
     async def _round(self) -> str:
-        """Take one step, or return why that has to wait."""
+        """Survey the zones and take one step. Return why the recovery is blocked, or "".
+
+        The step follows another master, copies newer rows, or ends the recovery.
+        """
         own = self._services.membership
-        found = await self._survey()
+        survey = await self._survey()
         if own.recovery is None or self._services.membership != own:
             return ""
-        if found.epoch.master.zone_id == own.zone_id:
-            found = await self._with_rows(found)
-        self.findings = found
-        if obstacles := found.obstacles(own.recovery):
+        if survey.epoch.master.zone_id == own.zone_id:
+            survey = await self._with_rows(survey)
+        self.findings = survey
+        if obstacles := survey.obstacles(own.recovery):
             command = f"{RESUME} --roll-back" if own.recovery.is_held else RESUME
             return f"{'; '.join(obstacles)}. To see the differences and go on, run '{command}'"
-        if found.epoch.master.zone_id != own.zone_id:
-            await self._changes.decide(promotion.observe, found.epoch)
-        elif found.rows or found.newest != found.own:
-            await self._take(found)
+        if survey.epoch.master.zone_id != own.zone_id:
+            await self._changes.decide(promotion.observe, survey.epoch)
+        elif survey.rows or survey.newest != survey.own:
+            await self._take(survey)
         else:
-            await self._changes.decide(recovery.finish, found)
+            await self._changes.decide(recovery.finish, survey)
         return ""
 
     async def _survey(self) -> Findings:
-        """Ask all zones at once, and merge their expulsions before anything else is believed."""
+        """Query all other zones concurrently, store their expulsions, and return the findings.
+
+        Expulsions are stored first, so that nothing is taken from an expelled zone.
+        """
         zones = self._peers.others()
         own = self._services.membership
-        asked = await asyncio.gather(*[self._ask(zone, None) for zone in zones])
-        replies = {zone.zone_id: reply for zone, reply in zip(zones, asked, strict=True)}
-        told = {zone: it for zone, it in replies.items() if isinstance(it, Surveyed | OtherEpoch)}
-        epoch = findings.newest_epoch(own, [each.epoch for each in told.values()])
+        results = await asyncio.gather(*[self._ask(zone, None) for zone in zones])
+        replies = {zone.zone_id: reply for zone, reply in zip(zones, results, strict=True)}
+        answered = {
+            zone: reply
+            for zone, reply in replies.items()
+            if isinstance(reply, Surveyed | OtherEpoch)
+        }
+        epoch = findings.newest_epoch(own, [reply.epoch for reply in answered.values()])
         is_deposed = epoch.master.zone_id != own.zone_id
-        found = Findings(
+        survey = Findings(
             epoch=epoch,
             own=log.version(self._services.database.reader),
-            answers={zone: it for zone, it in told.items() if isinstance(it, Surveyed)},
+            answers={
+                zone: reply for zone, reply in answered.items() if isinstance(reply, Surveyed)
+            },
             silent={
                 zone: _reason(reply)
                 for zone, reply in replies.items()
-                if not (isinstance(reply, Surveyed) or (is_deposed and zone in told))
+                if not (isinstance(reply, Surveyed) or (is_deposed and zone in answered))
             },
         )
-        expelled = [digest for each in told.values() for digest in each.expelled]
-        await self._changes.decide(recovery.merge_expulsions, found, expelled)
+        expelled = [digest for reply in answered.values() for digest in reply.expelled]
+        await self._changes.decide(recovery.merge_expulsions, survey, expelled)
         if not is_deposed:
-            return found
+            return survey
         # Two zones that agree on another master are believed, like two that have the same rows.
-        is_confirmed = sum(each.epoch == epoch for each in told.values()) > 1
-        return replace(found, answers={}, silent={} if is_confirmed else found.silent)
+        is_confirmed = sum(reply.epoch == epoch for reply in answered.values()) > 1
+        return replace(survey, answers={}, silent={} if is_confirmed else survey.silent)
 
     async def _ask(self, zone: MemberZone, scan: Scan | None) -> Reply | LinkError:
+        """Send a zone a survey request, and return its reply or the ``LinkError``.
+
+        With ``scan``, it also asks for the zone's rows from that position on.
+        """
         own = self._services.membership
         assert own.epoch is not None
         try:
@@ -117,25 +142,32 @@ class Surveyor:
             return error
 
     async def _with_rows(self, found: Findings) -> Findings:
-        """Add the differences, and have other slaves confirm them. Unchanged rows are read once."""
+        """Return the findings with ``rows``, those in which the source differs from this zone.
+
+        ``alone`` is set to the rows that grant rights and that no other slave confirms. The last
+        survey's rows are reused if no version has changed.
+        """
         if (last := self.findings) and (last.own, last.answers) == (found.own, found.answers):
             return replace(found, rows=last.rows, alone=last.alone)
         if found.source is None:
             return found
         rows = await self._rows_of(found.source, found)
         alone = set()
-        for some in recovery.in_entries(rows):
-            alone |= self._changes.read(recovery.granting, some)
+        for batch in recovery.in_entries(rows):
+            alone |= self._changes.read(recovery.granting, batch)
             await asyncio.sleep(0)
         for witness in found.current:
             if alone and witness != found.source:
-                theirs = await self._rows_of(witness, found)
-                alone = {place for place in alone if theirs.get(place) != rows[place]}
+                witness_rows = await self._rows_of(witness, found)
+                alone = {place for place in alone if witness_rows.get(place) != rows[place]}
         return replace(found, rows=rows, alone=frozenset(alone))
 
     async def _rows_of(self, zone_id: int, found: Findings) -> Rows:
-        """Return the rows in which a slave differs from this zone."""
-        zone = next(each for each in self._peers.others() if each.zone_id == zone_id)
+        """Fetch a slave's shared rows, and return those that differ from this zone's.
+
+        Raises ``Failure`` if it does not answer, has changed since the survey, or differs too much.
+        """
+        zone = next(member for member in self._peers.others() if member.zone_id == zone_id)
         rows: Rows = {}
         scan: Scan | None = Scan()
         size = 0
@@ -155,6 +187,7 @@ class Surveyor:
         return rows
 
     async def _take(self, found: Findings) -> None:
+        """Delete conflicting log records, store the source's rows, and clear ``findings``."""
         _log.info("taking newer shared rows", zone_id=found.source, rows=len(found.rows))
         changes = self._changes
         version = found.newest
@@ -168,6 +201,7 @@ class Surveyor:
 
 
 def _reason(reply: Reply | LinkError) -> str:
+    """Return the text that explains why a zone did not answer a survey with its rows."""
     if isinstance(reply, LinkError):
         return str(reply)
     return reply.text if isinstance(reply, Failed) else "it follows another master"

@@ -1,4 +1,8 @@
-"""Pulls the master's records, or a snapshot, into this zone's log."""
+"""Replicates the federation's shared rows from the master into this slave zone.
+
+A *pull* asks the master for the log records after this zone's *cursor*, or for the next pages of a
+snapshot.
+"""
 
 from __future__ import annotations
 
@@ -86,6 +90,10 @@ class Slave:
                 self._peers.wake()
 
     def _note_failure(self, reason: str) -> None:
+        """Record a failed pull, mark the zone as not caught up, and wake waiting calls.
+
+        Only the first of consecutive failures is logged.
+        """
         if not self.error:
             _log.warning("this zone cannot follow its master", reason=reason)
         self.error = reason
@@ -94,6 +102,12 @@ class Slave:
         self._peers.wake()
 
     async def _pull(self, asked: Pull) -> None:
+        """Send one pull, and store the records, snapshot pages or newer epoch in the reply.
+
+        If the master does not know the cursor, a snapshot is requested. Instead of pulling, this
+        may do a remaining step of a join, or cancel an expired request for the master's role.
+        Raises ``Failure`` or ``LinkError`` if the pull fails.
+        """
         if asked.cursor is None and await joins.settle_accounts(self._peers):
             return
         if not self._services.membership.trusts(asked.epoch.master):
@@ -121,11 +135,17 @@ class Slave:
         )
         match await self._peers.call(asked.epoch.master, request):
             case Batch() as batch:
-                self.master_head, self.heard_at = batch.head, self._services.sources.now()
+                self.master_head = batch.head
+                self.heard_at = self._services.sources.now()
                 if batch.records or batch.pages:
                     await self._changes.decide(copying.store, asked, batch)
-                now = self._changes.read(copying.next_pull)
-                if now and now.cursor and now.scan is None and now.cursor.sequence >= batch.head:
+                next_pull = self._changes.read(copying.next_pull)
+                if (
+                    next_pull
+                    and next_pull.cursor
+                    and next_pull.scan is None
+                    and next_pull.cursor.sequence >= batch.head
+                ):
                     self._has_caught_up = True
             case UnknownCursor() as answer:
                 self._has_caught_up = False

@@ -14,7 +14,11 @@ _MERGE = 1
 
 
 async def announce(peers: Peers, can_write: Callable[[], bool]) -> None:
-    """Update the zone as a client would. That may be repeated, and every master knows it."""
+    """Publish this zone's new ENDPOINT, if one is pending, as soon as ``can_write`` is true.
+
+    It calls ``one.zone.update``, which is idempotent and which masters of every release support.
+    Then it clears the pending value.
+    """
     changes = peers.changes
     if (endpoint := changes.read(succession.unannounced)) is None:
         return

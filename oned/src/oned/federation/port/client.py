@@ -44,18 +44,21 @@ T = TypeVar("T")
 
 CONNECT_SECONDS = 3.0
 INTRODUCTION_SECONDS = 1.5
-"""With ``CONNECT_SECONDS``, less than a probe may take: some addresses may be silent."""
+"""The timeout for exchanging successions with one address, which may never answer.
+
+Together with ``CONNECT_SECONDS``, it is shorter than a probe's timeout.
+"""
 
 IDLE_SECONDS = 30.0
 CONNECTIONS_BY_ZONE = 80
-"""For the long poll, and for all calls that a slave forwards at a time."""
+"""The most connections to one address: enough for the long poll and all forwarded calls."""
 
 _ERROR_BYTES = 4096
 _FOREIGN = "it has a foreign certificate"
 
 
 class Denied(LinkError):
-    """The other zone has answered, and ``failure`` says why it will not do."""
+    """The other zone has refused the request, and ``failure`` says why."""
 
     def __init__(self, reason: str, failure: Failure) -> None:
         super().__init__(reason, may_have_run=False)
@@ -101,6 +104,10 @@ class ZoneLink:
         self._failure: LinkError | None = None
 
     async def call(self, request: Request) -> Reply:
+        """Send a request to the zone's leader and return the reply, or raise ``LinkError``.
+
+        If the cached leader fails and the request cannot have run, it finds the leader and retries.
+        """
         body = msgspec.msgpack.encode(request)
         if (known := self._leader) is not None:
             try:
@@ -111,12 +118,19 @@ class ZoneLink:
         return await self._call(await self._find_leader(), body)
 
     async def introduce(self, known: Successions) -> list[Successions]:
-        """Ask every address: a zone that was replaced may still listen at one of them."""
+        """Send our signed certificate replacements to each address, and return those received.
+
+        The result has one item for each address that answers. All are asked, because a replaced
+        copy of the zone may still listen at one of them.
+        """
         body = msgspec.msgpack.encode(known)
         context = self._unchecked
         answers: list[Successions] = []
 
         async def ask(address: str) -> None:
+            """Send the successions to one address, and append its answer, if any, to
+            ``answers``.
+            """
             with suppress(LinkError, TimeoutError):
                 async with asyncio.timeout(INTRODUCTION_SECONDS):
                     answer = await _exchange(
@@ -128,6 +142,7 @@ class ZoneLink:
         return answers
 
     async def _call(self, address: str, body: bytes) -> Reply:
+        """Post an encoded request and return the reply. On failure, forget this leader address."""
         try:
             answer = await _exchange(self._session, address, wire.CALL, self._mutual, body)
             reply: Reply = _decode(answer, Reply)
@@ -138,7 +153,10 @@ class ZoneLink:
         return reply
 
     async def _find_leader(self) -> str:
-        """Ask all addresses at once. Calls that arrive meanwhile share the result."""
+        """Return the leader's address, trying all addresses concurrently unless it is cached.
+
+        Concurrent callers share one search. Raises ``LinkError`` if it fails.
+        """
         earlier = self._failure
         async with self._searching:
             if self._leader is not None:
@@ -153,6 +171,11 @@ class ZoneLink:
             return self._leader
 
     async def _greet(self, address: str) -> None:
+        """Verify that the leader listens at an address, and accepts this zone as a member.
+
+        Raises ``Untrusted`` if either zone does not know the other's certificate, and another
+        ``LinkError`` if there is no answer.
+        """
         try:
             await _exchange(self._session, address, self._hello, self._anonymous, None)
         except Denied as error:
@@ -160,7 +183,7 @@ class ZoneLink:
 
 
 async def apply(session: aiohttp.ClientSession, token: Token, sent: Question) -> Answer:
-    """Ask the master of a token about admission, or for it.
+    """Send a join's inquiry or application to the token's master, and return the answer.
 
     Raises:
         LinkError: it refuses, cannot be reached, or has another certificate than the token names.
@@ -168,6 +191,10 @@ async def apply(session: aiohttp.ClientSession, token: Token, sent: Question) ->
     foreign: list[str] = []
 
     async def fetch_certificate(address: str) -> str:
+        """Return an address's TLS certificate as PEM, or raise ``LinkError``.
+
+        If it does not match the token's fingerprint, the address is also added to ``foreign``.
+        """
         host, _, port = address.rpartition(":")
         try:
             _, writer = await asyncio.open_connection(
@@ -198,11 +225,15 @@ async def apply(session: aiohttp.ClientSession, token: Token, sent: Question) ->
 
 
 async def _first(addresses: Sequence[str], ask: Callable[[str], Awaitable[T]]) -> tuple[str, T]:
-    """Return the first address for which ``ask`` succeeds, and its result."""
+    """Run ``ask`` on all addresses concurrently, and return the first success's address and result.
+
+    If all fail, it raises ``LinkError`` with all reasons, or ``Untrusted`` if any attempt did.
+    """
     reasons = {address: f"{address}: no answer" for address in addresses}
     untrusted: list[str] = []
 
     async def attempt(address: str) -> tuple[str, T] | None:
+        """Return the address and its result, or record why it failed and return None."""
         try:
             async with asyncio.timeout(CONNECT_SECONDS):
                 return address, await ask(address)
@@ -217,8 +248,8 @@ async def _first(addresses: Sequence[str], ask: Callable[[str], Awaitable[T]]) -
     async with Supervisor() as tasks:
         attempts = [tasks.awaited("zone address", attempt(address)) for address in addresses]
         for next_done in asyncio.as_completed(attempts):
-            if (found := await next_done) is not None:
-                return found
+            if (success := await next_done) is not None:
+                return success
 
     text = "; ".join(reasons.values()) or "it has no address"
     raise Untrusted(text) if untrusted else LinkError(text, may_have_run=False)
@@ -231,7 +262,11 @@ async def _exchange(
     context: ssl.SSLContext,
     body: bytes | None,
 ) -> bytearray:
-    """Send one request. aiohttp never repeats a POST."""
+    """POST ``body``, or GET if that is None, and return the body of a 200 response.
+
+    Anything else raises a ``LinkError``, which says whether the request may have run. aiohttp never
+    repeats a POST.
+    """
     method = "GET" if body is None else "POST"
     url = f"https://{address}{path}"
     try:
@@ -260,6 +295,7 @@ async def _exchange(
 
 
 def _cause(error: Exception) -> str:
+    """Return a short explanation of a failure to connect, for error messages."""
     cause = getattr(error, "os_error", error)
     if isinstance(cause, ConnectionRefusedError):
         return "no leader listens there"
@@ -269,6 +305,7 @@ def _cause(error: Exception) -> str:
 
 
 def _decode(body: bytearray, kind: Any) -> Any:
+    """Decode a MessagePack answer as the type ``kind``, or raise ``LinkError``."""
     try:
         return msgspec.msgpack.decode(body, type=kind)
     except (msgspec.MsgspecError, UnicodeError, RecursionError) as error:

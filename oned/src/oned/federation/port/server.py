@@ -1,4 +1,4 @@
-"""Accepts other zones' requests. A client is the zone whose certificate it shows."""
+"""The HTTPS server for other zones' requests. A zone is identified by its TLS certificate."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ READ_SECONDS = 20.0
 """How long a request's body may take."""
 
 IDLE_SECONDS = 75.0
-"""Longer than a client keeps a connection, so that none is closed under a request."""
+"""The keepalive timeout. It exceeds the client's, so no connection closes as a request is sent."""
 
 GRACE_SECONDS = 1.0
 """How long requests in progress may take once the port is closed."""
@@ -71,9 +71,12 @@ class Server:
         """
         is_new = chain != self._chain
         self._chain = chain
-        self._context.current = wire.server_context(chain, [it.certificate for it in members])
+        self._context.current = wire.server_context(
+            chain, [member.certificate for member in members]
+        )
         self._zones = {
-            wire.fingerprint(ssl.PEM_cert_to_DER_cert(it.certificate)): it.zone_id for it in members
+            wire.fingerprint(ssl.PEM_cert_to_DER_cert(member.certificate)): member.zone_id
+            for member in members
         }
         for transport, fingerprint in list(self._senders.items()):
             if is_new or fingerprint not in self._zones:
@@ -108,13 +111,19 @@ class Server:
         self._open = listener, runner
 
     async def stop(self) -> None:
+        """Stop listening, and close the connections after a short grace period. Idempotent."""
         if self._open is not None:
-            (listener, runner), self._open = self._open, None
+            listener, runner = self._open
+            self._open = None
             listener.stop()
             await runner.cleanup()
             self._senders.clear()
 
     async def _answer(self, request: web.BaseRequest) -> web.StreamResponse:
+        """Route an HTTP request by its path, and return the response or raise an HTTP error.
+
+        A refusal is 403, an unknown outcome 500, and another request that could not run 503.
+        """
         try:
             if (request.method, request.path) == ("POST", wire.CALL):
                 return await self._call(request)
@@ -141,6 +150,10 @@ class Server:
         return web.Response()
 
     async def _call(self, request: web.BaseRequest) -> web.Response:
+        """Identify the sender by its certificate, run its request, and return the reply.
+
+        Raises HTTP 403 if it is no member, and 503 if the port is closing.
+        """
         transport = request.transport
         der = transport and transport.get_extra_info("ssl_object").getpeercert(binary_form=True)
         fingerprint = wire.fingerprint(der) if der else ""
@@ -149,17 +162,21 @@ class Server:
         if self._open is None:
             raise web.HTTPServiceUnavailable(text="its leader is changing")
         if transport not in self._senders:
-            self._senders = {it: who for it, who in self._senders.items() if not it.is_closing()}
+            self._senders = {
+                connection: sender
+                for connection, sender in self._senders.items()
+                if not connection.is_closing()
+            }
             self._senders[transport] = fingerprint
         listener = self._open[0]
         listener.set_busy(request.protocol, is_busy=True)
         try:
-            asked: Request = await _read(request, Request, MESSAGE_MAX)
+            message: Request = await _read(request, Request, MESSAGE_MAX)
             if (zone_id := self._zones.get(fingerprint)) is None:
                 raise web.HTTPForbidden(text=NO_MEMBER)
-            if isinstance(asked, Leave):  # It has to get this one answer.
+            if isinstance(message, Leave):  # Its expulsion must not abort the reply.
                 self._senders.pop(transport, None)
-            return _encoded(await self._handle(zone_id, asked))
+            return _encoded(await self._handle(zone_id, message))
         except Failure as failure:  # Failures of a request are replies, so this is unexpected.
             raise LinkError(failure.text, may_have_run=True) from None
         finally:
@@ -167,6 +184,7 @@ class Server:
 
 
 async def _read(request: web.BaseRequest, kind: Any, limit: int) -> Any:
+    """Decode a MessagePack body of up to ``limit`` bytes as ``kind``, or raise an HTTP error."""
     try:
         async with asyncio.timeout(READ_SECONDS):
             body = await wire.read(request.content, limit)
@@ -180,4 +198,5 @@ async def _read(request: web.BaseRequest, kind: Any, limit: int) -> Any:
 
 
 def _encoded(reply: object) -> web.Response:
+    """Return a 200 response whose body is ``reply`` in MessagePack."""
     return web.Response(body=msgspec.msgpack.encode(reply))

@@ -33,18 +33,19 @@ FOLLOWED = (attributes.TABLE, MEMBERS.name)
 """The tables whose changes ``Port.changed`` must get."""
 
 RETRY_SECONDS = 0.2
-"""Between attempts to listen. On one machine, the former leader may still hold the port."""
+"""The pause between attempts to listen. A former leader on this machine may still hold the port."""
 
 JOIN_SECONDS = 8.0
-"""For each exchange with the master. The operator waits ten seconds for a call."""
+"""The timeout of each request of a join. The operator waits ten seconds for a call."""
 
 _log = structlog.get_logger()
 
 
 class Port:
-    """Call ``leading``, ``following`` and ``changed``, which it passes on to its ``Federation``.
+    """Runs a ``Federation`` with its HTTPS server and its links to other zones.
 
-    ``is_readable`` says whether the database works: ``report`` must answer even if it does not.
+    Call ``leading``, ``following`` and ``changed``, which are passed on. ``is_readable`` says
+    whether the database works: ``report`` must answer even if it does not.
     """
 
     def __init__(self, changes: Changes, *, is_readable: Callable[[], bool]) -> None:
@@ -66,28 +67,33 @@ class Port:
         changes.services.observed.federation = self.report
 
     def leading(self, term: Term) -> None:
-        self._is_leading, self._since = True, self._services.sources.now()
+        """Start the federation's loops, and have the port opened if the zone is federated."""
+        self._is_leading = True
+        self._since = self._services.sources.now()
         self._federation.leading(term)
         self._is_stale.set()
         if not self._tasks.count:
             self._tasks.keep("federation port", self._keep_listening)
 
     def following(self, term: Term) -> None:
+        """Stop the federation's loops, and have the port closed."""
         self._is_leading = False
         self._federation.following(term)
         self._is_stale.set()
 
     def changed(self, changes: Sequence[RowChange]) -> None:
+        """Notify the federation of changed rows, and have the port updated if they affect it."""
         self._federation.changed()
         seen = self._services.membership, self._services.phase
         if seen != self._seen:
-            self._seen, self._since = seen, self._services.sources.now()
+            self._seen = seen
+            self._since = self._services.sources.now()
             self._is_stale.set()
-        elif any(each.table == MEMBERS.name for each in changes):
+        elif any(change.table == MEMBERS.name for change in changes):
             self._is_stale.set()
 
     def report(self) -> dict[str, Any] | None:
-        """The section ``federation`` of ``/status``; None if the zone stands alone."""
+        """Return the ``federation`` section of ``/status``; None if standalone or unreadable."""
         report: dict[str, Any] | None = self._federation.report() if self._is_readable() else None
         if report is None:
             return None
@@ -105,6 +111,10 @@ class Port:
             await self._session.close()
 
     async def _keep_listening(self) -> None:
+        """Open, update or close the port after each change, until cancelled.
+
+        An error is logged, kept for ``report``, and retried.
+        """
         while True:
             self._is_stale.clear()
             try:
@@ -119,7 +129,7 @@ class Port:
                     await self._is_stale.wait()
 
     async def _listen_if_needed(self) -> str:
-        """Open or close the port, and update whom it trusts. Return why it cannot be opened."""
+        """Open or close the port, and update the trusted certificates. Return an error or ""."""
         services = self._services
         own = services.membership if self._is_leading else membership.ALONE
         if own.epoch is None or own.is_replaced or services.phase is not Phase.ACTIVE:
@@ -137,6 +147,10 @@ class Port:
         return ""
 
     def _connect(self, zone: MemberZone) -> Link:
+        """Return the cached link to a zone, or a new one if its row or our key has changed.
+
+        Raises ``LinkError`` if this zone's key is unusable.
+        """
         own = self._services.membership.credentials
         assert own is not None
         known = self._links.get(zone.slot)
@@ -149,11 +163,13 @@ class Port:
         return known[1]
 
     def _connections(self) -> aiohttp.ClientSession:
+        """Return the HTTP session that all links share, creating it on first use."""
         if self._session is None:
             self._session = client.open_session()
         return self._session
 
     async def _join(self, effect: JoinFederation) -> int:
+        """Join a federation as a slave and return this zone's ID in it, or raise ``Failure``."""
         try:
             return await joins.join(self._changes, effect, self._ask)
         except TimeoutError:
@@ -163,11 +179,13 @@ class Port:
             raise _not_admitted(error) from None
 
     async def _ask(self, token: Token, question: Question) -> Answer:
+        """Send a join's request to the token's master with a timeout, and return the answer."""
         async with asyncio.timeout(JOIN_SECONDS):
             return await client.apply(self._connections(), token, question)
 
 
 def _not_admitted(error: LinkError) -> Failure:
+    """Convert a join's link error into a ``Failure``: refused, transient or of unknown outcome."""
     text = f"The master has not admitted this zone: {error}"
     if isinstance(error, client.Denied):
         return error.failure.restated(Code.ACTION, text)

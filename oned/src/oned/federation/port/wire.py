@@ -1,4 +1,8 @@
-"""What both ends of the port agree on. Bodies are MessagePack, and errors are plain text."""
+"""The paths, size limits and TLS contexts of the federation's port.
+
+Bodies are MessagePack, and errors are plain text. A ``chain`` is this zone's certificate and key in
+PEM.
+"""
 
 from __future__ import annotations
 
@@ -36,10 +40,11 @@ They certify themselves, so zones can exchange them while neither knows the othe
 SUCCESSIONS_BYTES = 256 * 1024
 
 UNKNOWN_OUTCOME = 500
-"""Every other status but 200 means that the request did not run."""
+"""The status of a request that may have run. Any other but 200 means that it did not."""
 
 
 def fingerprint(der: bytes) -> str:
+    """Return the SHA-256 of a certificate in DER, in hexadecimal."""
     return hashlib.sha256(der).hexdigest()
 
 
@@ -54,7 +59,7 @@ async def read(stream: StreamReader, limit: int) -> bytearray | None:
 
 
 def server_context(chain: bytes, trusted: Iterable[str]) -> ssl.SSLContext:
-    """Accept clients with one of the ``trusted`` certificates, and those that show none."""
+    """Return a TLS context that accepts clients with a ``trusted`` certificate, or with none."""
     context = _context(ssl.PROTOCOL_TLS_SERVER, chain, trusted)
     context.verify_mode = ssl.CERT_OPTIONAL
     context.num_tickets = 0  # A resumed session would skip the check.
@@ -62,7 +67,10 @@ def server_context(chain: bytes, trusted: Iterable[str]) -> ssl.SSLContext:
 
 
 def client_context(chain: bytes | None, trusted: str | None) -> ssl.SSLContext:
-    """Accept only a server with the ``trusted`` certificate. With None, the caller must check."""
+    """Return a TLS context that presents ``chain``, if any, and accepts only ``trusted``.
+
+    If ``trusted`` is None, any server is accepted, and the caller must verify it.
+    """
     context = _context(ssl.PROTOCOL_TLS_CLIENT, chain, [trusted] if trusted else [])
     context.check_hostname = False
     context.verify_mode = ssl.CERT_REQUIRED if trusted else ssl.CERT_NONE
@@ -70,6 +78,7 @@ def client_context(chain: bytes | None, trusted: str | None) -> ssl.SSLContext:
 
 
 def _context(protocol: int, chain: bytes | None, trusted: Iterable[str]) -> ssl.SSLContext:
+    """Return a TLS 1.3 context that presents ``chain``, if any, and trusts these certificates."""
     context = ssl.SSLContext(protocol)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
     if bundle := "".join(trusted):
