@@ -71,7 +71,7 @@ async def wait_until(condition: Callable[[], bool]) -> None:
     """Return when a condition holds, or after ``WAIT_SECONDS``."""
     with suppress(TimeoutError):
         async with asyncio.timeout(WAIT_SECONDS):
-            while not condition():  # noqa: ASYNC110  # noqa: ASYNC110 # no event signals it
+            while not condition():  # noqa: ASYNC110  # no event signals it
                 await asyncio.sleep(POLL_SECONDS)
 
 

@@ -123,7 +123,7 @@ def parse_arguments(arguments: Sequence[str]) -> Request:
 
 
 def named_addresses(arguments: Sequence[str]) -> tuple[Floating, ...]:
-    """Return the addresses in a hook's arguments, if these have the form that ``vip.sh`` takes."""
+    """Return the floating IPs in arguments like those of ``vip.sh``, or () for any others."""
     try:
         return parse_arguments(arguments).addresses
     except ConfigError:
@@ -138,33 +138,36 @@ def plan_puts(floating: Floating, present: Sequence[Present], *, leads: bool) ->
     renewed.
     """
     wanted = {
-        each.address: None
-        for each in present
-        if each.permanent and each.address.ip == floating.address.ip
+        assigned.address: None
+        for assigned in present
+        if assigned.permanent and assigned.address.ip == floating.address.ip
     }
     if leads:
         wanted[floating.address] = None
-    return [Put(each, route=each.version == 4 or not _others(each, present)) for each in wanted]  # noqa: PLR2004
+    return [
+        Put(address, route=address.version == 4 or not _others(address, present))  # noqa: PLR2004
+        for address in wanted
+    ]
 
 
 def plan_removals(floating: Floating, present: Sequence[Present]) -> list[Interface]:
-    """Return what a follower removes: the address with any prefix, also a former one."""
-    return [each.address for each in present if each.address.ip == floating.address.ip]
+    """Return the addresses that a follower must remove: the floating IP with any prefix length."""
+    return [assigned.address for assigned in present if assigned.address.ip == floating.address.ip]
 
 
 def dependents(address: Interface, present: Sequence[Present]) -> list[Interface]:
     """The addresses that the kernel removes with this one, unless the interface promotes them."""
-    if any(each.secondary for each in present if each.address == address):
+    if any(assigned.secondary for assigned in present if assigned.address == address):
         return []
-    return [each.address for each in _others(address, present) if each.secondary]
+    return [other.address for other in _others(address, present) if other.secondary]
 
 
 def _others(address: Interface, present: Sequence[Present]) -> list[Present]:
     """Return the other addresses in the same subnet."""
     return [
-        each
-        for each in present
-        if each.address.network == address.network and each.address != address
+        assigned
+        for assigned in present
+        if assigned.address.network == address.network and assigned.address != address
     ]
 
 
@@ -185,6 +188,10 @@ def plan_services(side: Side, units: Mapping[str, tuple[str, str]]) -> list[tupl
 
 
 def _needs(side: Side, unit: str, state: tuple[str, str]) -> bool:
+    """Return True if a leader still has to start this unit, or a follower to stop it.
+
+    ``state`` is its UnitFileState and ActiveState.
+    """
     file_state, active_state = state
     if side is Side.LEADER:
         return file_state in SERVICES[unit] and active_state not in _ACTIVE

@@ -69,7 +69,7 @@ class Me:
         return endpoint
 
     def ports(self) -> list[dict[str, Any]]:
-        """The API's port. The slice's other named ports belong to the operator."""
+        """Return a list with the API's port. The slice's other ports belong to the operator."""
         return [{"name": "api", "port": self.port, "protocol": "TCP"}]
 
 
@@ -102,7 +102,9 @@ Decision = Write | Keep | Yield
 
 
 def decide(observed: Slice, *, term: int, me: Me) -> Decision:
-    """Decide what the leader of ``term`` does with the slice that it read.
+    """Return a ``Write`` that points the slice at this server, or ``Keep`` if it does already.
+
+    Returns ``Yield`` if the slice was written in a later term, or by another server in this one.
 
     Args:
         observed: the slice, with its ``metadata.resourceVersion``.
@@ -114,14 +116,14 @@ def decide(observed: Slice, *, term: int, me: Me) -> Decision:
     """
     metadata = observed.get("metadata") or {}
     annotations = metadata.get("annotations") or {}
-    known = term_of(observed)
+    written_term = term_of(observed)
     leader = str(annotations.get(LEADER_ANNOTATION, ""))
-    if known is not None and known > term:
-        return Yield(known, leader)
+    if written_term is not None and written_term > term:
+        return Yield(written_term, leader)
     # Raft elects one leader per term, so this should not happen. Yield, because a stale route is
     # better than two servers fighting over it.
-    if known == term and leader not in ("", me.name):
-        return Yield(known, leader)
+    if written_term == term and leader not in ("", me.name):
+        return Yield(written_term, leader)
     family = f"IPv{ipaddress.ip_address(me.address).version}"
     if observed.get("addressType", family) != family:
         raise HookError(
@@ -129,7 +131,9 @@ def decide(observed: Slice, *, term: int, me: Me) -> Decision:
             f"and this pod's address is {me.address}"
         )
     claim = {TERM_ANNOTATION: str(term), LEADER_ANNOTATION: me.name}
-    others = [it for it in observed.get("ports") or () if it.get("name") not in (None, "", "api")]
+    others = [
+        port for port in observed.get("ports") or () if port.get("name") not in (None, "", "api")
+    ]
     wanted = {
         "metadata": {"annotations": claim},
         "endpoints": [me.endpoint()],
@@ -152,23 +156,24 @@ def decide(observed: Slice, *, term: int, me: Me) -> Decision:
 
 
 def decide_second(observed: Slice, *, me: Me) -> Write | Keep:
-    """Decide what the holder of the first slice writes to that of the second IP family.
+    """Return a ``Write`` that points the second IP family's slice here, or ``Keep`` if it does.
 
-    It has no term. The caller reads it, confirms that it still holds the first one, and only then
-    writes, so a former leader's late write conflicts with its successor's.
+    That slice has no term. The caller reads it, confirms that it still holds the first slice, and
+    only then writes, so a former leader's late write conflicts with its successor's.
     """
     wanted = {"endpoints": [me.endpoint()]}
     return Keep() if _contains(observed, wanted) else Write({**observed, **wanted})
 
 
 def decide_release(observed: Slice, *, term: int, me: Me) -> Write | Keep:
-    """Decide how the stopping leader of ``term`` removes itself, and only itself, from the slice.
+    """Return a ``Write`` that empties the slice if it has only this server in ``term``.
 
-    The term annotation stays, so that leaders of earlier terms are still kept out.
+    Otherwise return ``Keep``. This is for a leader that shuts down. The term annotation stays, so
+    that leaders of earlier terms are still kept out.
     """
     metadata = observed.get("metadata") or {}
     leader = (metadata.get("annotations") or {}).get(LEADER_ANNOTATION)
-    addresses = [each.get("addresses") for each in observed.get("endpoints") or ()]
+    addresses = [endpoint.get("addresses") for endpoint in observed.get("endpoints") or ()]
     if term_of(observed) != term or leader != me.name or addresses != [[me.address]]:
         return Keep()
     kept = {key: value for key, value in metadata.items() if key != "managedFields"}

@@ -172,7 +172,7 @@ class FloatingAddresses:
             raise HookError("; ".join(failures))
 
     async def obstacle(self, addresses: Sequence[Floating]) -> str:
-        """Say why this server could not hold all of these addresses, or ""."""
+        """Return the first reason why this server could not hold one of these addresses, or ""."""
         for floating in addresses:
             is_held = self.known.get(floating, AddressProblem.NOT_RENEWED) is None
             if obstacle := await self._interfaces.obstacle(floating, is_held=is_held):
@@ -180,28 +180,33 @@ class FloatingAddresses:
         return ""
 
     def failure(self) -> str:
-        """Say which address this leader fails to renew, or ""."""
+        """Return a message about the first address that cannot be added or renewed, or ""."""
         failing = [
-            it for it, problem in self.known.items() if problem is AddressProblem.NOT_RENEWED
+            floating
+            for floating, problem in self.known.items()
+            if problem is AddressProblem.NOT_RENEWED
         ]
         return f"{_TROUBLES[AddressProblem.NOT_RENEWED]} {failing[0].address.ip}" if failing else ""
 
     def report(self) -> dict[str, str | None]:
         """Return each address with its problem, for ``/status``."""
         return {
-            str(each.address): problem and problem.value for each, problem in self.known.items()
+            str(floating.address): problem and problem.value
+            for floating, problem in self.known.items()
         }
 
     def troubles(self) -> Iterator[str]:
-        """Describe the problems for ``onezone show``.
-
-        Each sentence has this server as its subject.
-        """
+        """Yield a phrase about this server for each address's problem, for ``onezone show``."""
         for floating, problem in self.known.items():
             if problem is not None:
                 yield f"{_TROUBLES[problem]} {floating.address.ip}"
 
     async def _renew(self, floating: Floating, held: asyncio.Event, *, wanted: bool) -> None:
+        """Keep renewing an address until cancelled, and set ``held`` once this machine has it.
+
+        With ``wanted``, this adds the address, and raises ``HookError`` if that fails at first.
+        Otherwise it waits for a script to add it. All other errors are recorded and retried.
+        """
         # Until its first renewal, a script's IPv6 address can become the source of connections.
         expected_until = time.monotonic() + SCRIPT_SECONDS
         while True:
@@ -225,7 +230,11 @@ class FloatingAddresses:
             await asyncio.sleep(SOONER_SECONDS if is_expected else pace.renewal)
 
     async def _announce_and_probe(self, floating: Floating, held: asyncio.Event) -> None:
-        """Announce an address while another machine may still have it, and probe for conflicts."""
+        """Once ``held`` is set, announce an address and probe for conflicts, until cancelled.
+
+        Announcements last while another machine may still have it. On a conflict, a solo server
+        removes the address and raises ``HookError``.
+        """
         await held.wait()
         while True:
             if not self._leads():
@@ -252,14 +261,17 @@ class FloatingAddresses:
             await asyncio.sleep(ANNOUNCE_PAUSE_SECONDS if announces else ASK_SECONDS)
 
     def _set_problem(self, floating: Floating, problem: AddressProblem, error: str) -> None:
+        """Record an address's problem in ``known``, and log it at a limited rate."""
         self.known[floating] = problem
         self._warn(floating, problem, error)
 
     def _clear_problem(self, floating: Floating, problem: AddressProblem) -> None:
+        """Mark an address as healthy, if ``problem`` is the one recorded for it."""
         if self.known.get(floating) is problem:
             self.known[floating] = None
 
     def _warn(self, floating: Floating, trouble: str, error: str) -> None:
+        """Log a warning, at most once in ``REPEAT_SECONDS`` for each address and trouble."""
         now = time.monotonic()
         if now > self._logged.get((floating, trouble), 0.0):
             self._logged[floating, trouble] = now + REPEAT_SECONDS
@@ -267,7 +279,13 @@ class FloatingAddresses:
             _log.warning("floating address", address=address, trouble=trouble, error=error)
 
     async def _put(self, floating: Floating, *, wanted: bool) -> tuple[bool, bool]:
-        """Add or renew the address. Return whether this machine had it before, and has it now."""
+        """Add or renew an address if it is ``wanted`` and this server leads.
+
+        In any role, a permanent leftover of it gets a lifetime.
+
+        Returns:
+            Whether this machine had the address before, and whether it has it now.
+        """
         until = time.monotonic() + CONFIRMED_SECONDS
         leads = wanted and self._leads()
         interface = floating.interface
@@ -276,7 +294,7 @@ class FloatingAddresses:
             if wanted:
                 raise HookError(f"interface {interface} does not exist")
             return False, False
-        had = has = any(each.address == floating.address for each in present)
+        had = has = any(assigned.address == floating.address for assigned in present)
         for put in plan_puts(floating, present, leads=leads):
             permanent = False
             try:
@@ -291,6 +309,7 @@ class FloatingAddresses:
         return had, has
 
     async def _remove(self, floating: Floating) -> None:
+        """Remove a floating IP from its interface and from ``known``, or raise ``HookError``."""
         present = await self._interfaces.addresses(floating.interface) or []
         for address in plan_removals(floating, present):
             await self._interfaces.spare(floating.interface, address, present)

@@ -1,4 +1,8 @@
-"""Judges whether the leader hook keeps failing, from the attempts that ``runner`` reports."""
+"""Tracks whether the leader hook keeps failing, from the attempts that ``runner`` reports.
+
+A *resident* hook runs inside the daemon for as long as the server leads. A *rehearsal* is a dry
+run, which may find the *cause* of a failure. A *verdict* is the message about a failing hook.
+"""
 
 from __future__ import annotations
 
@@ -6,7 +10,7 @@ import math
 import time
 
 FAILURES = 2
-"""A leader hook that fails this often in a row keeps failing."""
+"""After this many consecutive failures, the leader hook is reported as failing."""
 
 WORKS_SECONDS = 1.5
 """A resident leader hook that has run for this long has stopped failing."""
@@ -32,23 +36,29 @@ class HookHealth:
         self._circumstances: tuple[str, int | None] | None = None
 
     def begin_role(self) -> None:
+        """Reset the count of consecutive failures, before the first attempt in a role."""
         self._failures = 0
 
     def begin_attempt(self, *, is_resident: bool) -> None:
-        """Note a run. A resident hook does not end when it succeeds, so time has to tell."""
+        """Record the start of a run. A resident hook counts as working after ``WORKS_SECONDS``.
+
+        Such a hook does not return when it succeeds.
+        """
         self._works_at = time.monotonic() + WORKS_SECONDS if is_resident else math.inf
 
     def end_attempt(self, error: str | None) -> None:
-        """Note the end of a run, with the error if a leader hook has failed."""
+        """Count a failed run and keep its error, or reset the count if ``error`` is None."""
         self._works_at = math.inf
         self._failures = 0 if error is None else self._failures + 1
         self._error = error or ""
 
     def note_rehearsal(self, cause: str, changed_ns: int | None) -> bool:
-        """Forget all failures if their cause has gone, or the hook's file has changed.
+        """Record a rehearsal's ``cause`` ("" if it passed) and the ctime of the hook's file.
+
+        If it passed, and either value has changed, count a repair and forget all failures.
 
         Returns:
-            Whether the hook was failing until this repair, and so is worth retrying at once.
+            Whether the hook was failing until this repair, and so should be retried immediately.
         """
         before = self._circumstances
         self._circumstances = (cause, changed_ns)
@@ -61,7 +71,10 @@ class HookHealth:
         return was_failing
 
     def judge_leader(self, address_failure: str) -> str:
-        """Say how the hook fails now, or else how its floating IPs do, or "" if neither does."""
+        """Return and remember a message if the hook keeps failing, or else ``address_failure``.
+
+        ``address_failure`` describes a floating IP that cannot be renewed, or is "".
+        """
         now = time.monotonic()
         if now > self._works_at:
             self._failures = 0
@@ -77,6 +90,9 @@ class HookHealth:
             self._judged_at = time.monotonic()
 
     def judge_follower(self) -> str:
-        """Recall a recent failure as leader, or a former leader would look fit at once."""
+        """Return how the hook failed when this server last led, if that is recent, or else "".
+
+        Without this, a former leader would immediately look fit to lead again.
+        """
         is_recent = self._verdict and time.monotonic() - self._judged_at < REMEMBER_SECONDS
         return f"{self._verdict}, when it last led" if is_recent else ""

@@ -1,7 +1,8 @@
-"""Keeps asking an interface's network who has a floating IP, and notices who else asks.
+"""Uses ARP or IPv6 neighbour discovery to see who has a floating IP, and who else asks for it.
 
-The interface needs no address, and the questions change no neighbour's entry for the floating IP.
-All calls may block in the kernel, so run them in a thread.
+A ``Round`` is the result of one poll. The interface needs no address, and the requests change no
+neighbour's cache entry for the floating IP. All calls may block in the kernel, so run them in a
+thread.
 """
 
 from __future__ import annotations
@@ -40,7 +41,10 @@ class Inquiry:
         self._wire: socket.socket | None = None
 
     def observe(self, *, leads: bool, has_peers: bool) -> Round:
-        """Return what has arrived since the last call, and ask again.
+        """Return the interface's state, and who has answered or asked since the last call.
+
+        It also sends the next request. It closes the sockets instead if they cannot be used, or if
+        this server has the address and no peers.
 
         Raises:
             OSError: this machine's addresses cannot be read.
@@ -70,6 +74,7 @@ class Inquiry:
         self._sockets.close()
 
     def _ask(self, local: Round, hardware: bytes, present: Sequence[Present]) -> Round:
+        """Read the waiting frames, send a request, and return ``local`` with the senders' MACs."""
         ip = self._floating.address.ip
         wire = self._wire = self._wire or self._open()
         answers: set[str] = set()
@@ -83,6 +88,10 @@ class Inquiry:
         return replace(local, has_asked=True, answers=frozenset(answers), askers=frozenset(askers))
 
     def _open(self) -> socket.socket:
+        """Return a new non-blocking packet socket that receives frames about the floating IP.
+
+        For IPv6, this also joins the address's solicited-node multicast group.
+        """
         interface = self._floating.interface
         ip = self._floating.address.ip
         wire = self._sockets.enter_context(socket.socket(socket.AF_PACKET, socket.SOCK_RAW))
@@ -113,6 +122,7 @@ class Inquiry:
 
 
 def _other_macs(hardware: bytes | None) -> tuple[str, ...]:
+    """Return the sorted MAC addresses of this machine's oldest interfaces, but not ``hardware``."""
     oldest = sorted(socket.if_nameindex())[:INTERFACES_MAX]
     macs = {netlink.hardware_address(name) for _, name in oldest} - {hardware}
     return tuple(sorted(mac.hex(":") for mac in macs if mac))

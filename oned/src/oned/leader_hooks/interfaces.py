@@ -57,7 +57,7 @@ PERMISSION_SECONDS = 10.0
 """The interval at which the right to add addresses is tried. ``sudo`` logs each attempt."""
 
 _NOTHING = IPv4Interface("0.0.0.0/32")
-"""The kernel checks the right to add this address, and then ignores it."""
+"""The address for testing permissions: the kernel checks the right to add it, and ignores it."""
 
 _SYSCTL = Path("/proc/sys/net/ipv4/conf")
 _SYSCTL_IPV6 = Path("/proc/sys/net/ipv6/conf")
@@ -79,7 +79,10 @@ class Interfaces:
         self._permission = Costly(PERMISSION_SECONDS, PERMISSION_SECONDS)
 
     async def obstacle(self, floating: Floating, *, is_held: bool) -> str:
-        """Say why this server could not hold an address, or "". This changes nothing."""
+        """Return why this server could not hold an address, or "". No address is changed.
+
+        With ``is_held``, the permission to add addresses is not tested.
+        """
         interface = floating.interface
         ip = floating.address.ip
         if trouble := await self.run(_interface_trouble, floating):
@@ -89,6 +92,7 @@ class Interfaces:
         return ""
 
     async def _try(self, interface: str) -> None:
+        """Raise ``HookError`` unless addresses can be added, directly or with sudo. Adds none."""
         try:
             await self._kernel(netlink.put, interface, _NOTHING, DIRECT.lifetime)
         except PermissionError:
@@ -102,7 +106,10 @@ class Interfaces:
         return await self._kernel(netlink.list_addresses, interface)
 
     async def put(self, interface: str, put: Put, *, permanent: bool, until: float) -> bool:
-        """Add or renew an address, unless ``until`` passes first. Return whether it was done.
+        """Add or renew an address, and return whether that was done.
+
+        With netlink, nothing is done after the monotonic time ``until``. If netlink is not
+        permitted, this and all later calls use ``sudo``, which ignores ``until``.
 
         Raises:
             HookError: the kernel or ``ip`` refused.
@@ -110,6 +117,7 @@ class Interfaces:
         lifetime = None if permanent else self.pace.lifetime
 
         def work() -> bool:
+            """Set the address with netlink and return True, or return False if it is too late."""
             if time.monotonic() > until:
                 return False
             netlink.put(interface, put.address, lifetime, route=put.route)
@@ -143,7 +151,7 @@ class Interfaces:
             await _sudo_ip("del", str(address), "dev", interface)
 
     async def spare(self, interface: str, address: Interface, present: Sequence[Present]) -> None:
-        """Ensure that removing this address does not remove the subnet's other addresses.
+        """Enable ``promote_secondaries`` if removing this address would remove others too.
 
         Raises:
             HookError: the interface cannot be set to promote secondaries.
@@ -207,6 +215,10 @@ class Interfaces:
             self._thread.submit(question.close)
 
     async def _kernel(self, work: Callable[..., _T], *arguments: object) -> _T:
+        """Return the result of ``work`` from the worker thread.
+
+        Any ``OSError`` except ``PermissionError`` is raised as ``HookError``.
+        """
         try:
             return await self.run(work, *arguments)
         except PermissionError:
@@ -215,11 +227,12 @@ class Interfaces:
             raise HookError(f"the kernel refuses an address: {error.strerror}") from error
 
     async def run(self, work: Callable[..., _T], *arguments: object) -> _T:
-        """Call into the kernel, in the thread of these interfaces."""
+        """Call a blocking function in this object's worker thread, and return its result."""
         return await asyncio.get_running_loop().run_in_executor(self._thread, work, *arguments)
 
 
 def _interface_trouble(floating: Floating) -> str:
+    """Return a message if the interface is missing, down or lacks needed IPv6, and else ""."""
     interface = floating.interface
     if (trouble := netlink.link_trouble(interface)) or floating.address.version == 4:  # noqa: PLR2004
         return trouble
@@ -243,14 +256,17 @@ def _promote(interface: str) -> bool:
 
 
 def _has_arping(floating: Floating) -> bool:
+    """Return True if the address is IPv4 and ``arping`` is installed."""
     return floating.address.version == 4 and shutil.which("arping") is not None  # noqa: PLR2004
 
 
 async def _sudo_ip(*arguments: str) -> None:
+    """Run ``sudo ip address`` with these arguments, and raise ``HookError`` if it fails."""
     result = await _sudo("ip", "address", *arguments)
     if result.code:
         raise HookError(f"ip address {' '.join(arguments)}: {result.output}")
 
 
 async def _sudo(*command: str) -> Result:
+    """Run a command with ``sudo -n`` and a timeout, and return its exit code and output."""
     return await execute("sudo", "-n", *command, seconds=COMMAND_SECONDS)

@@ -132,7 +132,10 @@ class KubernetesHook:
         return asyncio.get_running_loop().time() - self._confirmed
 
     def check(self, arguments: Sequence[str]) -> None:
-        """Reject invalid arguments, and a server outside a pod. See ``Resident``."""
+        """Raise ``ConfigError`` for invalid arguments, or for a leader hook outside a pod.
+
+        For a leader hook, this also sets ``witness.is_used``.
+        """
         if _parse(arguments).side is Side.FOLLOWER:
             return
         self.witness.is_used = True
@@ -147,7 +150,10 @@ class KubernetesHook:
             ) from error
 
     async def run(self, arguments: Sequence[str], occasion: Occasion) -> None:
-        """Keep the slice pointing here until cancelled, or until a newer leader takes it."""
+        """Keep the slice pointing here until cancelled, or until a newer leader takes it.
+
+        As a follower hook, it does nothing.
+        """
         request = _parse(arguments)
         if request.side is Side.FOLLOWER:
             return
@@ -162,7 +168,11 @@ class KubernetesHook:
             self._trouble = ("", 0.0)
 
     async def rehearse(self, arguments: Sequence[str], *, afresh: bool) -> str:
-        """Report the leader's failing request, or else make a dry run. See ``Rehearses``."""
+        """Return why this server cannot write the slice, or "".
+
+        The reason is the running hook's current error, or else that of a cached dry run. ``afresh``
+        ignores a cached success.
+        """
         request = _parse(arguments)
         error = self._trouble[0] or await self._rehearsal.error(
             lambda: self._dry_run(request), afresh=afresh
@@ -170,6 +180,10 @@ class KubernetesHook:
         return error and f"cannot write the EndpointSlice {request.endpoint_slice}: {error}"
 
     async def _dry_run(self, request: _Request) -> None:
+        """Read the slice and write it back as a dry run.
+
+        Raise ``HookError`` if a claim would fail.
+        """
         observed = await self._call("GET", request)
         me = self._me(request, self._environment.server_name)
         decide(observed, term=(term_of(observed) or 0) + 1, me=me)  # for its errors
@@ -177,6 +191,7 @@ class KubernetesHook:
             await self._call("PUT", request, observed, is_dry_run=True)
 
     def _me(self, request: _Request, name: str) -> Me:
+        """Return this pod's details for the slice, under the server name ``name``."""
         return Me(
             name=name,
             address=self._environment.pod_ip,
@@ -201,6 +216,7 @@ class KubernetesHook:
             await session.close()
 
     async def _hold(self, request: _Request, term: int, me: Me, log: Any) -> None:
+        """Reconcile the slice periodically and retry errors. Return when another leader has it."""
         pauses = iter(RETRY)
         while True:
             try:
@@ -224,7 +240,10 @@ class KubernetesHook:
             await asyncio.sleep(ASSERT_SECONDS)
 
     async def _route_second_family(self, request: _Request, term: int, me: Me) -> None:
-        """Copy the route to the second family's slice. The operator repairs a failure."""
+        """On a dual-stack pod, point the slice of the second IP family here too.
+
+        A failure is only logged, because the operator repairs it.
+        """
         for address in self._environment.pod_ips[1:]:
             name = f"{request.endpoint_slice}-ipv{6 if ':' in address else 4}"
             second = replace(request, endpoint_slice=name)
@@ -239,6 +258,10 @@ class KubernetesHook:
                 _log.debug("second route not written", slice=name, error=str(error))
 
     async def _reconcile(self, request: _Request, term: int, me: Me) -> Write | Keep | Yield:
+        """Read the slice, point it here if needed and allowed, and return that decision.
+
+        Raises ``HookError`` if a request fails, or after ``CONFLICTS_MAX`` write conflicts.
+        """
         for _ in range(CONFLICTS_MAX):
             endpoint_slice = await self._call("GET", request)
             self.witness.note(endpoint_slice)
@@ -252,6 +275,7 @@ class KubernetesHook:
         raise HookError(f"the EndpointSlice changed {CONFLICTS_MAX} times under our hands")
 
     async def _release(self, request: _Request, term: int, me: Me) -> None:
+        """Try once to remove this server from the slice. A failure is only logged."""
         log = _log.bind(hook="kubernetes", slice=request.endpoint_slice, term=term)
         with contextlib.suppress(TimeoutError, HookError, _Conflict):
             async with asyncio.timeout(RELEASE_SECONDS):
@@ -270,7 +294,7 @@ class KubernetesHook:
         *,
         is_dry_run: bool = False,
     ) -> dict[str, Any]:
-        """Send one request to the API server.
+        """GET or PUT the request's EndpointSlice, and return the slice in the response.
 
         Raises:
             HookError: the request failed or was refused.
@@ -320,6 +344,7 @@ class KubernetesHook:
         return self._session
 
     def _token(self) -> str:
+        """Read the service account's token from its file, or raise ``HookError``."""
         # Read each time: Kubernetes replaces it about every hour, and it is in memory anyway.
         path = self._directory / "token"
         try:
@@ -331,6 +356,9 @@ class KubernetesHook:
         return token
 
     def _namespace(self) -> str:
+        """Return the namespace from ONED_NAMESPACE or the service account, or raise
+        ``HookError``.
+        """
         if self._environment.namespace:
             return self._environment.namespace
         path = self._directory / "namespace"
@@ -343,7 +371,7 @@ class KubernetesHook:
         return namespace
 
     def _report(self, trouble: str, log: Any) -> None:
-        """Log a problem once, and again every ``REPEAT_SECONDS`` while it lasts."""
+        """Remember the current error, and log it if it is new or ``REPEAT_SECONDS`` have passed."""
         now = asyncio.get_running_loop().time()
         if trouble != self._trouble[0] or now - self._trouble[1] > REPEAT_SECONDS:
             self._trouble = (trouble, now)
@@ -351,10 +379,11 @@ class KubernetesHook:
 
 
 def _parse(arguments: Sequence[str]) -> _Request:
+    """Parse ``leader|follower <endpointslice> [port]``, or raise ``ConfigError``."""
     usage = 'ARGUMENTS of the kubernetes hook are "leader|follower <endpointslice> [port]"'
-    given = f"not {' '.join(arguments)!r}"
+    complaint = f"not {' '.join(arguments)!r}"
     if not 2 <= len(arguments) <= 3 or arguments[0] not in (Side.LEADER, Side.FOLLOWER):  # noqa: PLR2004
-        raise ConfigError(f"{usage}, {given}")
+        raise ConfigError(f"{usage}, {complaint}")
     if not _NAME.fullmatch(arguments[1]):
         raise ConfigError(f"{usage}; {arguments[1]!r} cannot be an EndpointSlice's name")
     port = constants.RPC_PORT
@@ -367,6 +396,7 @@ def _parse(arguments: Sequence[str]) -> _Request:
 
 
 def _api_server(environ: Mapping[str, str]) -> str:
+    """Return the API server's URL from a pod's environment, or "" if that does not name it."""
     host = environ.get("KUBERNETES_SERVICE_HOST")
     port = environ.get("KUBERNETES_SERVICE_PORT")
     if not host or not port:
@@ -375,6 +405,7 @@ def _api_server(environ: Mapping[str, str]) -> str:
 
 
 def _tls(authority: Path) -> ssl.SSLContext:
+    """Return a client TLS context that trusts the CA in this file, or raise ``HookError``."""
     try:
         context = client_context(authority)
     except (OSError, ssl.SSLError) as error:
@@ -384,6 +415,7 @@ def _tls(authority: Path) -> ssl.SSLContext:
 
 
 def _parsed_slice(content: bytes, what: str) -> dict[str, Any]:
+    """Parse an EndpointSlice from JSON, or raise a ``HookError`` that begins with ``what``."""
     try:
         parsed = json.loads(content)
     except ValueError as error:

@@ -106,7 +106,10 @@ def solicited_node(address: IPv6Address) -> IPv6Address:
 
 
 def parse(frame: bytes, address: IPv4Address | IPv6Address) -> Message | None:
-    """Read a question for ``address``, or an answer to one. An announcement is neither."""
+    """Parse a frame that asks for ``address`` or answers such a request.
+
+    Returns None for any other frame, including an announcement.
+    """
     if isinstance(address, IPv4Address) and len(frame) >= _ARP.size:
         *_, operation, hardware, sender, _, target = _ARP.unpack_from(frame)
         subject = {_REQUEST: target, _REPLY: sender}.get(operation)
@@ -164,21 +167,23 @@ class Question:
         self._socket.close()
 
     def others(self) -> list[str]:
-        """The Ethernet addresses of other machines that have the address."""
+        """Read the answers so far, and return the MACs of other machines that have the address."""
         find = _arp_sender if self._address.version == 4 else _advertiser  # noqa: PLR2004
-        found = {find(message, self._address) for message in self._messages()} - {None}
-        if found:
+        macs = {find(message, self._address) for message in self._messages()} - {None}
+        if macs:
             # A machine with two cards in one network answers itself.
-            found -= {hardware_address(name) for _, name in socket.if_nameindex()}
-        return sorted(each.hex(":") for each in found if each is not None)
+            macs -= {hardware_address(name) for _, name in socket.if_nameindex()}
+        return sorted(mac.hex(":") for mac in macs if mac is not None)
 
     def _messages(self) -> Iterator[bytes]:
+        """Yield up to ``_FRAMES_MAX`` received packets, without blocking."""
         with contextlib.suppress(BlockingIOError):
             for _ in range(_FRAMES_MAX):
                 yield self._socket.recv(2048)
 
 
 def _arp_sender(frame: bytes, address: IPv4Address | IPv6Address) -> bytes | None:
+    """Return the sender's MAC of an ARP frame that comes from ``address``, and otherwise None."""
     if len(frame) < _ARP.size:
         return None
     _, _, _, _, _, hardware, sender, _, _ = _ARP.unpack_from(frame)
@@ -186,7 +191,10 @@ def _arp_sender(frame: bytes, address: IPv4Address | IPv6Address) -> bytes | Non
 
 
 def _advertiser(message: bytes, address: IPv4Address | IPv6Address) -> bytes | None:
-    """Return the target link-layer address, which an answer to a probe always includes."""
+    """Return the MAC in a neighbour advertisement for ``address``, and otherwise None.
+
+    An answer to a probe always has this target link-layer address option.
+    """
     target = message[8:24]
     option = message[24:26]
     hardware = message[26:32]
@@ -196,12 +204,16 @@ def _advertiser(message: bytes, address: IPv4Address | IPv6Address) -> bytes | N
 def _arp(
     hardware: bytes, operation: int, sender: IPv4Address, to: bytes, target: IPv4Address
 ) -> bytes:
+    """Build a broadcast ARP frame. ``hardware`` and ``to`` are the sender's and target's MACs."""
     body = struct.pack("!HHBBH", 1, 0x0800, 6, 4, operation)
     body += hardware + sender.packed + to + target.packed
     return _BROADCAST + hardware + struct.pack("!H", _ETHERTYPE_ARP) + body
 
 
 def _icmpv6(hardware: bytes, sender: IPv6Address, to: IPv6Address, kind: int, body: bytes) -> bytes:
+    """Build the Ethernet frame of an ICMPv6 message of type ``kind`` for the multicast group
+    ``to``.
+    """
     length = 4 + len(body)
     pseudo = sender.packed + to.packed + struct.pack("!II", length, _ICMPV6)
     checksum = _checksum(pseudo + struct.pack("!BBH", kind, 0, 0) + body)
@@ -213,6 +225,7 @@ def _icmpv6(hardware: bytes, sender: IPv6Address, to: IPv6Address, kind: int, bo
 
 
 def _checksum(data: bytes) -> int:
+    """Return the Internet checksum (RFC 1071) of data of an even length."""
     total: int = sum(struct.unpack(f"!{len(data) // 2}H", data))
     while total >> 16:
         total = (total & 0xFFFF) + (total >> 16)

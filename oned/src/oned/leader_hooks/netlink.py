@@ -73,24 +73,28 @@ def is_assigned(ip: IPv4Address | IPv6Address) -> bool:
 
 
 def _addresses(index: int) -> list[Present]:
+    """Return the IP addresses of the interface with this index, or with 0 of all interfaces."""
     request = _ADDRESS.pack(socket.AF_UNSPEC, 0, 0, 0, index)
-    found = []
+    addresses = []
     for payload in _ask(_GET_ADDRESS, _DUMP, request):
-        family, prefix, flags, _, where = _ADDRESS.unpack_from(payload)
-        if index not in (where, _ALL_INTERFACES) or family not in (socket.AF_INET, socket.AF_INET6):
+        family, prefix, flags, _, its_index = _ADDRESS.unpack_from(payload)
+        if index not in (its_index, _ALL_INTERFACES) or family not in (
+            socket.AF_INET,
+            socket.AF_INET6,
+        ):
             continue
         attributes = dict(_attributes(payload[_ADDRESS.size :]))
         packed = attributes.get(_IFA_LOCAL) or attributes[_IFA_ADDRESS]
         if _IFA_FLAGS in attributes:
             (flags,) = _FLAGS.unpack(attributes[_IFA_FLAGS])
-        found.append(
+        addresses.append(
             Present(
                 ip_interface((packed, prefix)),
                 permanent=bool(flags & _PERMANENT),
                 secondary=family == socket.AF_INET and bool(flags & _SECONDARY),
             )
         )
-    return found
+    return addresses
 
 
 def put(interface: str, address: Interface, seconds: int | None, *, route: bool = True) -> None:
@@ -140,7 +144,7 @@ def hardware_address(interface: str) -> bytes | None:
 
 
 def link_trouble(interface: str) -> str:
-    """Say why an interface carries no traffic, as a phrase about this server; "" if it does."""
+    """Return a phrase like "has no link on eth0" if an interface is missing or down, or else ""."""
     if (answer := _query(interface, _SIOCGIFFLAGS)) is None:
         return f"has no interface {interface}"
     (flags,) = struct.unpack_from("=H", answer, 16)
@@ -150,6 +154,7 @@ def link_trouble(interface: str) -> str:
 
 
 def _query(interface: str, request: int) -> bytes | None:
+    """Run the ioctl ``request`` on an interface, and return its ``ifreq``, or None on failure."""
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as any_socket:
         try:
             return fcntl.ioctl(any_socket, request, struct.pack("40s", interface.encode()))
@@ -164,6 +169,7 @@ def _change(
     address: Interface,
     attributes: bytes = b"",
 ) -> None:
+    """Send a request of type ``kind`` to add or delete an address. Raise ``OSError`` if refused."""
     family = socket.AF_INET if address.version == 4 else socket.AF_INET6  # noqa: PLR2004
     prefix = address.network.prefixlen
     body = _ADDRESS.pack(family, prefix, 0, 0, socket.if_nametoindex(interface))
@@ -200,11 +206,13 @@ def _ask(kind: int, flags: int, body: bytes) -> Iterator[bytes]:
 
 
 def _attribute(kind: int, value: bytes) -> bytes:
+    """Encode one netlink attribute, with its header and padding."""
     length = _ATTRIBUTE.size + len(value)
     return _ATTRIBUTE.pack(length, kind) + value.ljust(_aligned(len(value)), b"\0")
 
 
 def _attributes(data: bytes) -> Iterator[tuple[int, bytes]]:
+    """Yield the type and value of each netlink attribute in ``data``."""
     while len(data) >= _ATTRIBUTE.size:
         length, kind = _ATTRIBUTE.unpack_from(data)
         yield kind, data[_ATTRIBUTE.size : length]
@@ -212,4 +220,5 @@ def _attributes(data: bytes) -> Iterator[tuple[int, bytes]]:
 
 
 def _aligned(length: int) -> int:
+    """Round a length up to a multiple of 4."""
     return (length + 3) & ~3

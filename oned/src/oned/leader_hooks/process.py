@@ -63,6 +63,7 @@ class _Output:
         self._loop.add_reader(self._read, self._take)
 
     def _take(self) -> bool:
+        """Read one chunk and keep the last ``OUTPUT_BYTES``. Return False if nothing was read."""
         try:
             chunk = os.read(self._read, _CHUNK)
         except BlockingIOError:
@@ -78,6 +79,7 @@ class _Output:
         return True
 
     def close(self) -> str:
+        """Drain and close the pipe, and return the kept text, with a note if some was dropped."""
         for _ in range(OUTPUT_BYTES // _CHUNK + 1):  # what a pipe can hold at most
             if not self._take():
                 break
@@ -162,6 +164,10 @@ def _inherited_environment() -> dict[str, str]:
 
 
 async def _wait(process: asyncio.subprocess.Process, program: str, seconds: float | None) -> int:
+    """Return a process's exit code. On timeout or cancellation, terminate its group and raise.
+
+    A timeout is raised as ``HookError``.
+    """
     try:
         async with asyncio.timeout(seconds):
             return await process.wait()
@@ -173,6 +179,10 @@ async def _wait(process: asyncio.subprocess.Process, program: str, seconds: floa
 
 
 async def _terminate(process: asyncio.subprocess.Process, program: str) -> None:
+    """Send the process's group SIGTERM, and later SIGKILL if needed.
+
+    Log an error if it survives.
+    """
     for number, seconds in ((signal.SIGTERM, TERMINATE_SECONDS), (signal.SIGKILL, KILL_SECONDS)):
         if process.returncode is not None:
             return

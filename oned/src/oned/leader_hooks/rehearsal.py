@@ -26,11 +26,11 @@ class Rehearses(Protocol):
 
 
 class Costly:
-    """Limits how often a costly check runs. A first failure is checked again at once.
+    """Caches the result of an expensive check. A first failure is not cached.
 
     Args:
-        good_seconds: how long a success stands.
-        bad_seconds: how long a repeated failure stands.
+        good_seconds: how long a success is cached.
+        bad_seconds: how long a repeated failure is cached.
     """
 
     def __init__(self, good_seconds: float, bad_seconds: float) -> None:
@@ -40,7 +40,10 @@ class Costly:
         self._until = -math.inf
 
     async def error(self, check: Callable[[], Awaitable[object]], *, afresh: bool = False) -> str:
-        """Return the message of the ``HookError`` that ``check`` raises, or ""."""
+        """Return the message of the ``HookError`` that ``check`` raises, or "" if it passes.
+
+        The result may come from the cache. ``afresh`` ignores a cached success.
+        """
         if time.monotonic() >= self._until or (afresh and not self._error):
             try:
                 await check()
@@ -48,5 +51,6 @@ class Costly:
                 self._until = time.monotonic() + (self._bad_seconds if self._error else 0.0)
                 self._error = str(error)
             else:
-                self._error, self._until = "", time.monotonic() + self._good_seconds
+                self._error = ""
+                self._until = time.monotonic() + self._good_seconds
         return self._error

@@ -4,6 +4,9 @@ The node reports each new role, and a separate task runs the hooks, so a hook ca
 nor make a server step down. OpenNebula starts each hook in a detached thread, so a slow hook of an
 old role may finish last. Here, the older hook has exited or been killed before the newer one
 starts.
+
+A hook is an executable, or *resident*: it runs inside the daemon. An ``Occasion`` is the role and
+term for which it runs.
 """
 
 from __future__ import annotations
@@ -55,7 +58,7 @@ CLOSE_SECONDS = 10.0
 """How long shutdown waits for the follower hook, which releases the floating IP."""
 
 RERUN_SECONDS = 30.0
-"""The pause before a leader hook runs again that has ended well, but has not added its address."""
+"""The pause before rerunning a leader hook that has succeeded without adding its address."""
 
 ALIASES = {"raft/vip.sh": "vip"}
 """OpenNebula's scripts that a resident hook stands in for, if they are missing or lack sudo."""
@@ -68,11 +71,14 @@ class _Runnable(Protocol):
 
     patience: float
 
-    def addresses(self) -> tuple[Floating, ...]: ...
+    def addresses(self) -> tuple[Floating, ...]:
+        """Return the floating IPs in the hook's arguments."""
 
-    async def run(self, occasion: Occasion) -> None: ...
+    async def run(self, occasion: Occasion) -> None:
+        """Run the hook once, and raise ``HookError`` if it fails."""
 
-    async def rehearse(self, *, afresh: bool) -> str: ...
+    async def rehearse(self, *, afresh: bool) -> str:
+        """Return why the hook would fail as the leader hook, or "", without running it."""
 
 
 @dataclass(slots=True)
@@ -85,9 +91,11 @@ class _ResidentHook:
         await self.resident.run(self.arguments, occasion)
 
     def addresses(self) -> tuple[Floating, ...]:
+        """Return the floating IPs in the hook's arguments."""
         return named_addresses(self.arguments)
 
     async def rehearse(self, *, afresh: bool) -> str:
+        """Return why this would fail as the leader hook; "" if it would not, or has no dry run."""
         if not isinstance(self.resident, Rehearses):
             return ""
         if self.arguments[0] == Side.FOLLOWER:
@@ -105,6 +113,10 @@ class _Executable:
     stand_in: _StandIn | None = None
 
     async def rehearse(self, *, afresh: bool) -> str:  # noqa: ARG002
+        """Return why the program could not start or its floating IPs not be held, or "".
+
+        This also updates ``changed_ns``, and checks a changed script's use of sudo again.
+        """
         before = self.changed_ns
         if trouble := await asyncio.to_thread(self._file_trouble):
             return f"cannot run its leader hook: {self.path} {trouble}"
@@ -113,6 +125,7 @@ class _Executable:
         return await self.floating.obstacle(self.addresses())
 
     def _file_trouble(self) -> str:
+        """Store the file's ctime in ``changed_ns``, and return why it cannot be run, or ""."""
         with contextlib.suppress(OSError):
             self.changed_ns = self.path.stat().st_ctime_ns
         return why_not_executable(self.path)
@@ -122,11 +135,13 @@ class _Executable:
         return named_addresses(self.arguments)
 
     async def run(self, occasion: Occasion) -> None:
+        """Run the program. A solo leader first checks that no other machine has its addresses."""
         if occasion.side is Side.LEADER:
             await self.floating.check_unused(self.addresses())
         await self.run_program(occasion)
 
     async def run_program(self, occasion: Occasion) -> None:
+        """Run the program and log its output. Raise ``HookError`` unless it exits with 0."""
         result = await execute(str(self.path), *self.arguments, environment=occasion.environment())
         log = _log.bind(
             hook=str(self.path), role=occasion.side.value, term=occasion.term, code=result.code
@@ -148,6 +163,7 @@ class _StandIn(_ResidentHook):
     run_script: Callable[[Occasion], Awaitable[None]]
 
     async def run(self, occasion: Occasion) -> None:
+        """Run the resident hook and the script concurrently. Only the former's failure counts."""
         script = Supervisor().awaited("hook script", self._run_script(occasion))
         try:
             await self.resident.run(self.arguments, occasion)
@@ -156,6 +172,7 @@ class _StandIn(_ResidentHook):
             await _cancel(script)
 
     async def _run_script(self, occasion: Occasion) -> None:
+        """Run the script, and ignore its ``HookError``."""
         with contextlib.suppress(HookError):
             await self.run_script(occasion)
 
@@ -238,17 +255,24 @@ class HookRunner:
         return self._health.repairs
 
     def note_result(self, *, is_missing: bool) -> None:
-        """Note whether this leader lacks a floating IP, and if so, rerun its hook now and then."""
+        """Record whether this leader lacks a floating IP, and if so, rerun its finished hook.
+
+        A rerun happens no sooner than ``RERUN_SECONDS`` after the last run.
+        """
         self._is_address_missing = is_missing
         if is_missing and time.monotonic() >= self._rerun_at and not self._closing.is_set():
             self._newer.set()
 
     def prolong_failure(self) -> None:
-        """Keep remembering how the hook failed when this server last led."""
+        """Restart the period for which the leader hook's recent failure is still reported."""
         self._health.prolong()
 
     async def obstacle(self, *, afresh: bool = False) -> str:
-        """Say why the leader hook fails or would fail, as a phrase about this server, or ""."""
+        """Return why the leader hook fails or would fail, as a phrase about this server, or "".
+
+        This makes a dry run and updates the hook's health. If the hook appears to be repaired, a
+        leader retries it immediately. ``afresh`` asks the hook not to use a cached success.
+        """
         hook = self._hooks.get(Side.LEADER)
         if hook is None or self.is_suspended:
             return ""
@@ -267,18 +291,19 @@ class HookRunner:
         return self._health.judge_follower()
 
     def became_leader(self, term: int) -> None:
-        """Run the leader hook. Call this once the server leads in ``term`` and serves requests."""
+        """Schedule the leader hook. Call this once the server leads and serves requests."""
         self._request(Side.LEADER, term)
 
     def became_follower(self, term: int) -> None:
-        """Run the follower hook, unless this server already was a follower."""
+        """Schedule the follower hook, unless this server already was a follower."""
         if self._latest is None or self._latest.side is Side.LEADER:
             self._request(Side.FOLLOWER, term)
 
     def hold(self, *, is_held: bool) -> None:
-        """Suspend hooks while the zone is inactive. Afterwards, run the hook of the current role.
+        """Suspend the hooks if ``is_held``, or resume them and run that of the current role.
 
-        The exception is ``kubernetes``, which only writes the route of this zone's own Service.
+        This is for an inactive zone. ``kubernetes`` is never suspended, because it only writes the
+        route of this zone's own Service.
         """
         if is_held != self._is_held:
             self._is_held = is_held
@@ -303,6 +328,10 @@ class HookRunner:
             await resident.close()
 
     def _configured(self, side: Side, settings: HookSettings | None) -> _Runnable | None:
+        """Build the resident or executable hook that ``settings`` names; None without a command.
+
+        Raises ``ConfigError`` if a resident hook rejects its arguments.
+        """
         if settings is None:
             return None
         log = _log.bind(hook=f"RAFT_{side.name}_HOOK")
@@ -329,6 +358,10 @@ class HookRunner:
         return _ResidentHook(resident, arguments)
 
     def _executable(self, path: Path, arguments: list[str]) -> _Executable:
+        """Build an executable hook.
+
+        ``raft/vip.sh`` gets a resident fallback for when sudo fails.
+        """
         hook = _Executable(path, arguments, self._patience, self._floating)
         for script_name, name in ALIASES.items():
             if path.match(script_name) and name in self._residents and hook.addresses():
@@ -339,6 +372,10 @@ class HookRunner:
         return hook
 
     def _request(self, side: Side, term: int) -> None:
+        """Have the worker task run the hook for this role and term, and start it if necessary.
+
+        Does nothing if that is already the latest request, or the runner is closing.
+        """
         occasion = Occasion(side, term, self._server_id(), self._environment.server_name)
         if self._closing.is_set() or occasion == self._latest:
             return
@@ -348,6 +385,7 @@ class HookRunner:
             self._worker.keep("hooks", self._work)
 
     async def _work(self) -> None:
+        """Run the hook of the latest role after each request, until the runner closes."""
         self._newer.set()  # After a restart, run the hook of the current role again.
         while not (self._closing.is_set() and not self._newer.is_set()):
             await background.first(self._newer.wait(), self._closing.wait())
@@ -372,7 +410,10 @@ class HookRunner:
 
     @contextlib.asynccontextmanager
     async def _renewing(self, occasion: Occasion, hook: _Runnable | None) -> AsyncIterator[None]:
-        """Renew the addresses that an executable adds, until its role is over and it has exited."""
+        """Renew the floating IPs that an executable leader hook adds, during the block.
+
+        Afterwards they are left to expire. For other hooks, this does nothing.
+        """
         added = hook.addresses() if isinstance(hook, _Executable) else ()
         if occasion.side is Side.FOLLOWER or not added:
             yield
@@ -385,6 +426,10 @@ class HookRunner:
             await self._floating.expire(added)
 
     async def _renew(self, addresses: Sequence[Floating]) -> None:
+        """Renew the addresses that a script adds, until cancelled.
+
+        Log a ``HookError`` and return.
+        """
         try:
             await self._floating.hold(addresses, added=False)
         except HookError as error:
@@ -406,7 +451,11 @@ class HookRunner:
                     return
 
     async def _attempt(self, hook: _Runnable, occasion: Occasion) -> tuple[str, str | None]:
-        """Run a hook once. Return the outcome, and the error if it has failed."""
+        """Run a hook once, and cancel it if a new role arrives and its ``patience`` runs out.
+
+        Returns:
+            ``success``, ``failed`` or ``replaced``, and the error message or None.
+        """
         tasks = Supervisor()
         run = tasks.awaited(f"hook {occasion.side}", hook.run(occasion))
         newer = tasks.awaited("next role", self._newer.wait())
@@ -431,6 +480,7 @@ class HookRunner:
 
 
 def _is_own_route(hook: _Runnable | None) -> bool:
+    """Return True if this is the resident ``kubernetes`` hook."""
     return isinstance(hook, _ResidentHook) and isinstance(hook.resident, KubernetesHook)
 
 

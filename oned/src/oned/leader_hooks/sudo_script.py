@@ -34,7 +34,10 @@ class SudoScript:
         self._is_refused: bool | None = None
 
     async def is_refused(self, *, afresh: bool = False) -> bool:
-        """Return whether it adds addresses with ``sudo``, which this process may not use."""
+        """Return True if the script adds addresses with ``sudo``, and this process cannot use it.
+
+        The answer is cached unless ``afresh`` is set. A new refusal is logged.
+        """
         if afresh or self._is_refused is None:
             refusal = await _sudo_refusal() if await asyncio.to_thread(self._needs_sudo) else ""
             if refusal and not self._is_refused:
@@ -47,6 +50,9 @@ class SudoScript:
         return self._is_refused
 
     def _needs_sudo(self) -> bool:
+        """Return True if the script has a command like ``sudo ip address add``; False if
+        unreadable.
+        """
         try:
             with self._path.open("rb") as file:
                 return _ADDS_WITH_SUDO.search(file.read(SCRIPT_BYTES)) is not None

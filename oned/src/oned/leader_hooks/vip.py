@@ -52,7 +52,11 @@ class Vip:
         addresses.parse_arguments(arguments)
 
     async def run(self, arguments: Sequence[str], occasion: Occasion) -> None:
-        """Hold the addresses until cancelled, or release them. See ``Resident``."""
+        """As the leader, start the services and hold the addresses until cancelled.
+
+        As a follower, remove the addresses and stop the services. Raises ``HookError`` if an
+        address cannot be added or removed.
+        """
         request = addresses.parse_arguments(arguments)
         log = _log.bind(hook="vip", role=request.side.value, term=occasion.term)
         if request.side is Side.FOLLOWER:
@@ -66,7 +70,7 @@ class Vip:
             await self._floating.hold(request.addresses)
 
     async def rehearse(self, arguments: Sequence[str], *, afresh: bool) -> str:  # noqa: ARG002
-        """Check the interfaces, and the right to change them. See ``Rehearses``."""
+        """Return why this server could not hold the addresses in ``arguments``, or ""."""
         return await self._floating.obstacle(addresses.named_addresses(arguments))
 
     async def close(self) -> None:
@@ -91,6 +95,7 @@ class Vip:
             log.warning("services not switched", error=str(error))
 
     async def _switch_service(self, verb: str, unit: str, log: Any) -> None:
+        """Run ``systemctl start`` or ``stop`` (the ``verb``) on a unit, and log the outcome."""
         # OpenNebula's sudoers rules name services without their suffix.
         name = unit.removesuffix(".service")
         result = await execute(*self._sudo, "systemctl", verb, name, seconds=SERVICE_SECONDS)

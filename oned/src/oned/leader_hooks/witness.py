@@ -1,4 +1,8 @@
-"""What Kubernetes knows of a zone that its volumes may have lost: see ``oned.server.reverts``."""
+"""Keeps evidence in Kubernetes that shows if the volumes of all servers were rolled back.
+
+The *mark* is an annotation with a committed Raft index on the leader's EndpointSlice.
+``oned.server.reverts`` compares it with the log.
+"""
 
 from __future__ import annotations
 
