@@ -84,12 +84,17 @@ class Backups:
 
     @property
     def chain(self) -> int:
-        """The image that gets the next increment; -1 if the next backup is a full one."""
+        """The ID of the backup image that gets the next increment, or -1 if a full backup is
+        next.
+        """
         return int(self.config.get("INCREMENTAL_BACKUP_ID") or -1)
 
     @property
     def checkpoint(self) -> str:
-        """The label of the last increment, under which the disks track their changes."""
+        """The name of the last incremental backup's checkpoint, or "" if there is none.
+
+        The disks track which blocks have changed since that checkpoint.
+        """
         return self.config.get("LAST_BACKUP_ID", "")
 
     def configured(self, **items: object) -> Backups:

@@ -49,7 +49,7 @@ class Settings(NamedTuple):
 def settings(template: Template) -> Settings:
     """Read ONE_DRS from a cluster's template, with defaults for missing or invalid values.
 
-    Values that were stored at zone level 3 may be invalid.
+    Earlier releases stored the values without validation.
     """
     drs = template.vector("ONE_DRS") or Vector()
     limits = [_LIMIT.read(drs.get(name, ""), -1) for name in _LIMITS]

@@ -17,6 +17,7 @@ class PciId(Type[str]):
     """The ID of a vendor, device or class, as four hex digits."""
 
     def parse(self, text: str) -> str:
+        """Return a PCI ID as four lowercase hex digits. Raise ``BadValue`` if it is invalid."""
         word = bare(text).lower().removeprefix("0x")
         if not re.fullmatch(r"[0-9a-f]{1,4}", word):
             raise BadValue("up to four hex digits, such as 10de")
@@ -129,9 +130,9 @@ def is_for_pinned_vms(host: Template, cluster: Template) -> bool:
 
 
 def check_level(call: Call, new: Template, old: Template) -> None:
-    """Raise ``Failure`` if an update sets PIN_POLICY to PINNED while old servers would ignore it.
+    """Raise ``Failure`` if ``new`` newly sets PIN_POLICY to PINNED before all servers support it.
 
-    That is the case up to zone level 3.
+    That needs version 4 of the zone's stored formats (its level). ``old`` is the former template.
     """
     if is_for_pinned_vms(new, Template()) and not is_for_pinned_vms(old, Template()):
         call.require(Level.OPERATIONS, "PIN_POLICY")

@@ -1,4 +1,8 @@
-"""The attributes that configure fencing and the restart of VMs."""
+"""Declares and validates the attributes that configure fencing and the restart of VMs.
+
+The checks compare a ``new`` template with the ``old`` one. The zone's *level* is the version of its
+stored formats. Below level 4, some servers may ignore HA_POLICY, HA_BLOCKLIST and FENCE_AGENT.
+"""
 
 from __future__ import annotations
 
@@ -48,10 +52,9 @@ DEVICE: Fields = {
 
 
 def check_level(call: Call, new: Template, old: Template) -> None:
-    """Raise ``Failure`` if an update sets an HA policy or FENCE_AGENT that old servers would
-    ignore.
+    """Raise ``Failure`` if ``new`` sets HA_POLICY, HA_BLOCKLIST or FENCE_AGENT below level 4.
 
-    That is the case up to zone level 3.
+    Unchanged values pass, and so do invalid values of the first two, which have no effect.
     """
     for name in (*POLICY, "FENCE_AGENT"):
         is_label = name in POLICY and POLICY[name].read(new.get(name), None) is None
@@ -60,18 +63,22 @@ def check_level(call: Call, new: Template, old: Template) -> None:
 
 
 def check_cluster(call: Call, new: Template, old: Template) -> None:
-    """Apply ``check_level``, and refuse a new FENCE_PASSWORD, which a cluster would not encrypt."""
+    """Raise ``Failure`` if a cluster's template sets FENCE_PASSWORD, or HA attributes below level
+    4.
+
+    Only changed values count. A cluster would store the password unencrypted.
+    """
     check_level(call, new, old)
     if new.get("FENCE_PASSWORD") not in ("", old.get("FENCE_PASSWORD")):
         raise internal_error("FENCE_PASSWORD belongs to a host, not to a cluster")
 
 
 def check_host(call: Call, new: Template, old: Template) -> None:
-    """Apply ``check_level``, and validate the fence device of a host that has a FENCE_AGENT.
+    """Validate a host's HA attributes, and its fence device if it has a FENCE_AGENT.
 
     Raises:
-        Failure: FENCE_PASSWORD would be stored unencrypted, or FENCE_OPTIONS has too many, unsafe
-            or malformed items.
+        Failure: the zone's level is too low for a changed attribute, FENCE_PASSWORD would be stored
+            unencrypted, or FENCE_OPTIONS has too many, unsafe or malformed items.
     """
     check_level(call, new, old)
     if not new.get("FENCE_AGENT"):

@@ -30,6 +30,7 @@ class Reserved(types.Type[Reservation]):
     meaning: str
 
     def parse(self, text: str) -> Reservation:
+        """Parse reserved capacity as a percentage or an absolute amount, or raise ``BadValue``."""
         word = types.bare(text)
         try:
             if word.endswith("%"):
@@ -39,9 +40,10 @@ class Reserved(types.Type[Reservation]):
             raise types.BadValue(f"a percentage of up to 100% or {self.meaning}") from None
 
     def part_of(self, total: int, text: str) -> int:
-        """Return how much of ``total`` the stored value ``text`` reserves, or 0 if it is invalid.
+        """Return how much of the capacity ``total`` the setting ``text`` reserves, or 0 if invalid.
 
-        A value that was stored at zone level 3 may be a fraction, or above 100%.
+        ``text`` is a percentage or an absolute amount. Fractions and values above 100% are
+        accepted, because earlier releases stored them.
         """
         word = types.bare(text)
         stored = Reservation(_STORED.read(word.removesuffix("%"), 0), word.endswith("%"))

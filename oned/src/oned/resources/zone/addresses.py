@@ -1,4 +1,8 @@
-"""Stores the addresses to which ``oned move`` has moved servers."""
+"""Stores the new addresses of servers that ``oned move`` has moved.
+
+After a move, this server's Raft configuration has the new addresses, while the zone's row in the
+database still has the old ones.
+"""
 
 from __future__ import annotations
 
@@ -10,14 +14,15 @@ from oned.raft.types import Member
 
 
 def are_stored(call: Call) -> bool:
-    """Whether the zone lists each member at the address that this server uses."""
+    """Return True if the zone's row has the same server addresses as the Raft configuration."""
     return not _moved(call, call.load(Zone, call.zone_id))
 
 
 def store(call: Call) -> None:
-    """Store the addresses that this server uses, in the zone and in the member set.
+    """Copy the servers' addresses from the Raft configuration into the zone's row.
 
-    The zone's ENDPOINT follows if it is a moved server's, unless a federation's master owns it.
+    The configuration is replicated in the same log entry. If the zone's ENDPOINT was that of a
+    moved server, it changes too, unless the zone is in a federation.
     """
     with Draft(call) as draft:
         zone = draft.update(call.load(Zone, call.zone_id))

@@ -46,9 +46,10 @@ def aim(draft: Draft, fence: Fence, job: Job, action: str) -> None:
 
 
 def hold(draft: Draft, fence: Fence, objection: str) -> None:
-    """Record ``objection`` in the jobs that have yet to fence the host, and withdraw any power-off.
+    """Pause the fencing of a host because of ``objection``, such as that it answers another server.
 
-    An empty ``objection`` only clears an earlier one.
+    The objection is stored as the error of each job that has yet to isolate the host, and a pending
+    power-off order is withdrawn. An empty ``objection`` only clears such an error.
     """
     for job in fence.jobs:
         if objection and job in fence.isolating_jobs:
@@ -60,10 +61,11 @@ def hold(draft: Draft, fence: Fence, objection: str) -> None:
 
 
 def leave_lost_executors(draft: Draft, fence: Fence, job: Job, silent: Collection[int]) -> None:
-    """Withdraw a job's order if its executor is in ``silent``, is being fenced, or was deleted.
+    """Withdraw a job's order if its executor is unresponsive, is being fenced, or was deleted.
 
-    Also stop waiting for powered-off or deleted hosts to confirm a withdrawal. If a silent one
-    delays the fenced host's return, say so in the job's error.
+    ``silent`` has the IDs of the unresponsive hosts. The withdrawals of former executors that are
+    powered off or deleted are dropped unconfirmed. If an unresponsive one keeps the fenced host
+    from returning to service, the job's error says so.
     """
     reader = draft.call.reader
     if (oid := job.executor) is not None:
@@ -78,9 +80,11 @@ def leave_lost_executors(draft: Draft, fence: Fence, job: Job, silent: Collectio
 
 
 def attempt(draft: Draft, fence: Fence, job: Job, executors: Sequence[int]) -> None:
-    """Store the job's order for the next of ``executors``, if the job is due and has no order.
+    """Store an order that has one of ``executors`` carry out the job. Each retry takes the next.
 
-    If no executor is available, the job's error says so.
+    Nothing is ordered if the job is done, has an order, or must wait for its retry time or a
+    withdrawal, or if that executor has another driver than the failed host. If no executor is
+    available, the job's error says so.
     """
     call = draft.call
     job.must_drain &= bool(job.withdrawing)

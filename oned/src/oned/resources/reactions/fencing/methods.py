@@ -1,4 +1,8 @@
-"""``one.host.fenced`` and ``one.cluster.ha``, which OpenNebula does not have."""
+"""Implements ``one.host.fenced`` and ``one.cluster.ha``, which OpenNebula does not have.
+
+To *fence* a failed host is to power it off or cut it off from storage, so that its VMs can restart
+elsewhere. A cluster can *lose* a host if its other hosts have room for that host's VMs.
+"""
 
 from __future__ import annotations
 

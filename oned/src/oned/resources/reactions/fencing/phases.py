@@ -3,6 +3,9 @@
 To *fence* a host is to power it off with its *fence agent*, or to put it on the storage's
 *blocklist*. Other hosts carry out these two *jobs*. The state is stored in a ``Fence``, so any
 leader can continue.
+
+An *order* is one action that the leader sends to a host. A fenced host that answers again is
+*returning*: it must destroy its stale guests before it is back in service.
 """
 
 from __future__ import annotations
@@ -82,9 +85,10 @@ def advance(call: Call, host_id: int, contact: Contact) -> None:
 
 
 def is_to_be_fenced(call: Call, host_id: int) -> bool:
-    """Return True if ``advance`` would start or continue to fence a host, given permission.
+    """Return True if this silent host, which is not off yet, would be fenced once that is allowed.
 
-    This is meant for a host that is not off yet.
+    To begin, fencing must let one of its VMs restart elsewhere. Fencing that has begun continues if
+    the host is not isolated yet, or can still be powered off.
     """
     host = Host.load(call.reader, host_id)
     fence = fences.load(call.reader, host_id)
@@ -106,10 +110,11 @@ def declare_off(draft: Draft, host: Host) -> None:
 
 
 def may_send(row: OpenOrder, phase: Phase | None) -> bool:
-    """Return True if an order may be sent to a host in this phase. None means "not fenced".
+    """Return True if the order ``row`` may be sent to a host in this ``phase`` of fencing.
 
-    A host that counts as off must start no guest. It gets only withdrawals, and cleanups as it
-    returns.
+    A host that is not being fenced (None) may get any order. Any other must start no guest. It gets
+    only withdrawals of earlier orders and, while it is returning, the orders that remove stale
+    guests.
     """
     action = row.order["work"]["action"]
     is_clean_up = action == "release" and row.purpose in (RETIRE, INTERPOSED)

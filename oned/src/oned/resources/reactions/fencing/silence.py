@@ -2,6 +2,9 @@
 
 To fence a host is to power it off or cut it off from storage. Fencing is suspended when most hosts
 of a cluster fall silent together, because the network is then the likely cause.
+
+A host is *untried* until this leader's first connection to it has succeeded or failed. Its silence
+is *confirmed* once a new connection has failed too.
 """
 
 from __future__ import annotations
@@ -25,6 +28,7 @@ class Silence:
     """
 
     def __init__(self, delay_seconds: float) -> None:
+        """Start with no silent hosts. A host must be silent for ``delay_seconds`` to be fenced."""
         self.since: dict[int, float] = {}
         self.confirmed: set[int] = set()
         self.untried: set[int] = set()
@@ -49,9 +53,11 @@ class Silence:
         self.untried.discard(oid)
 
     def review(self, cluster: int, members: Collection[int], now: float) -> None:
-        """Suspend fencing if at least two, and most, of these hosts fell silent together.
+        """Suspend fencing in ``cluster`` if most of its hosts, and at least two, fell silent
+        together.
 
-        Fencing also waits while the untried hosts could make up that majority.
+        ``members`` are the IDs of its hosts. The suspension lasts ``CALM_SECONDS`` from ``now``.
+        Fencing also waits while the untried hosts could still make up that majority.
         """
         times = sorted(self.since[oid] for oid in members if oid in self.since)
         needed = max(2, len(members) // 2 + 1)

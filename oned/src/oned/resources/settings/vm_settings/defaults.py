@@ -95,9 +95,12 @@ def check(call: Call, holder: PoolObject, old: Template) -> None:
 
 
 def check_delegated(call: Call, holder: PoolObject, old: Template) -> None:
-    """Run ``check``, and refuse changes of EMULATOR, RAW or SPICE_OPTIONS by a non-administrator.
+    """Validate the VM defaults of a cluster or zone, and add warnings to its template.
 
-    This is for clusters and zones: the right to update one must give no access to hosts.
+    Raises:
+        Failure: new I/O limits conflict or are not supported yet, or a non-administrator has
+            changed EMULATOR, RAW or SPICE_OPTIONS from ``old``. The right to update a cluster or
+            zone must give no access to hosts.
     """
     for name in _PRIVILEGED:
         if holder.template.values(name) != old.values(name) and not call.caller.is_admin:

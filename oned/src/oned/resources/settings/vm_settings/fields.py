@@ -113,7 +113,10 @@ def is_arm_cpu(model: str) -> bool:
 
 
 def valid_items(kinds: Items, given: Mapping[str, str]) -> dict[str, str]:
-    """The declared items of a stored vector in canonical form, without malformed ones."""
+    """Return the items of ``given`` that are valid for their type in ``kinds``, in canonical form.
+
+    Unknown and malformed items are left out.
+    """
     values = {key: kinds[key].read(text, None) for key, text in given.items() if key in kinds}
     return {key: kinds[key].format(value) for key, value in values.items() if value is not None}
 

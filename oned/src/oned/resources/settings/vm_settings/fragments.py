@@ -44,7 +44,11 @@ _ENLIGHTENMENTS = (
 
 
 def parse(text: str) -> Node:
-    """Parse a sequence of elements into the children of a new node. It can have no DTD."""
+    """Parse a sequence of XML elements, and return a new root node with them as its children.
+
+    Raises ``BadValue`` if the text is malformed or too large, or has a DTD or text outside the
+    elements.
+    """
     parser = etree.XMLParser(remove_blank_text=True, remove_comments=True, remove_pis=True)
     try:
         root = etree.fromstring(f'<xml xmlns:qemu="{QEMU}">{_TEXT.parse(text)}</xml>', parser)
