@@ -63,9 +63,9 @@ def check_template(new: Template, old: Template) -> None:
     """Validate a VM template's new content, and replace the warnings that are stored in ``new``.
 
     ``old`` is its previous content. Most faults only cause a warning, since a template may be
-    incomplete or meant for another zone. ``Failure`` is raised for an unusable new console
-    password, and for a new misspelling of a protective item such as SECURITY_GROUPS:
-    ``instantiate`` would only warn of that.
+    incomplete or meant for another zone. A new misspelling of a protective item, such as
+    SECURITY_GROUPS or the console's PASSWD, raises ``Failure``: once it is stored, ``instantiate``
+    would only warn of it.
     """
     devices = Template.stored(
         attribute for attribute in new if attribute.name in attributes.VECTORS

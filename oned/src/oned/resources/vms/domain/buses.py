@@ -1,4 +1,7 @@
-"""Adds drives, NICs and their controllers to a libvirt domain's XML."""
+"""Adds drives, NICs and their controllers to a libvirt domain's XML.
+
+A *layout* maps device names, such as ``disk0``, to their bus addresses.
+"""
 
 from __future__ import annotations
 
@@ -58,15 +61,16 @@ def build(domain: Domain) -> None:
 
 
 def boot_disks(vm: Vm, drives: list[Drive]) -> list[str]:
-    """Return the DISK_IDs to boot from without OS/BOOT: at most one disk, then one CD-ROM."""
+    """Return the DISK_IDs to boot from if OS/BOOT is not set: at most one disk, then one CD-ROM."""
     return default_boot(vm, [(it.disk, it.is_system) for it in drives])
 
 
 def default_boot(vm: Vm, drives: Sequence[tuple[Mapping[str, str], bool]]) -> list[str]:
-    """Return the DISK_IDs to boot from without OS/BOOT: at most one disk, then one CD-ROM.
+    """Return the DISK_IDs to boot from if OS/BOOT is not set: at most one disk, then one CD-ROM.
 
-    ``drives`` has each DISK, and whether its image has an operating system.
-    Those from before the last attach are preferred, then those with an operating system.
+    ``drives`` has pairs of a DISK and whether its image holds an operating system. The boot disks
+    that the VM recorded before an attach are preferred, then disks with an operating system, then
+    the lowest TARGET letter.
     """
     former = section(vm, "OS").get(hardware.BOOT_DISKS, "").split()
     ranked = sorted(
@@ -79,10 +83,10 @@ def default_boot(vm: Vm, drives: Sequence[tuple[Mapping[str, str], bool]]) -> li
 
 
 def _boot_order(vm: Vm, drives: list[Drive]) -> dict[str, int]:
-    """Return the boot position of each bootable disk, by DISK_ID.
+    """Return the boot position of each bootable disk, from 1, by DISK_ID.
 
-    The default order applies if no device has an ORDER, as when all that OS/BOOT names were
-    detached.
+    Positions come from the disks' ORDER items, which OS/BOOT sets. If no disk or NIC has one, for
+    example after a detach, the default is one hard disk and then one CD-ROM.
     """
     explicit = {
         drive.disk["DISK_ID"]: int(drive.disk["ORDER"]) for drive in drives if "ORDER" in drive.disk
@@ -106,9 +110,10 @@ def _add_drives(
 
 
 def _add_controllers(devices: Node, vm: Vm, layout: Layout) -> None:
-    """Declare the controllers, including those that libvirt would add by itself.
+    """Append the controllers and the memory balloon of ``layout`` to the element ``devices``.
 
-    Undeclared ones could move into the slot of a detached device.
+    That includes those that libvirt would add by itself, which could otherwise move into the slot
+    of a detached device.
     """
     if bus_addresses.has_scsi(layout):
         devices.append(device_xml.build_scsi_controller(vm, layout))

@@ -1,4 +1,7 @@
-"""Adds the CPU's model, features and topology to a libvirt domain's XML."""
+"""Adds the CPU's model, features and topology to a libvirt domain's XML.
+
+A *legacy* VM is one that release 0.2 created. It keeps the CPU model of that release.
+"""
 
 from __future__ import annotations
 
@@ -87,8 +90,9 @@ def _is_32_bit(vm: Vm) -> bool:
 
 
 def _settings(domain: Domain) -> dict[str, str]:
-    """Return the VM's CPU_MODEL items, completed with suitable defaults of host, cluster and
-    zone.
+    """Return the VM's CPU_MODEL items, completed with the defaults of its host, cluster and zone.
+
+    Defaults for another architecture are skipped, and legacy and 32-bit VMs get none.
     """
     vm = domain.vm
     settings = dict(hardware.section(domain.vm, "CPU_MODEL"))

@@ -1,4 +1,8 @@
-"""libvirt's XML for one disk, NIC or controller. Boot, attach and detach all use it."""
+"""libvirt's XML for one disk, NIC or controller. Boot, attach and detach all use it.
+
+A *layout* maps device names, such as ``disk0``, to their bus addresses. A *legacy* VM is one that
+release 0.2 created.
+"""
 
 from __future__ import annotations
 
@@ -135,6 +139,7 @@ def build_nic(vm: Vm, nic: Mapping[str, str], layout: Layout) -> Node:
 
 
 def build_scsi_controller(vm: Vm, layout: Layout) -> Node:
+    """Return the virtio-scsi ``<controller>`` element, with its bus address from ``layout``."""
     node = etree.Element("controller", type="scsi", index="0", model="virtio-scsi")
     queues = _queues(vm, hardware.effective(vm, "FEATURES").get("VIRTIO_SCSI_QUEUES"))
     thread = hardware.io_threads(vm) or None
@@ -150,7 +155,10 @@ def named_io_thread(disk: Mapping[str, str]) -> int:
 
 
 def _io_thread(vm: Vm, disk: Mapping[str, str]) -> int | None:
-    """Return a disk's I/O thread: its IOTHREAD, or one by round robin. None if the VM has none."""
+    """Return the number of a disk's I/O thread, or None if the VM has no I/O threads.
+
+    That is the disk's IOTHREAD if set. Other disks are spread over the threads by DISK_ID.
+    """
     count = hardware.io_threads(vm)
     return (named_io_thread(disk) or int(disk["DISK_ID"]) % count + 1) if count else None
 

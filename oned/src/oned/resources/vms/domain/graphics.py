@@ -45,9 +45,10 @@ def build(domain: Domain) -> None:
 
 
 def finish(domain: Domain) -> None:
-    """Add the channel of SPICE's agent to a non-legacy VM with a SPICE console.
+    """Add the channel of SPICE's agent, and a controller for it if needed, for a SPICE console.
 
-    The agent shares the clipboard and resizes the screen.
+    The agent shares the clipboard and resizes the screen. A VM that release 0.2 created gets no
+    channel.
     """
     vm = domain.vm
     devices = domain.devices
@@ -80,6 +81,7 @@ def _video_model(vm: Vm) -> str:
 
 
 def _add_video(domain: Domain) -> None:
+    """Add the ``<video>`` device to the domain, unless its model is left to libvirt."""
     if not (model := _video_model(domain.vm)):
         return
     video = hardware.effective(domain.vm, "VIDEO")

@@ -14,8 +14,9 @@ from oned.resources.vms.model import Vm
 
 
 def check(call: Call, vm: Vm) -> None:
-    """Raise ``Failure`` if the machine type, a feature or the zone's level does not suit
-    OS/ARCH.
+    """Raise ``Failure`` if the VM's machine type or one of its FEATURES does not suit OS/ARCH.
+
+    An aarch64 guest is also refused until all servers of the zone support it.
     """
     is_arm = hardware.is_arm(vm)
     features = hardware.without_disabled("FEATURES", hardware.section(vm, "FEATURES"))

@@ -42,7 +42,10 @@ _PCI_DEVICES = (
 
 
 def check(_call: Call, vm: Vm) -> None:
-    """Raise ``Failure`` if a RAW with DATA has a bad TYPE, or invalid XML without VALIDATE = NO."""
+    """Raise ``Failure`` if the VM's RAW has a TYPE other than kvm or qemu, or invalid XML in DATA.
+
+    A RAW without DATA is not checked, and VALIDATE = NO skips the check of the XML.
+    """
     if "DATA" in (raw := hardware.effective(vm, "RAW")):
         with checks.inside("RAW"), checks.within("RAW"):
             checks.optional(raw, "TYPE", _TYPE, "")
@@ -51,7 +54,11 @@ def check(_call: Call, vm: Vm) -> None:
 
 
 def needs_validation(call: Call, vm: Vm) -> bool:
-    """Whether the host must apply libvirt's schema. Without it, libvirt skips unknown XML."""
+    """Return True if the host must validate the domain's XML against libvirt's schema.
+
+    It must if the XML has raw fragments or Hyper-V options, unless RAW has VALIDATE = NO. Without
+    validation, libvirt silently skips unknown XML.
+    """
     is_wanted = checks.is_yes(hardware.section(vm, "RAW"), "VALIDATE", default=True)
     has_hyperv = checks.is_yes(hardware.effective(vm, "FEATURES"), "HYPERV")
     return is_wanted and (has_hyperv or bool(_texts(vm, Defaults(call, vm))))

@@ -71,8 +71,9 @@ def fail(draft: Draft, vm: Vm, reason: str) -> None:
 
 
 def conclude(draft: Draft, vm: Vm, result: Result) -> None:
-    """End the VM's command with the exit code and output in ``result``, or as failed without
-    them.
+    """End the VM's command, and write the exit code and output from ``result`` into QEMU_GA_EXEC.
+
+    If the host's ``result`` does not contain them, the command ends with status ERROR.
     """
     try:
         ending = msgspec.convert(result.get("details"), Ending)
@@ -107,7 +108,11 @@ def next_poll(call: Call, command: RunningCommand) -> Poll | None:
 
 
 def record(call: Call, command: RunningCommand, result: Result | None) -> None:
-    """End a command with its host's result. Without one, end it if its guest is gone."""
+    """End a running command with the ``result`` that its host returned.
+
+    If ``result`` is None, mark the command as failed only if its guest has stopped and cannot
+    resume. Does nothing if ``command`` is no longer the VM's running command.
+    """
     if RUNNING.get(call.reader, command.vm) != command:
         return
     vm = call.load(Vm, command.vm)

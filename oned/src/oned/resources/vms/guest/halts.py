@@ -1,4 +1,7 @@
-"""Shows paused, sleeping and crashed domains in ERROR and in the log. The VM stays RUNNING."""
+"""Shows paused, sleeping and crashed domains in ERROR and in the log. The VM stays RUNNING.
+
+Such a domain is *halted*. A *report* is a host's periodic list of its libvirt domains.
+"""
 
 from __future__ import annotations
 

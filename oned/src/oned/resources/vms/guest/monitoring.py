@@ -1,4 +1,9 @@
-"""Compares the states of VMs with their host's report, which is None for an unreachable host."""
+"""Compares the states of VMs with their host's report, which is None for an unreachable host.
+
+A *report* is the host's periodic list of its libvirt domains. A host is *lost* if it is unreachable
+or cannot list them. An *inspection* asks the host about one VM, and its result corrects the VM's
+state.
+"""
 
 from __future__ import annotations
 
@@ -42,9 +47,10 @@ def differing(call: Call, vms: Iterable[int], report: Report | None) -> list[int
 
 
 def compare(call: Call, oid: int, host_id: int, report: Report | None) -> None:
-    """Order an inspection of a VM whose state disagrees with its host's report.
+    """Request an inspection of the VM ``oid`` if its state disagrees with its host's report.
 
-    If the host is unreachable or cannot list its domains, a RUNNING VM becomes UNKNOWN instead.
+    If the host is lost, a RUNNING VM becomes UNKNOWN instead. A VM that has left ``host_id`` is
+    skipped, and one that is busy with an operation is not inspected.
     """
     vm = call.load(Vm, oid)
     if vm.read_only or not vm.lifecycle_state.is_on_host or vm.current_history.hid != host_id:
@@ -61,8 +67,10 @@ def compare(call: Call, oid: int, host_id: int, report: Report | None) -> None:
 
 
 def _inspect(draft: Draft, vm: Vm) -> None:
-    """Order the host to inspect a VM that is idle or has failed to boot, unless an order is
-    open.
+    """Request an inspection of a VM that has no operation under way, or whose boot has failed.
+
+    Does nothing while the VM waits for another result from its host, because the inspection would
+    cancel that request.
     """
     current = store.load(draft, vm)
     cause = "report differs"

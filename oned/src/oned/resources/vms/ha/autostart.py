@@ -23,10 +23,12 @@ from oned.resources.vms.steps.power import UP
 
 
 def candidates(call: Call, host_id: int, boot_id: str) -> list[int] | None:
-    """Return the IDs of a host's VMs if its boot ID has changed, or [] if none was stored.
+    """Return the IDs of the VMs that may need starting, given the ``boot_id`` that a host reports.
 
-    Returns None if there is nothing to ``record``: the ID is the same, or the zone's level is too
-    low.
+    Returns:
+        All of the host's VMs if ``boot_id`` differs from the stored one, and [] if none is stored
+        yet. None if ``boot_id`` need not be stored, because it is unchanged or the zone's servers
+        are too old.
     """
     known = BOOTS.get(call.reader, host_id)
     if not call.has(BOOTS.level) or (known and known.boot_id == boot_id):
@@ -35,10 +37,15 @@ def candidates(call: Call, host_id: int, boot_id: str) -> list[int] | None:
 
 
 def start(call: Call, oid: int, host_id: int) -> None:
-    """Boot a VM's guest if its settings ask for that, now or after its open operation.
+    """Begin to boot the VM ``oid`` after its host has rebooted, unless its AUTOSTART is NO.
+
+    AUTOSTART defaults to YES if the VM has an HA_POLICY. YES restarts a guest that was running, and
+    ALWAYS also starts a powered-off or suspended one. If an operation is under way, the restart
+    follows it. A VM is skipped if it has left the host, or was found to differ after a restore of
+    the zone.
 
     Raises:
-        Failure: it was powered off, and would exceed a quota; or another zone may run it.
+        Failure: starting the VM would exceed a quota, or another zone may be running it.
     """
     vm = call.load(Vm, oid)
     draft = Draft(call)

@@ -37,10 +37,18 @@ def has_fenced_home(call: Call, vm: Vm) -> bool:
 
 
 def settle(call: Call, oid: int) -> None:
-    """Take the next recovery step that needs no new host, for a VM with a fenced placement.
+    """Recover the VM ``oid`` from a fenced host as far as is possible without choosing a new host.
 
-    That is the first that applies of: ending retired placements, continuing a migration without the
-    fenced host, and recreating a VM that cannot move from its images, if its policy allows that.
+    Each call does only the first of these that applies:
+
+    - Give up its retired placements on fenced hosts.
+    - Let an operation that involves several hosts, or a stopped VM's files, go on without the
+      fenced host.
+    - If the VM cannot move and its HA_POLICY allows it, begin to recreate it from its images. That
+      loses its disks' contents.
+
+    Does nothing while another zone may be running the VMs, or if a restart is unsafe after a
+    restore of the zone.
     """
     vm = call.load(Vm, oid)
     draft = Draft(call)
@@ -87,7 +95,11 @@ def is_due(call: Call, oid: int) -> bool:
 
 
 def carry_out(call: Call, oid: int, host_id: int) -> None:
-    """Move a VM to the host ``host_id``, if a move is still due and that host is MONITORED."""
+    """Move the VM ``oid`` from its fenced home to the host ``host_id``.
+
+    Does nothing unless its HA_POLICY still asks for a new host, and that host is MONITORED. Raises
+    ``Failure`` if the VM cannot move, or the host cannot take it.
+    """
     call.audit_event = describing.by_leader("ha.evacuate")
     host = call.load(Host, host_id)
     if is_due(call, oid) and host.state == MONITORED:
@@ -123,8 +135,9 @@ def move(draft: Draft, vm: Vm, host: Host, *, enforce: bool, by: str) -> None:
 
 
 def explain(call: Call, oid: int, reason: str) -> None:
-    """Write why a VM stays on its fenced host into its SCHED_MESSAGE and log, unless it is
-    there.
+    """Write the ``reason`` why a VM stays on its fenced host into its SCHED_MESSAGE and its log.
+
+    Does nothing if SCHED_MESSAGE already gives that reason, or the host is no longer fenced.
     """
     vm = call.load(Vm, oid)
     message = xml.printable(f"Cannot restart VM elsewhere: {reason}")
