@@ -88,10 +88,14 @@ def _page(call: Call, after: str, uid: int, kind: str, oid: int, since: str, unt
 def newest(
     call: Call, search: Search, after: int, before: int
 ) -> tuple[list[tuple[int, dict[str, Any]]], int]:
-    """Search one step backwards between two IDs, as far as the caller may see the records.
+    """Return the newest visible records that match ``search``, with IDs between two bounds.
+
+    ``after`` and ``before`` are both exclusive. One call examines at most ``SEARCHED_RECORDS``
+    records.
 
     Returns:
-        The records with their times, newest first; and ``before`` for the next step, or 0.
+        A list of ``(time, fields)``, newest first, and the value of ``before`` with which to
+        continue. That value is 0 if nothing was left to search.
     """
     after, conditions = _visible(call, after)
     start = int(call.reader.rows(_START, (after, before, SEARCHED_RECORDS))[0][0] or 0)
@@ -114,7 +118,11 @@ def newest(
 
 
 def _visible(call: Call, after: int) -> tuple[int, _Conditions]:
-    """Return the ID to search after, and the SQL conditions, for the records the caller may see."""
+    """Restrict a search to the records that the caller may see. An administrator sees all.
+
+    Returns ``after``, raised past any records that are hidden from ordinary users, and the SQL
+    conditions that select the caller's own calls and objects.
+    """
     if call.caller.is_admin:
         return after, {}
     own = call.caller.uid, f" {call.caller.uid},"

@@ -52,6 +52,7 @@ def _fitness(call: Call, oid: int) -> str:
 
 
 def overview_xml(overview: Overview) -> str:
+    """Render the servers' fitness and the zone's problems as the XML element FITNESS."""
     servers = "".join(map(_server_xml, overview.servers))
     fields = {
         "server": overview.server,

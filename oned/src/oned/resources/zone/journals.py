@@ -20,17 +20,22 @@ _SUBJECTS = (ObjectType.VM, ObjectType.IMAGE, ObjectType.MARKETPLACEAPP, ObjectT
 
 
 def ended(call: Call, host: str, names: Iterable[str]) -> list[str]:
-    """Return those journal ``names`` that belong to terminated VMs or deleted objects.
+    """Return those of a host's journal ``names`` that belong to terminated VMs or deleted objects.
 
-    None are returned while a restored zone is comparing itself with its hosts, or has not compared
-    this one. A VM that a restored zone lacks may still be reclaimed, so it keeps its journal.
+    After a restore, the list is empty until the zone has compared its database with its hosts,
+    including ``host``. A VM for which that comparison recorded a difference keeps its journal, from
+    which it may still be recovered.
     """
     if comparison.is_open(call.reader) or comparison.source(call.reader, host):
         return []
     kinds = {MODELS[subject].KIND.root.lower(): MODELS[subject].KIND for subject in _SUBJECTS}
 
     def has_ended(name: str) -> bool:
-        """Return True if a journal's object is terminated or deleted, and cannot be reclaimed."""
+        """Return True if the object of the journal ``name`` is terminated or deleted.
+
+        Returns False for an unknown form of name, and for a VM that may still be recovered after a
+        restore.
+        """
         match = _NAME.fullmatch(name)
         if match is None or (kind := kinds.get(match[1])) is None:
             return False

@@ -103,10 +103,11 @@ def _hold_level(call: Call, oid: int, held: bool) -> int:
 
 
 def _restart_server(call: Call, oid: int, number: int) -> int:
-    """Handle ``one.zone.restartserver``: ask whether server ``number`` may stop. Return that ID.
+    """Handle ``one.zone.restartserver``: request permission for a server to stop for a restart.
 
-    This sets ``call.effect`` with the other voters that are unavailable, from which the server
-    decides. A solo server may always stop.
+    Returns the server's ID, ``number``. This only sets ``call.effect``, which lists the other
+    voters that are unavailable. The leader grants or refuses the request when it carries out that
+    effect. A zone's only server may always stop.
     """
     if oid != call.zone_id:
         raise action_error("Servers restart through the target zone endpoints")
@@ -129,12 +130,11 @@ def _restart_server(call: Call, oid: int, number: int) -> int:
 
 
 def _transfer_leader(call: Call, oid: int, number: int, despite: str = "") -> int:
-    """Set ``call.effect`` to make server ``number``, or the ``BEST`` one, the leader.
+    """Request a transfer of leadership through ``call.effect``, and return the next leader's ID.
 
-    Return its ID.
-
-    The impairments in ``despite`` are stored as accepted. If the server leads already, only that
-    happens.
+    ``number`` is that server's ID, or ``BEST`` for the fittest one. ``despite`` names faults, such
+    as a wrong clock, despite which the server is to stay the leader, and is stored. If the server
+    leads already, no transfer is requested.
 
     Raises:
         Failure: the server cannot take over immediately.

@@ -88,7 +88,11 @@ def _adopt(call: Call, oid: int, old_key: str, is_lost: bool) -> int:
 
 
 def _has_only_records(call: Call) -> bool:
-    """Whether the key has encrypted no attribute, but may have sealed records in VMs' backups."""
+    """Return True if no attribute was ever encrypted, but VM backups may depend on the old key.
+
+    A VM's backup contains a record that is protected with that key. So this is assumed if the zone
+    has ever had a VM, and its storage format is new enough for such records.
+    """
     has_had_vms = counters.last_oid(call.reader, Vm.KIND.table) >= 0
     return has_had_vms and call.has(Level.SHARED_FAULTS) and sealing.is_zones_key(call.reader, None)
 
@@ -102,7 +106,11 @@ def _parse(old_key: str) -> AttributeCipher:
 
 
 def _store(call: Call, cipher: AttributeCipher) -> None:
-    """Store the check value and former keys of ``cipher``, and re-encrypt the federation key."""
+    """Make ``cipher`` the zone's key in the database.
+
+    Stores its former keys, and a check value by which servers verify their key file. The private
+    key that identifies the zone in a federation, if any, is re-encrypted.
+    """
     with Draft(call) as draft:
         draft.put(attributes.ROWS, sealing.key_mark(cipher))
         draft.put(attributes.ROWS, sealing.former_keys(cipher))

@@ -202,7 +202,10 @@ def _register_again(call: Call, zone: Zone, attributes: Mapping[str, str]) -> No
 
 
 def set_schemes(call: Call, schemes: Mapping[str, str]) -> None:
-    """Give the endpoints of the named servers another scheme, in the zone and in the member set."""
+    """Change the URL scheme of servers' endpoints, in the zone's row and the Raft configuration.
+
+    ``schemes`` maps a server's name to its new scheme, such as "https".
+    """
     configuration = call.servers.configuration()
     with Draft(call) as draft:
         for server_id, server in draft.update(call.load(Zone, call.zone_id)).servers.items():
@@ -244,7 +247,7 @@ def _delete_server(call: Call, oid: int, number: int) -> int:
 
 
 def _without(configuration: Configuration, server_id: ServerId) -> Configuration | None:
-    """Return the member set after a deletion; None if it does not change."""
+    """Return the Raft configuration without ``server_id``, or None if that is not a member."""
     return configuration.without(server_id) if configuration.get(server_id) else None
 
 
