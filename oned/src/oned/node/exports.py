@@ -49,6 +49,7 @@ class Exports:
         self._export = export
         self._kind = kind
         self._file: _File | None = None
+        self._in_use: dict[Path, _File] = {}
         self._count = 0
         self._tasks = Supervisor()
         for left_over in directory.glob(f"{kind}-*"):
@@ -57,11 +58,23 @@ class Exports:
     async def take(self, oldest: Index) -> tuple[Path, Export]:
         """Return the path and metadata of a snapshot file. Release it with ``give_back``.
 
-        The current file is reused if it is still being written, or is at index ``oldest`` or later.
-        Otherwise a new one is exported.
+        The current file is reused if it is at index ``oldest`` or later. Otherwise a new one is
+        exported, after any export that is still running.
 
         Raises:
             StorageError: the export failed.
+        """
+        was_running = self._file is not None and not self._file.made.done()
+        path, export = await self._take_current(oldest)
+        if was_running and export.header.index < oldest:
+            self.give_back(path, whole=True)
+            return await self._take_current(oldest)
+        return path, export
+
+    async def _take_current(self, oldest: Index) -> tuple[Path, Export]:
+        """Wait for the running export, and return its file, whatever its index.
+
+        If none runs, return the current file if it has reached index ``oldest``, or else a new one.
         """
         file = self._file
         if file is None or not self._fits(file, oldest):
@@ -70,6 +83,7 @@ class Exports:
             file.forget.cancel()
             file.forget = None
         file.streams += 1
+        self._in_use[file.path] = file
         try:
             await asyncio.wait([file.made])  # cancelling this stream must not cancel the export
             return file.path, file.made.result()
@@ -78,19 +92,17 @@ class Exports:
             raise
 
     def give_back(self, path: Path, *, whole: bool) -> None:
-        """Release a file from ``take``, and delete it if it is now unused or superseded.
+        """Release a file from ``take``, and delete it if it is now unused.
 
         If the stream was interrupted (``whole`` is False), the current file is kept for
         ``KEEP_SECONDS``, so that the stream can resume.
         """
-        file = self._file
-        if file is None or file.path != path:
-            path.unlink(missing_ok=True)  # a newer file has replaced it
-            return
+        file = self._in_use[path]
         file.streams -= 1
         if file.streams:
             return
-        if whole:
+        del self._in_use[path]
+        if whole or file is not self._file:
             self._forget(file)
         else:
             loop = asyncio.get_running_loop()
