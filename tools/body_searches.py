@@ -25,6 +25,7 @@ EXCEPTIONS = {
     "resources/federation/secrets.py:_named_in": "searches arguments and events, of any form",
     "resources/images/model.py:SOURCE_END": "a released index; no CDATA can precede SOURCE",
     "template/model.py:Template": "only skips parsing where a name occurs nowhere",
+    "template/xml.py:parse_stored": "only guesses where a piece ends, and then parses all of it",
     "template/xml.py:_WRITTEN": "parses a template from its first character to its last",
 }
 """The reason for each file, or top-level name in a file, that may search all the same."""

@@ -50,7 +50,9 @@ def test_cpu_time_is_measured_for_each_call(monkeypatch):
 @pytest.mark.integration
 def test_speed_is_measured_on_a_copy_of_the_kept_zone(tmp_path, monkeypatch):
     monkeypatch.setenv("PYTHONPATH", "")  # restored afterwards
+    monkeypatch.setattr(speed, "TURNS", 1)
     (figures,) = speed.run([ROOT], tmp_path / "seed", SIZE)
+    assert figures["log entries for each VM started"] > 1
     assert figures["VMs created a second"] > 0 < figures["VMs started a second"]
     with read_only(tmp_path / "seed" / "server-0" / "var" / "one.db") as seed:
         assert seed.execute("SELECT count(*) FROM vm_pool").fetchall() == [(45,)]
