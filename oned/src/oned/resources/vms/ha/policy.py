@@ -80,8 +80,10 @@ def obstacle(run: Run) -> str:
 
 
 def needs_host(run: Run) -> bool:
-    """Return True if a deployed VM has an HA_POLICY, and a guest to run or an operation under
-    way.
+    """Return True if the VM should be given a new host when its own is fenced.
+
+    It must be on a host, and its HA_POLICY must not be NONE. It must also be RUNNING or UNKNOWN, or
+    have an operation that waits for its host.
     """
     is_active = run.state in UP if is_idle(run) else run.awaited is not None
     return is_active and run.state.is_on_host and of(run.call, run.vm) != NONE
@@ -111,6 +113,9 @@ def would_move(call: Call, vm: Vm, host: Host) -> bool:
 
 
 def check_no_takeover(call: Call) -> None:
-    """Raise ``Failure`` while another zone may be running the VMs. Its owner reads the text."""
+    """Raise ``Failure`` if a host reports that another zone has taken over, and may run the VMs.
+
+    The error's text is shown to the VM's owner.
+    """
     if takeover.is_reported(call.reader):
         raise action_error("a host says that another zone has taken over")

@@ -1,4 +1,8 @@
-"""Cleans up a fenced host that answers again, before it gets any other work."""
+"""Cleans up a fenced host that answers again, before it gets any other work.
+
+A host is *fenced* by powering it off, or by a *blocklist* that cuts it off from storage. It may
+still have *stale* libvirt domains of VMs that have since moved.
+"""
 
 from __future__ import annotations
 
@@ -22,10 +26,10 @@ BATCH = 16
 
 
 def order_clean_up(draft: Draft, fence: Fence) -> bool:
-    """Order the host to stop the next batch of its stale domains. Return False if none were left.
+    """Ask the host to clean up its next batch of VMs, and return False if none were left.
 
-    These belong to VMs that have moved away, or to VMs that the blocklist cut off from their disks.
-    The latter are restarted, and removed from ``fence.disconnected``.
+    It must remove the stale domains of VMs that have moved away. Guests that stayed, but that the
+    blocklist cut off from their disks, are restarted, and removed from ``fence.disconnected``.
     """
     leftovers = LEFTOVERS.find(draft.call.reader, limit=BATCH, host_id=fence.host_id)
     for leftover in leftovers:

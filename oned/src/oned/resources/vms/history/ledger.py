@@ -1,4 +1,7 @@
-"""The accounting row of each history record. It never changes once the record has ended."""
+"""Builds and stores the accounting row of each *history record*, one stay of a VM on a host.
+
+The row has the VM's owner and size during that stay. It never changes once the record has ended.
+"""
 
 from __future__ import annotations
 
@@ -69,7 +72,7 @@ LEDGER = Table(
 
 
 def opened(vm: Vm, record: HistoryRecord) -> Account:
-    """Build the row of an open record."""
+    """Return the accounting row for a history record that has not ended yet."""
     sizes = [disk.get(name, "") for disk in vm.spec.vectors("DISK") for name in _DISK_SIZES]
     return Account(
         *(series.key(vm.oid, record.seq), vm.oid, vm.uid, vm.gid),
@@ -82,7 +85,8 @@ def opened(vm: Vm, record: HistoryRecord) -> Account:
 def close(draft: Draft, record: HistoryRecord) -> None:
     """Store the final accounting row of an ended history record, unless it is already final.
 
-    It describes the VM as it was before this draft, whose changes belong to the next record.
+    It describes the VM as it was before this transaction, whose changes belong to the next record.
+    Does nothing until all servers of the zone support the accounting table.
     """
     call = draft.call
     if not call.has(LEDGER.level):
@@ -95,7 +99,11 @@ def close(draft: Draft, record: HistoryRecord) -> None:
 
 
 def closed(vm: Vm, record: HistoryRecord, counters: str) -> Account:
-    """Build the row of an ended record, from the VM as it was then and its ``traffic`` counters."""
+    """Return the final accounting row of an ended history record.
+
+    ``vm`` is the VM as it was during the record, and ``counters`` is the XML of its NETRX and
+    NETTX.
+    """
     return opened(vm, record)._replace(
         scale=max(record.etime - record.stime, 0).bit_length(),
         etime=record.etime,
@@ -105,15 +113,20 @@ def closed(vm: Vm, record: HistoryRecord, counters: str) -> Account:
 
 
 def summarize(vm: Vm, record: HistoryRecord | None) -> Vm:
-    """Copy a VM without its context and custom attributes, which may be large or confidential."""
+    """Return a copy of the VM for accounting, with ``record`` as its history record.
+
+    Its templates keep only capacity, costs, devices, IDs and LABELS. Other attributes, such as the
+    context, may be large or confidential.
+    """
     spec = _only(vm.spec, KEPT)
     template = _only(vm.template, ("LABELS",))
     return replace(vm, spec=spec, template=template, record=record)
 
 
 def traffic(call: Call, record: HistoryRecord) -> str:
-    """Return NETRX and NETTX of the VM's latest sample as XML, or "" unless it is from this
-    record.
+    """Return NETRX and NETTX from the VM's latest monitoring sample, as XML.
+
+    Returns "" unless that sample was taken on the record's host, and within its period.
     """
     sample = call.reader.observed.samples.vms.get(record.oid)
     if (

@@ -12,7 +12,11 @@ from oned.resources.vms.model import HistoryRecord, Vm
 
 
 def open_record(draft: Draft, vm: Vm, record: HistoryRecord) -> None:
-    """Close the VM's current history record, if any, and open this one."""
+    """Make ``record`` the VM's current history record, which describes one stay on a host.
+
+    The previous record, if any, is closed and stored with its accounting row, and ``record`` gets
+    the next sequence number.
+    """
     if former := vm.record:
         former.close(draft.call.now)
         row = series.HISTORY.row(vm.oid, former.seq, former.to_xml())
@@ -30,7 +34,9 @@ def log(draft: Draft, vm: Vm, severity: str, message: str) -> None:
 
 
 def warn(draft: Draft, vm: Vm, *texts: str) -> None:
-    """Report input that does not apply as written: to the caller, on the VM and in its log."""
+    """Add the warnings ``texts`` to the call's response, the VM's user template and the VM's
+    log.
+    """
     draft.call.warn(*texts)
     checks.warn(vm.template, *texts)
     for text in texts:

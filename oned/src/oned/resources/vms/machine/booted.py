@@ -18,7 +18,11 @@ from oned.template import Vector
 
 
 def record(call: Call, vm: Vm) -> None:
-    """Store the machine type with which the VM has just booted, as far as its host reports it."""
+    """Set OS/BOOTED_MACHINE to the exact machine type with which the VM has just booted.
+
+    The item is removed if the host does not report that type. Does nothing until all servers of the
+    zone support the item.
+    """
     if not call.has(Level.FITNESS):
         return
     if machine := _at_home(call, vm):

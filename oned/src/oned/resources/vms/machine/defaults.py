@@ -1,4 +1,9 @@
-"""Looks up defaults for the attributes that a VM omits: in its host, its cluster, then the zone."""
+"""Looks up defaults for the attributes that a VM omits: in its host, its cluster, then the zone.
+
+A *vector* is a compound attribute, such as ``DISK = [ ... ]``, and its *items* are its key-value
+pairs. Below zone level 4, which means that an older server is still present, only the defaults for
+CPU_MODEL apply.
+"""
 
 from __future__ import annotations
 
@@ -68,9 +73,9 @@ class Defaults:
 
 
 def pin(call: Call, vm: Vm, host: Host) -> bool:
-    """Copy the hardware defaults into a VM before its first deployment.
+    """Copy the hardware defaults for ``host`` into a VM that was never deployed.
 
-    Return True if any exist.
+    Returns True if any were copied. The VM's hardware then stays the same when the defaults change.
     """
     if vectors := to_pin(call, vm, host):
         hardware.store_defaults(vm, vectors)

@@ -5,6 +5,9 @@ defaults of host, cluster and zone that were copied into the VM at its first dep
 
 ``domain`` relies on these checks and on the types in ``attributes``: settings that libvirt would
 refuse on every host are refused at creation.
+
+``vm.spec`` is the VM's TEMPLATE, as the server resolved it, and ``vm.template`` is its
+USER_TEMPLATE.
 """
 
 from __future__ import annotations
@@ -138,7 +141,10 @@ def effective(vm: Vm, name: str) -> dict[str, str]:
 
 @cached_by_spec
 def _effective(vm: Vm, name: str) -> dict[str, str]:
-    """Compute the result of ``effective``, which all its callers share."""
+    """Return the cached items of section ``name``, with pinned defaults and without disabled ones.
+
+    The dict is shared, and must not be modified.
+    """
     items = pinned_defaults(vm, name)
     own = vm.spec.vector(name)
     if own is not None:
@@ -273,7 +279,11 @@ def _platform(vm: Vm) -> _Platform:
 
 @lru_cache(maxsize=64)
 def _derive_platform(values: tuple[str | None, ...]) -> _Platform:
-    """Compute architecture, firmware and machine type from the values of ``_PLATFORM_ITEMS``."""
+    """Return the architecture, firmware and machine type that a VM's OS attribute implies.
+
+    ``values`` has the items of OS, such as ARCH and FIRMWARE, in the order of ``_PLATFORM_ITEMS``.
+    A missing item is None.
+    """
     own = {key: value for key, value in zip(_PLATFORM_ITEMS, values, strict=True) if value}
     system = {**_parse_defaults(own.pop(_DEFAULTS, ""), "OS"), **own}
     arm = implies_arm(system)
@@ -303,14 +313,20 @@ def is_imported(vm: Vm) -> bool:
 
 
 def prefer_q35(call: Call, vm: Vm) -> None:
-    """Mark a VM that has never booted to default to q35 with UEFI, if all servers support that."""
+    """Mark a VM so that its machine type defaults to q35 if it uses UEFI.
+
+    Call this only before its first boot. Does nothing until all servers of the zone support the
+    mark.
+    """
     if call.has(Level.FITNESS):
         set_item(vm, "OS", _VERSION, _UEFI_ON_Q35)
 
 
 def has_former_default(vm: Vm) -> bool:
-    """Return True if a UEFI VM runs on pc only by an older default, so that a copy would get
-    q35.
+    """Return True if the VM uses UEFI and has machine type pc only because that was once the
+    default.
+
+    A new VM from the same template would get q35.
     """
     return firmware(vm) != "BIOS" and not machine_type(vm) and not is_legacy(vm)
 
@@ -318,7 +334,8 @@ def has_former_default(vm: Vm) -> bool:
 def mark_imported(vm: Vm, fresh: str) -> None:
     """Set HARDWARE_VERSION and UUID in the OS of a VM that was imported from OpenNebula.
 
-    An existing UUID is kept. Otherwise one is derived from ``fresh``, the call's random text.
+    The UUID is the VM's DEPLOY_ID if that is a UUID, or else its existing one. Failing both, it is
+    derived from the random text ``fresh``.
     """
     set_item(vm, "OS", _VERSION, _IMPORTED if vm.record else _NEW)
     uuid = UUID(bytes=sha256(f"id {vm.oid} {fresh}".encode()).digest()[:16], version=4)
@@ -336,9 +353,10 @@ def _os(values: dict[str, str], uuid: UUID) -> None:
 
 
 def _topology(values: dict[str, str], count: int) -> None:
-    """Fill in SOCKETS, CORES and THREADS in the TOPOLOGY ``values``, unless empty or pinned.
+    """Fill in SOCKETS, CORES and THREADS in the TOPOLOGY ``values``, for ``count`` vCPUs.
 
-    Raises ``Failure`` if their product differs from the ``count`` of vCPUs.
+    Does nothing if ``values`` is empty, or has a PIN_POLICY other than NONE. Raises ``Failure`` if
+    the product of the given numbers differs from ``count``.
     """
     if not values or values.get("PIN_POLICY", "NONE") != "NONE":
         return  # capacity.dedicated.numa completes the topology of a pinned VM

@@ -52,7 +52,9 @@ def refusals(vm: Vm, call: Call | None = None) -> Callable[[Host], str]:
 
 
 def check(call: Call, vm: Vm, host: Host) -> None:
-    """Refuse a host on which the VM cannot boot."""
+    """Raise ``Failure`` if the host lacks the emulator, machine type, firmware or TPM for the
+    VM.
+    """
     if lack := refusals(vm, call)(host):
         raise action_error(
             f"VM [{vm.oid}] cannot boot on host [{host.oid}]: {lack}. Install it, or see `onehost"

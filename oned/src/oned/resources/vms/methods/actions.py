@@ -1,4 +1,8 @@
-"""Handlers of the API methods that create and change VMs."""
+"""Handlers of the API methods that create and change VMs.
+
+An *operation*, such as a poweroff, changes a VM in *steps*, each of which is one request to a host.
+It is *open* until it has finished.
+"""
 
 from __future__ import annotations
 
@@ -54,6 +58,10 @@ def names() -> list[str]:
 
 
 def register(registry: Registry) -> None:
+    """Register ``one.vm.allocate``, ``action``, ``deploy``, ``recover`` and the common methods.
+
+    The common ones are those of all objects, such as ``update``, ``rename`` and ``chown``.
+    """
     registry.write(
         "one.vm.allocate",
         _allocate,
@@ -139,7 +147,8 @@ def _start(draft: Draft, vm: Vm, action: str, *candidates: lifecycle.Operation) 
 def _recover(call: Call, oid: int, code: int) -> int:
     """Handle ``one.vm.recover``, and return the VM's ID.
 
-    By ``code``, declare its operation failed or successful, retry it, or delete or recreate the VM.
+    ``code`` declares the open operation failed (0) or successful (1), retries it (2), deletes the
+    VM (3), recreates it (4), or deletes it only from the database (5).
     """
     if code not in _RECOVERIES:
         raise action_error("Wrong recovery operation code", attribute="OPERATION")

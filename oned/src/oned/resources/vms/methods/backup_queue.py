@@ -28,7 +28,12 @@ _BY_JOB = describing.action("one.vm.backup", integer("id"), integer("backupjob_i
 
 
 def request(draft: Draft, vm: Vm, datastore_id: int, *, reset: bool) -> None:
-    """Queue a backup outside any job, if the caller may use its datastore."""
+    """Queue a backup of the VM outside any job, replacing one that is still waiting.
+
+    ``reset`` asks for a full backup instead of an increment. Raises ``Failure`` if the VM is in a
+    backup job or in the wrong state, if its last backup is still being stored, or if the caller may
+    not use the datastore.
+    """
     call = draft.call
     moves.settle(draft, vm)
     if vm.backups.job >= 0:
