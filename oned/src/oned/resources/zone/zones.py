@@ -221,8 +221,9 @@ def set_schemes(call: Call, schemes: Mapping[str, str]) -> None:
 def _delete_server(call: Call, oid: int, number: int) -> int:
     """Remove server ``number`` from the zone's row and the Raft members. Return the zone's ID.
 
-    If that is this leader, it steps down instead, and its successor handles the call. The last
-    voter cannot be removed.
+    This also renews the key by which members recognize each other, so the removed server lacks it.
+    If that server is this leader, it is told to step down instead, and its successor handles the
+    call. The last voter cannot be removed.
     """
     _require_own(call, oid, "Servers have to be deleted through the target zone endpoints")
     server_id = ServerId(number)

@@ -287,10 +287,9 @@ def _lacking(
 
 
 def _options(document: object) -> dict[str, object]:
-    """Return a YAML mapping, or {} for None, without the leading colons of Ruby symbols in its
-    keys.
+    """Return a YAML mapping with the leading colons of Ruby symbols removed from its keys.
 
-    Anything else raises ``ValueError``.
+    None gives an empty dict. Any other value that is not a mapping raises ``ValueError``.
     """
     if not isinstance(document, dict | None):
         raise ValueError("not a mapping")  # noqa: TRY004

@@ -36,6 +36,8 @@ def collect(
 
     ``targets`` has the link target of each disk file, as ``vm_files.SCRIPT`` has printed it. The
     generator yields the cost of each step.
+
+    VMs that cannot be taken over are skipped, and so are read-only and failed images.
     """
     old_volumes: list[OldVolume] = []
     for oid in vms:

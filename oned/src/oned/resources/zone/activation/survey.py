@@ -3,6 +3,8 @@
 Each host, storage host and old *front-end* (a machine that ran OpenNebula) runs a read-only shell
 script. Each line of its output is a keyword and a value. The result is a ``Verdict`` with
 *problems*, which prevent the zone's activation, and *notes*, which do not.
+
+A *placement* is the row that says on which host and datastore a VM is.
 """
 
 from __future__ import annotations
@@ -293,10 +295,10 @@ class _Survey:
                 )
 
     def _check_datastores(self) -> None:
-        """Check that each datastore with images has a host, which can fetch files from the
-        front-ends.
+        """Check that each datastore with images has a host that can manage them.
 
-        Failures become problems, and the number of images to fetch becomes a note.
+        A problem is added if there is none, or if a storage host must fetch files from an old
+        front-end but cannot log in there. The number of images to fetch is added as a note.
         """
         fetchers = set(self._keepers) if any(self._on_front_ends()) else set()
         for oid, datastore in self._datastores.items():

@@ -42,10 +42,11 @@ def fault(lines: Sequence[str]) -> str:
 def check(
     call: Call, oids: Iterable[int], faults: Mapping[str, str], homes: Mapping[int, str]
 ) -> Steps[list[str]]:
-    """Return a message for each host that is needed for one of these VMs' TPMs, and cannot run it.
+    """Return a message for each host that would have to run a VM's TPM, but cannot.
 
-    ``faults`` has each host's reason, or "" for a good one. A VM needs its host in ``homes``, and
-    one without a host needs any good one. The generator yields the cost of each step.
+    ``oids`` are the IDs of the VMs, and ``homes`` maps them to their hosts' names. ``faults`` maps
+    a host's name to the reason why it cannot run TPMs, or to "". A VM without a host is reported
+    only if no host can. The generator yields the cost of each step, so that the server can pause.
     """
     affected: defaultdict[str, list[int]] = defaultdict(list)
     anywhere = min(faults) if faults and all(faults.values()) else ""

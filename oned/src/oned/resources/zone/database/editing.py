@@ -49,9 +49,10 @@ def parse(body: str) -> etree._Element:
 
 
 def build(call: Call, model: type[PoolObject], root: etree._Element) -> PoolObject:
-    """Build an object from edited XML. Call this within ``checked``, which converts its errors.
+    """Build and return an object of ``model`` from the edited XML ``root``. Nothing is stored.
 
-    The previous state in ``root`` is overwritten with the current one.
+    PREV_STATE and PREV_LCM_STATE in ``root`` are overwritten with STATE and LCM_STATE. Invalid XML
+    raises errors such as ``ValueError``, so call this within ``checked``, which converts them.
     """
     kind = model.KIND
     if root.tag != kind.root:
@@ -73,7 +74,9 @@ def build(call: Call, model: type[PoolObject], root: etree._Element) -> PoolObje
 
 
 def first_lost(kind: Kind, wanted: etree._Element, stored: PoolObject) -> str | None:
-    """Return the path of the first value in ``wanted`` that ``stored`` does not serialize, or None.
+    """Return the XML path of the first edited value that saving would lose, or None.
+
+    ``wanted`` is the edited XML, and ``stored`` is the object that was built from it.
 
     Computed elements, such as RUNNING_VMS, are ignored.
     """
