@@ -1,4 +1,8 @@
-"""Clusters: hosts, datastores and networks that belong together."""
+"""Clusters: hosts, datastores and networks that belong together.
+
+A *member* is a datastore or network, which can be in several clusters. A *draft* collects the
+writes of one transaction.
+"""
 
 from __future__ import annotations
 
@@ -91,7 +95,7 @@ def _delete_blocker(call: Call, cluster: Cluster) -> str | None:
 
 
 def _check_update(call: Call, cluster: Cluster, new: Template) -> None:
-    """Validate the HA and dedication settings in a cluster's new template."""
+    """Validate a new cluster template's settings for VM high availability and dedicated hosts."""
     ha_settings.check_cluster(call, new, cluster.template)
     dedication_settings.check_level(call, new, cluster.template)
 
@@ -151,7 +155,10 @@ def authorize_creation(call: Call, kind: Kind, cluster_id: int) -> int:
 
 
 def join(draft: Draft, member: Member, cluster_id: int) -> None:
-    """Add ``member``, which must be in the draft, to a cluster. Both objects are updated."""
+    """Add a datastore or network to a cluster, and list the cluster in ``member.clusters``.
+
+    The caller must have inserted or edited ``member`` through ``draft``, so that it is saved.
+    """
     draft.edit(Cluster, cluster_id).members(member.KIND).add(member.oid)
     member.clusters.add(cluster_id)
 
@@ -169,7 +176,10 @@ def leave_all(draft: Draft, member: Member) -> None:
 
 
 def register_membership(registry: Registry, model: type[Member]) -> None:
-    """Register ``one.cluster.adddatastore`` and ``deldatastore``, or their twins for networks."""
+    """Register the API methods that add objects of ``model`` to a cluster, and remove them.
+
+    They are ``one.cluster.adddatastore`` and ``deldatastore``, or ``addvnet`` and ``delvnet``.
+    """
     kind = model.KIND
     noun = model.KIND.root.lower()
 

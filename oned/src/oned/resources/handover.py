@@ -1,4 +1,8 @@
-"""Transfers all of a user's objects in one log entry, so that a refusal changes nothing."""
+"""Transfers all of a user's objects in one log entry, so that a refusal changes nothing.
+
+A *draft* collects the writes of one transaction. ``Steps[T]`` is a generator that the server can
+pause, and that returns a ``T``.
+"""
 
 from __future__ import annotations
 
@@ -104,7 +108,10 @@ def _of_kind(reader: Reader, resource: Resource[Any], uid: int) -> list[Owned]:
 
 
 def first_part(objects: Sequence[Owned]) -> Sequence[Owned]:
-    """Return the leading objects that fit in ``SIZE_MAX`` bytes. The first always fits."""
+    """Return the leading objects that together fit in ``SIZE_MAX`` bytes.
+
+    The first object is included even if it is larger.
+    """
     size = 0
     for count, owned_object in enumerate(objects):
         if (size := size + owned_object.size) > SIZE_MAX and count:
@@ -113,15 +120,19 @@ def first_part(objects: Sequence[Owned]) -> Sequence[Owned]:
 
 
 def changing(objects: Sequence[Owned], owner: int, uid: int, gid: int) -> list[Owned]:
-    """Return those of an owner's objects that ``chown`` to this user and group would change."""
+    """Return the ``objects`` that a transfer to user ``uid`` and group ``gid`` would change.
+
+    ``owner`` is their current owner. ``NO_OID`` as ``uid`` or ``gid`` keeps the owner or group.
+    """
     return [it for it in objects if uid not in (NO_OID, owner) or gid not in (NO_OID, it.gid)]
 
 
 def _transfer(call: Call, oid: int, uid: int, gid: int, in_parts: bool) -> Steps[None]:
     """Handle ``one.user.handover``: give user ``oid``'s objects to ``uid`` and ``gid``.
 
-    A negative ``uid`` or ``gid`` stays unchanged. With ``in_parts``, only the objects that fit in
-    one log entry are transferred, and a warning counts the rest.
+    A negative ``uid`` keeps the owner, and a negative ``gid`` keeps the group. Refuses if the
+    objects do not fit in one log entry. With ``in_parts``, those that fit are transferred instead,
+    and a warning counts the rest.
     """
     user = call.load_authorized(User, oid, Right.MANAGE)
     draft = Draft(call)
@@ -141,6 +152,8 @@ def _move(call: Call, oid: int, gid: int, uid: int, *, prepared: str = "") -> St
 
     The user's objects in the former group move to the new one. If ``uid`` names another user, they
     stay in the former group and go to that user instead.
+
+    Nothing is transferred if ``gid`` is the primary group already. ``prepared`` is unused.
     """
     del prepared
     former = call.load(User, oid)
@@ -202,7 +215,11 @@ def _give(draft: Draft, user: User, objects: Sequence[Owned], uid: int, gid: int
 
 
 def _names(template: PoolObject, user: User) -> bool:
-    """Return True if a VM template looks up an image or network with ``user`` as its owner."""
+    """Return True if a disk or NIC of a VM template names ``user`` as its image's or network's
+    owner.
+
+    Disks and NICs that give the ID of the image or network do not count.
+    """
     return any(
         vector.get(f"{item}_UNAME") == user.name or vector.get(f"{item}_UID") == str(user.oid)
         for name, item in _NAMED_OWNERS.items()

@@ -38,7 +38,7 @@ _NEEDED = (str(MANAGE),)
 
 
 def add_missing(draft: Draft, wanted: Iterable[Rule]) -> None:
-    """Add those of ``wanted`` which do not exist yet."""
+    """Store each of the ``wanted`` ACL rules, unless an equal rule exists."""
     for rule in wanted:
         if draft.call.rules.equal_to(rule) is None:
             _add(draft, rule)

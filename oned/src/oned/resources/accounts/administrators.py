@@ -56,7 +56,7 @@ def rules_of(uid: int, gid: int) -> tuple[Rule, ...]:
 
 
 def _obtain(call: Call, oid: int, uid: int) -> Group:
-    """Load group ``oid``, and require the ADMIN right on it and on user ``uid``."""
+    """Return group ``oid``. Refuse unless the caller has ADMIN on the group and on user ``uid``."""
     group = call.load(Group, oid)
     user = call.load(User, uid)
     call.authorize(needs(Right.ADMIN, group, Group.KIND), needs(Right.ADMIN, user, User.KIND))

@@ -1,4 +1,8 @@
-"""Creates the account of an LDAP user, and keeps its groups in step with the directory."""
+"""Creates the account of an LDAP user, and keeps its groups in step with the directory.
+
+An ``Account`` is the desired state of a user according to the directory: the groups that the user
+should belong to, and those that the user should administer.
+"""
 
 from __future__ import annotations
 
@@ -77,9 +81,9 @@ def map_groups(reader: Reader, name: str, entry: Entry) -> Account | None:
 
 
 def is_current(reader: Reader, account: Account) -> bool:
-    """Return True if the stored user has exactly the account's groups and administrator roles.
+    """Return True if the user exists, with exactly the account's groups and administrator roles.
 
-    oneadmin always counts as current.
+    Roles are not compared if ``account.administered`` is None. oneadmin always counts as current.
     """
     user = users.by_name(reader, account.name)
     if user is None or user.oid == ONEADMIN:  # oneadmin's groups never change.
@@ -92,7 +96,9 @@ def is_current(reader: Reader, account: Account) -> bool:
 
 
 def has_only_gained(reader: Reader, account: Account) -> bool:
-    """Whether the user exists, and the directory still gives it all its groups and roles."""
+    """Return True if the LDAP user exists, and ``account`` takes no group or role away from
+    them.
+    """
     user = users.by_name(reader, account.name)
     if user is None or user.driver != LDAP_DRIVER or not user.groups <= account.gids:
         return False
@@ -102,7 +108,10 @@ def has_only_gained(reader: Reader, account: Account) -> bool:
 
 
 def _synchronize_encoded(call: Call, account: str) -> bool:
-    """Run ``synchronize`` for an ``Account`` in JSON, audited as the leader's own action."""
+    """Create or update a user from an ``Account`` in JSON. Return True if anything changed.
+
+    The audit record attributes the change to the leader.
+    """
     call.audit_event = describing.by_leader("ldap.synchronize")
     try:
         return synchronize(call, msgspec.json.decode(account, type=Account))
@@ -168,9 +177,10 @@ def _create(draft: Draft, account: Account, group: Group, driver: str) -> User:
 
 
 def _set_roles(draft: Draft, user: User, account: Account) -> None:
-    """Update which groups the user administers, and add or delete the matching ACL rules.
+    """Make the user an administrator of exactly the groups in ``account.administered``.
 
-    All roles are changed together, because they share one rule.
+    If that is None, the user only loses the role in groups that they leave. The ACL rules of all
+    roles are added and deleted together, because the roles share one rule.
     """
     groups = [draft.edit(Group, gid) for gid in sorted(user.groups | account.gids)]
     old = frozenset(it.oid for it in groups if user.oid in it.admins)

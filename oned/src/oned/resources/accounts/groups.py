@@ -46,7 +46,7 @@ class _LimitsAndVlans(Limits):
         ]
 
     def sizes(self, call: Call, oids: Sequence[int]) -> Counter[int]:
-        """Estimate the characters that ``in_list`` returns for each group."""
+        """Estimate the length of each group's XML of quotas and VLAN rules, by group ID."""
         return Limits.sizes(self, call, oids) + vlans.RULES.sizes(call.reader, oids)
 
     def cascade(self, draft: Draft, oid: int) -> None:

@@ -1,4 +1,7 @@
-"""Login tokens, which stand in for a password, and may be limited in time or to one group."""
+"""Login tokens, which stand in for a password, and may be limited in time or to one group.
+
+In a federation, a slave zone forwards ``one.user.login`` to the master zone.
+"""
 
 from __future__ import annotations
 
@@ -34,13 +37,20 @@ def register(registry: Registry) -> None:
 
 
 def _prepare(call: Call, name: str, _token: str, period: int, _egid: int) -> str:
-    """Check the session in a slave zone, and return a random ID for a possible revocation."""
+    """Prepare a login call that a slave zone is about to forward to the master.
+
+    Refuses if the caller asks for a token that their session may not get. Returns a random ID,
+    which identifies the revocation if the call revokes tokens.
+    """
     _check_session(call, name, period)  # The master does not learn how the caller has logged in.
     return revocations.new_stamp(call)
 
 
 def _check_session(call: Call, name: str, period: int) -> None:
-    """Refuse to create a token for the caller if their session may not get tokens."""
+    """Refuse if the caller asks for a token of their own, but their session may not get tokens.
+
+    ``name`` is the token's user. A ``period`` of 0 means a revocation, which is not refused.
+    """
     if period != 0 and name == call.caller.uname and not call.caller.gets_tokens:
         raise action_error("For a new token, log in to the console by single sign-on")
 
@@ -50,6 +60,9 @@ def _login(call: Call, name: str, token: str, period: int, egid: int, *, prepare
 
     ``period`` is the validity in seconds, and ``egid`` limits the token to one group. A period of 0
     revokes ``token``; if that is empty, it revokes all tokens and returns a space.
+
+    A period of -1 means no expiry. For LDAP, OIDC and SAML users, the validity is cut to one day.
+    ``prepared`` is the revocation's ID, if a slave zone has forwarded the call.
     """
     _check_session(call, name, period)
     known = users.by_name(call.reader, name)
@@ -72,7 +85,7 @@ def _login(call: Call, name: str, token: str, period: int, egid: int, *, prepare
 
 
 def _subject(user: User, token: str) -> str:
-    """Return the revocation subject for ``token``, or for all tokens if it is empty.
+    """Return the string that names ``token`` in a revocation, or all tokens if ``token`` is empty.
 
     Refuses a token that the user does not have.
     """
@@ -82,10 +95,11 @@ def _subject(user: User, token: str) -> str:
 
 
 def _keep(call: Call, user: User, token: str, period: int, egid: int) -> str:
-    """Add or renew a token in ``user``, and return it. The caller must save the user.
+    """Add or renew a token in ``user``, and return the token. The caller must save the user.
 
-    An empty ``token`` is generated. A renewed one keeps its group unless ``egid`` names another.
-    Refuses a group that the caller may not grant, and too many or too long tokens.
+    An empty ``token`` is generated. ``period`` is the validity in seconds, and ``egid`` limits the
+    token to one group. Without ``egid``, a renewed token keeps its group. Expired tokens may be
+    deleted. Refuses a group that the caller may not grant, and too many or too long tokens.
     """
     caller = call.caller
     before = len(user.body())

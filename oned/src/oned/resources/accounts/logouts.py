@@ -1,6 +1,8 @@
 """Logins of the web console that were ended before they expired.
 
 A login is a signed ticket (``oned.api.logins.tickets``): only its end is stored.
+
+The *zone level* is the version of the stored formats that all servers support.
 """
 
 from __future__ import annotations
@@ -67,7 +69,11 @@ def end_all(draft: Draft, uid: int) -> None:
 
 
 def _logout(call: Call, login_id: str) -> int:
-    """Record that one of the caller's console logins has ended, and return the caller's ID."""
+    """Record that one of the caller's console logins has ended, and return the caller's ID.
+
+    If the user then has more than ``KEPT`` stored logouts, the oldest is dropped, and all logins
+    older than that one end too.
+    """
     if call.caller.restricted and not call.caller.is_admin:
         raise unauthorized(call.caller.uid, f"Cannot end a login: {delegation.RESTRICTED}")
     if not re.fullmatch(LOGIN_ID, login_id):

@@ -2,6 +2,9 @@
 
 An account belongs to an issuer and a subject, which its PASSWORD holds. A name decides nothing: a
 provider may let its users choose theirs, or give one to somebody else later.
+
+A login *attempt* is one round trip to the provider, and only one request may complete it. That use
+is stored as a *receipt*: an idempotency key of the user, with an integer result.
 """
 
 from __future__ import annotations
@@ -65,10 +68,12 @@ def check_level(call: Call) -> None:
 
 
 def map_groups(reader: Reader, claimed: frozenset[str], default: str) -> frozenset[int]:
-    """Return the groups whose templates name a claimed group, or else the default group.
+    """Return the IDs of the groups whose OIDC_GROUP is in ``claimed``, the provider's group names.
+
+    Without a match, return the ID of the group named ``default``.
 
     Raises:
-        Failure: there is none.
+        Failure: nothing matches, and the default group is missing or is oneadmin's.
     """
 
     def is_mapped(group: Group) -> bool:
@@ -99,10 +104,10 @@ def find(reader: Reader, who: str) -> User | None:
 
 
 def check(reader: Reader, person: Person) -> User | None:
-    """Return a person's account, or None if it can be created.
+    """Return a person's existing account, or None if there is none yet but one can be created.
 
     Raises:
-        Failure: the person may not log in.
+        Failure: the account is disabled, or the name for a new one is invalid or taken.
     """
     if user := find(reader, person.identity):
         if not user.enabled:
