@@ -1,4 +1,18 @@
-"""Starting and stopping a server: its identity, and creating, joining or rebuilding a zone.
+"""Starts and stops a server: checks its identity, and creates, joins or rebuilds its zone.
 
-``daemon`` runs the process, and ``assembly`` wires its parts together.
+A *zone* is the set of servers that replicate one database; a *solo* server runs without
+replication. A *rebuild* starts a zone again from one server's data or a backup. A zone from
+restored or copied data is a *copy*, and stays inactive while its *original* may still run.
+
+Begin with ``daemon``, which runs the process, and ``assembly``, which wires its parts together.
+
+- Startup: ``identity``, ``stored_settings``, ``database``, ``mysql_copy``, ``service_files`` and
+  ``cloud_assembly``
+- Shutdown and fencing: ``stopping`` and ``fence_file``
+- Rebuilds: ``forced_bootstrap``, ``restoring``, ``later_data`` and ``survivors``
+- Copied or rolled-back data: ``copy_detection``, ``original_probe``, ``compat`` and ``reverts``
+- ``enrolment`` joins servers and renews certificates, and ``moves`` changes their addresses
+- ``archiver`` writes the log's archive, and ``standby`` replays another zone's
+- ``sealing`` collects and restores the keys and settings in encrypted backups
+- ``probes`` checks the server's health, and ``exporter`` provides metrics of hosts and VMs
 """

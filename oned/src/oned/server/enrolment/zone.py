@@ -29,10 +29,11 @@ _CREDENTIALS = ("*_auth", "*_key")
 
 
 def check_clock(database: Path) -> None:
-    """Refuse to date a certificate by a clock that this machine's server does not go by.
+    """Check that this machine's clock is close enough to the zone's time to date a certificate.
 
     Raises:
-        JoinError: with the zone's time.
+        JoinError: they differ by more than ``JUMP_SECONDS``, according to the time that the server
+            has saved beside ``database``.
     """
     if (time := _differing_time(database)) is not None:
         raise JoinError(
@@ -43,7 +44,11 @@ def check_clock(database: Path) -> None:
 
 
 def _differing_time(database: Path) -> float | None:
-    """Return the zone's time if this machine's server does not go by the machine's clock."""
+    """Return the zone's time if it is over ``JUMP_SECONDS`` from this machine's clock; else None.
+
+    It is also None unless the server had already seen such a difference when it last saved its
+    time.
+    """
     memory = clock_file.read(database)
     if memory is None or abs(memory.own - memory.time) <= JUMP_SECONDS:
         return None
@@ -123,7 +128,10 @@ class Zone:
         return None if member is None else member.server_id
 
     def _with_retired(self, authority: pki.Authority) -> pki.Authority:
-        """Add the former CAs, so that a member that missed a rotation keeps its API's names."""
+        """Return a copy of ``authority`` that also trusts the zone's former CAs.
+
+        So a member that missed a rotation keeps the names in its API certificate.
+        """
         history = successions.read(self.authority)
         retired = [x509.load_pem_x509_certificate(succession.former) for succession in history]
         return replace(authority, trusted=(*authority.trusted, *retired))
@@ -136,12 +144,15 @@ class Zone:
             raise JoinError(f"{self.config.path} cannot be read: {error}") from error
 
     def credentials(self) -> dict[str, str]:
-        """Return the credentials of oneadmin and of OpenNebula's services, and the keys."""
+        """Return the text of the login and key files of oneadmin and the services, by file name.
+
+        Raise ``JoinError`` if oneadmin's is missing.
+        """
         own = self.environment.auth_file
         if not own.is_file():
             raise JoinError(f"{own} is missing on the CA's server")
-        found = {path for pattern in _CREDENTIALS for path in own.parent.glob(pattern)} - {own}
-        files = [path for path in sorted(found) if path.is_file()]
+        candidates = {path for pattern in _CREDENTIALS for path in own.parent.glob(pattern)} - {own}
+        files = [path for path in sorted(candidates) if path.is_file()]
         small = [path for path in files if path.stat().st_size <= CREDENTIAL_BYTES]
         # ONE_AUTH may give oneadmin's file another name here.
         named = {path.name: path for path in small} | {"one_auth": own}
@@ -166,7 +177,11 @@ def api_hosts(config: Config, database: Path, own: tuple[str, ...]) -> tuple[str
 
 
 def _credential(name: str, path: Path) -> str:
-    """Read a login file as text. Any other file is a key, and must arrive byte for byte."""
+    """Return the text of a credential file, or raise ``JoinError`` if it cannot be decoded.
+
+    A login (``*_auth``) is decoded like any text file. Any other file is a key, and must arrive
+    byte for byte.
+    """
     content = read_file(path)
     try:
         return textfiles.decode(content) if name.endswith("_auth") else content.decode()

@@ -1,4 +1,8 @@
-"""Reads the zone's series on its leader, in slices between which the event loop runs."""
+"""Collects the Prometheus series of all hosts, datastores and VMs on the zone's leader.
+
+It works in short time slices, between which the event loop runs. A metric *row* is one set of
+labels with its values, and a *body* is an object's stored XML.
+"""
 
 from __future__ import annotations
 
@@ -56,36 +60,41 @@ class Collector:
         """The highest ID that was listed since the tables were replaced."""
 
     def changed(self, changes: Sequence[RowChange]) -> None:
-        for each in changes:
-            oid = int(each.key or 0)
-            if each.after is None or each.after["state"] == _DONE:
+        """Invalidate the cached metrics of changed VMs, and drop those of deleted or DONE ones."""
+        for change in changes:
+            oid = int(change.key or 0)
+            if change.after is None or change.after["state"] == _DONE:
                 self._vms.pop(oid, None)
             else:
                 self._vms[oid] = None
 
     async def prepare(self) -> None:
-        """Read the VMs that the next scrape would have to."""
+        """Parse and cache the VMs that are not cached yet, so that the next scrape is quick."""
         with suppress(StorageError):  # The node reports and repairs its database.
             await _run(self._each_vm())
 
     async def collect(self) -> Series:
-        """Return the zone's series; none unless this server may export before and after."""
+        """Return all series, or {} unless ``may_export`` is true before and after collecting.
+
+        The cache of VMs is refreshed either way.
+        """
         if not self._may_export():
             await self.prepare()
             return {}
-        found: Series = {each: {} for each in gauges.ALL}
+        series: Series = {family: {} for family in gauges.ALL}
 
         def add(of_object: Sequence[Row]) -> None:
-            for of, labels, values in of_object:
-                found[of][labels] = values
+            """Add one object's metric rows to the result."""
+            for group, labels, values in of_object:
+                series[group][labels] = values
 
         await _run(map(add, self._rows()))
         counted = (gauges.HOSTS, gauges.DATASTORES, gauges.VMS)
-        found[gauges.TOTALS][""] = tuple(len(found[each]) for each in counted)
-        return found if self._may_export() else {}
+        series[gauges.TOTALS][""] = tuple(len(series[family]) for family in counted)
+        return series if self._may_export() else {}
 
     def _rows(self) -> Iterator[Sequence[Row]]:
-        """Yield the rows of one object at a time."""
+        """Yield the metric rows of each host, datastore and VM, one object at a time."""
         for body in self._bodies(Host.KIND.table):
             yield [*gauges.of_host(Host.parse(body), self._observed)]
         for store in map(Datastore.parse, self._bodies(Datastore.KIND.table)):
@@ -95,7 +104,10 @@ class Collector:
             yield vm.with_sample(self._observed.samples.vms.get(vm.oid)) if vm else ()
 
     def _each_vm(self) -> Iterator[VmRows | None]:
-        """Yield the VMs, and None after other steps."""
+        """Yield the metrics of each VM that is not DONE, reading and caching them if necessary.
+
+        None is yielded after steps without a result, so that the caller can pause there.
+        """
         # A snapshot reports no rows, but raises the versions of all tables.
         if (content := self._database.table_version(_RARELY_CHANGED)) != self._content:
             self._content = content
@@ -110,24 +122,30 @@ class Collector:
             yield self._vms.get(oid) or self._read_vm(oid)
 
     def _read_vm(self, oid: int) -> VmRows | None:
+        """Read a VM, and cache and return its metrics. Return None if it is missing or DONE."""
         body = self._body(Vm.KIND.table, oid)
         if body is None or (vm := Vm.parse(body)).state == _DONE:
             return None
-        found = self._vms[oid] = VmRows.of(vm)
-        return found
+        vm_rows = self._vms[oid] = VmRows.of(vm)
+        return vm_rows
 
     def _bodies(self, table: str) -> Iterator[str]:
+        """Yield the XML body of each object in ``table``."""
         for (oid,) in self._database.reader.rows(f"SELECT oid FROM {table}"):  # noqa: S608  # a constant
             if body := self._body(table, int(oid or 0)):
                 yield body
 
     def _body(self, table: str, oid: int) -> str | None:
-        """Unlike ``load``, this does not push the objects of calls out of the store's cache."""
-        found = self._database.reader.rows(*rows.select(table, "body", by="oid")(oid))
-        return str(found[0][0]) if found else None
+        """Return an object's XML body, or None if it does not exist.
+
+        Unlike ``load``, this does not push the objects of API calls out of the store's cache.
+        """
+        matches = self._database.reader.rows(*rows.select(table, "body", by="oid")(oid))
+        return str(matches[0][0]) if matches else None
 
 
 async def _run(steps: Iterator[object]) -> None:
+    """Exhaust an iterator, and let the event loop run after each ``SLICE_SECONDS``."""
     pause_at = time.monotonic() + SLICE_SECONDS
     for _ in steps:
         if time.monotonic() >= pause_at:

@@ -2,6 +2,8 @@
 
 Those named ``opennebula_*`` have the labels and units of OpenNebula's exporters, whose dashboards
 and alerts depend on them. So even the counters are gauges.
+
+A ``Row`` is a group of metrics, one set of labels, and the value of each metric in the group.
 """
 
 from __future__ import annotations
@@ -112,11 +114,12 @@ _TYPES = {it.value: it.name.removesuffix("_DS") for it in Type}
 
 
 def of_host(host: Host, observed: Observed) -> Iterator[Row]:
+    """Yield a host's rows: capacity and name, and load and libvirt's state if they are known."""
     labels = HOSTS.labelled(host.oid)
     share = host.share
-    memory = [share[it] * KB for it in ("TOTAL_MEM", "MAX_MEM", "MEM_USAGE")]
-    cpu = [share[it] for it in ("TOTAL_CPU", "MAX_CPU", "CPU_USAGE")]
-    disk = [share[it] * MB for it in ("MAX_DISK", "FREE_DISK")]
+    memory = [share[key] * KB for key in ("TOTAL_MEM", "MAX_MEM", "MEM_USAGE")]
+    cpu = [share[key] for key in ("TOTAL_CPU", "MAX_CPU", "CPU_USAGE")]
+    disk = [share[key] * MB for key in ("MAX_DISK", "FREE_DISK")]
     yield HOSTS, labels, (host.state, *memory, *cpu, len(host.vms), *disk)
     yield HOST_NAMES, HOST_NAMES.labelled(host.oid, host.name, host.cluster), (1,)
     if sample := observed.samples.hosts.get(host.oid):
@@ -127,6 +130,7 @@ def of_host(host: Host, observed: Observed) -> Iterator[Row]:
 
 
 def of_datastore(store: Datastore, images: int) -> Row:
+    """Return a datastore's row: its total, used and free bytes, and its number of images."""
     labels = DATASTORES.labelled(store.oid, _TYPES.get(store.type, "UNKNOWN"), store.name)
     return DATASTORES, labels, (store.total_mb * MB, store.used_mb * MB, store.free_mb * MB, images)
 
@@ -145,6 +149,7 @@ class VmRows(Struct, frozen=True, gc=False):
 
     @classmethod
     def of(cls, vm: Vm) -> VmRows:
+        """Extract the metrics of a stored VM: its state, host, capacity and devices."""
         spec = vm.spec
         disks = spec.vectors("DISK")
         nics = len(spec.vectors("NIC"))
@@ -170,7 +175,11 @@ class VmRows(Struct, frozen=True, gc=False):
         return cls(vm.oid, tuple(stored), devices)
 
     def with_sample(self, it: VmSample | None) -> tuple[Row, ...]:
-        """A sample outlasts a poweroff, but the domain's series must not."""
+        """Return the stored rows, plus a ``DOMAINS`` row if the VM is ACTIVE and has a sample.
+
+        ``it`` is the VM's latest monitoring sample. That outlasts a poweroff, but the domain's
+        series must not.
+        """
         if it is None or self.devices is None:
             return self.stored
         values = (
@@ -182,11 +191,12 @@ class VmRows(Struct, frozen=True, gc=False):
 
 
 def _maximum(vm: Vm, name: str) -> int:
+    """Return the VM's MEMORY_MAX or VCPU_MAX, for that ``name``; 0 if unset or not an integer."""
     return sizing.maximum(vm, name) if vm.spec.get(f"{name}_MAX").isdecimal() else 0
 
 
 def _number(text: str) -> float:
-    """Return 0 for what is no number: an imported VM may have any text."""
+    """Parse a finite number, or return 0 if the text is none: an imported VM may have any text."""
     try:
         value = float(text)
     except ValueError:

@@ -2,7 +2,7 @@
 
 A copy of a server's disk has its certificate, ID and history, so peers would take it for the
 original. Only its address differs. But one server can also have two addresses, by an alias or NAT.
-A server in doubt therefore waits until a connection to its registered address arrives at its port.
+A suspected copy therefore waits until a connection to its registered address arrives at its port.
 That never happens to a copy.
 """
 
@@ -29,7 +29,7 @@ from oned.node.transport.sockets import PeerConnector, authenticate
 from oned.raft.types import Configuration, Member
 
 PROBE_SECONDS = 3.0
-"""The timeout of a probe, and the interval between the probes of a server in doubt."""
+"""The timeout of a probe, and the interval between the probes that a suspected copy sends."""
 
 _POD_ADDRESS = re.compile(r"[^.]+\.(?P<service>[^.]+)\.(?P<namespace>[^.]+)\.svc:\d+")
 
@@ -44,7 +44,7 @@ class CopySuspicion(NamedTuple):
 def find_copy_suspicion(
     members: Configuration, config: Config, environment: Environment
 ) -> CopySuspicion | None:
-    """Compare a server's own address with the registered one. Return None if it may start."""
+    """Return why this server may be a copy, judging by its address; None if it may start."""
     if config.federation.solo:
         return None
     if is_copied_pod(members, environment):
@@ -100,7 +100,7 @@ async def wait_until_reached(
 ) -> None:
     """Listen on the peer port until a server of the zone, or this one, sends a request to it.
 
-    Meanwhile, probe all members, which ends their wait if they are in doubt too. ``read_members``
+    Meanwhile, probe all members, which ends their wait if they are suspected too. ``read_members``
     may block, and is called again for each round, so that ``oned move`` takes effect.
 
     Raises:
@@ -113,6 +113,7 @@ async def wait_until_reached(
     reached = asyncio.Event()
 
     async def answer(request: web.BaseRequest) -> web.Response:
+        """Set ``reached`` if the client has a certificate of this zone. Always respond with 503."""
         # A peer sends a request only after it has found the name that it expects at this address.
         with suppress(PeerError):
             authenticate(request.transport, certificates, zone_uuid)

@@ -1,4 +1,4 @@
-"""Carries out the pending moves in a running server."""
+"""Carries out pending *moves*, the address changes from ``oned move``, in a running server."""
 
 from __future__ import annotations
 
@@ -48,12 +48,18 @@ class Mover(Probe[None]):
         self._logged: type[Exception] | None = None
 
     def relocated(self, registered: Configuration) -> Configuration:
-        """See ``oned.node.settings.Settings.relocated``."""
+        """Return the ``registered`` members with the pending moves applied. The result is cached.
+
+        See ``oned.node.settings.Settings.relocated``.
+        """
         if self._cached is None or self._cached[0] is not registered:
             self._cached = registered, plan.applied(registered, self._moves)
         return self._cached[1]
 
     def judge(self, _peers: Mapping[str, None]) -> Iterator[Finding]:
+        """Yield findings if this server's variables contradict its address, or moves are
+        pending.
+        """
         if detail := plan.contradiction(self._node.configuration(), self._environment):
             yield SERVER_ENDPOINT.found(detail)
         stored = self._node.core.configuration.members
@@ -62,6 +68,7 @@ class Mover(Probe[None]):
             yield MOVE_PENDING.found(f"has a move that the zone lacks: {listed(pending)}")
 
     async def run(self) -> None:
+        """Reload the file of moves each second, commit them if leading, and delete it when done."""
         finished: tuple[Move, ...] = ()
         while True:
             await asyncio.sleep(until_tick(INTERVAL_SECONDS))
@@ -73,7 +80,10 @@ class Mover(Probe[None]):
             finished = self._moves if self._moves and await self._advance() else ()
 
     def _reload(self, finished: tuple[Move, ...]) -> tuple[Move, ...]:
-        """Return the moves in the file, or delete it if they are the finished ones. This blocks."""
+        """Return the moves in the file. If they equal ``finished``, delete it and return ().
+
+        This blocks.
+        """
         moves = plan.read(self._environment.var)
         if not moves or moves != finished:
             return moves

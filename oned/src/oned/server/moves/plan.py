@@ -1,4 +1,7 @@
-"""The moves that an administrator has asked for, and their file."""
+"""Validates and stores *moves*: new addresses that an administrator has given to servers.
+
+A move is *pending* in a file of the state directory until the zone has committed it.
+"""
 
 from __future__ import annotations
 
@@ -36,12 +39,15 @@ class Move:
 
 
 def place(endpoint: str, peer_endpoint: str) -> str:
-    """Return a server's hosts and ports for a comparison. The scheme follows API_TLS by itself."""
+    """Return a server's API and peer ``host:port`` as one lower-case string, for comparisons.
+
+    The scheme is left out, because it follows API_TLS automatically.
+    """
     return f"{urlsplit(endpoint).netloc} {peer_endpoint}".lower()
 
 
 def applied(configuration: Configuration, moves: Iterable[Move]) -> Configuration:
-    """Return the configuration with the new addresses."""
+    """Return the configuration with each move applied whose member is at a ``former`` address."""
     for move in moves:
         member = configuration.named(move.name)
         if member is None or member.server_id != move.server_id:
@@ -58,7 +64,7 @@ def plan(
     addresses: Mapping[str, str],
     peers: Mapping[str, str],
 ) -> tuple[Move, ...]:
-    """Return the ``pending`` moves, extended or corrected.
+    """Return the ``pending`` moves, merged with new ones to ``addresses`` and ``peers``.
 
     Args:
         registered: the newest configuration in this server's log.
@@ -93,7 +99,11 @@ def plan(
 
 
 def _endpoints(member: Member, address: str | None, peer: str | None) -> tuple[str, str]:
-    """Return a member's new URL and ``host:port``."""
+    """Return a member's new API URL and peer ``host:port``, or raise ``ConfigError``.
+
+    ``address`` is a host or a URL; None keeps the URL. Without ``peer``, the peer port moves to the
+    API's new host, if both shared a host.
+    """
     old = urlsplit(member.endpoint)
     old_peer = urlsplit(f"//{member.peer_endpoint}")
     endpoint = member.endpoint if address is None else address
@@ -125,7 +135,10 @@ def _netloc(host: str, port: int | None) -> str:
 
 
 def contradiction(configuration: Configuration, environment: Environment) -> str:
-    """Say, after the server's name, how its variables differ from its address. Or return ""."""
+    """Return how ONED_SERVER_ENDPOINT or ONED_SERVER_PEER differs from the registered address.
+
+    The result is a phrase that follows the server's name, or "" if they agree.
+    """
     member = configuration.named(environment.server_name)
     if member is None or not environment.is_located:
         return ""

@@ -1,4 +1,8 @@
-"""Finds out whether this server could hold the zone's address."""
+"""Checks whether this server's leader hook could move the zone's address to this server.
+
+The address is a floating IP, or an EndpointSlice on Kubernetes. A leader that cannot write the
+EndpointSlice sends its peers a *failure ID*, which asks them to check too.
+"""
 
 from __future__ import annotations
 
@@ -17,12 +21,13 @@ WITNESS_SECONDS = 10.0
 
 @dataclass(frozen=True, slots=True)
 class Facts:
-    """What a server tells its peers about its leader hook.
+    """What a server tells its peers about its leader hook. The field names are sent too.
 
     Attributes:
         addresses: its floating IPs; None if it has no leader hook.
-        doubt: identifies its present run of failures, if it asks its peers to try, too.
-        passed: the peers' doubts that it knew of before its last check, which succeeded.
+        failing: the names of its current faults.
+        doubt: its failure ID while it asks its peers to check too; otherwise "".
+        passed: the peers' failure IDs that it had received before its last check, which succeeded.
     """
 
     addresses: tuple[str, ...] | None = None
@@ -56,28 +61,41 @@ class Address(Repeated[Facts]):
         self._hooks = hooks
         if hooks.addresses is None:
             self.pause_seconds = WITNESS_SECONDS  # There is no leader hook to rehearse.
-        self._doubt = ""
-        self._doubted_at = 0.0
+        self._failure_id = ""
+        self._failing_since = 0.0
         self._asked: set[str] = set()
         self._passed: set[str] = set()
 
     async def check(self) -> Mapping[str, str]:
+        """Test the leader hook, and return ``{"hook": reason}`` if it would fail, or else {}.
+
+        Also set or clear this server's failure ID, and record which of the peers' IDs a success
+        answers.
+        """
         asked = self._asked
         obstacle = await self._hooks.obstacle(afresh=not asked <= self._passed)
         self._passed = set() if obstacle else asked
         if not obstacle or not self._hooks.writes_route or not self.leads():
-            self._doubt = ""
-        elif not self._doubt:
-            self._doubt, self._doubted_at = secrets.token_hex(4), self.now()
+            self._failure_id = ""
+        elif not self._failure_id:
+            self._failure_id = secrets.token_hex(4)
+            self._failing_since = self.now()
         return {"hook": obstacle} if obstacle else {}
 
     def facts(self) -> Facts:
+        """Return this server's floating IPs, faults and failure IDs, to send to its peers."""
         addresses = self._hooks.addresses
         ips = None if addresses is None else tuple(str(it.address.ip) for it in addresses)
-        return Facts(ips, self.failing, self._doubt, tuple(self._passed), self.leads())
+        return Facts(ips, self.failing, self._failure_id, tuple(self._passed), self.leads())
 
     def judge(self, peers: Mapping[str, Facts]) -> Iterator[Finding]:
-        self._asked = {it.doubt for it in peers.values() if it.doubt}
+        """Yield an ``ADDRESS`` finding if the leader hook fails, or lacks what a peer's has.
+
+        Yield nothing while hooks are suspended, or the peers' checks are awaited. A peer's new
+        failure ID triggers an early check. While the leader fails, this server's own earlier
+        failure does not expire.
+        """
+        self._asked = {peer.doubt for peer in peers.values() if peer.doubt}
         if not self._asked <= self._passed and not self.failing:
             self.hurry()
         if any(peer.leads and peer.failing for peer in peers.values()):
@@ -88,19 +106,27 @@ class Address(Repeated[Facts]):
         if lack := _lack(self.facts(), peers):
             yield ADDRESS.found(lack)
         else:
-            yield from self.findings([it.failing for it in peers.values()])
+            yield from self.findings([peer.failing for peer in peers.values()])
 
     def _awaits(self, peers: Mapping[str, Facts]) -> bool:
+        """Return True while a peer has not answered this server's failure ID.
+
+        The wait ends after ``WITNESS_SECONDS``.
+        """
         return (
-            bool(self._doubt)
-            and self.now() - self._doubted_at < WITNESS_SECONDS
-            and not all(it.failing or self._doubt in it.passed for it in peers.values())
+            bool(self._failure_id)
+            and self.now() - self._failing_since < WITNESS_SECONDS
+            and not all(peer.failing or self._failure_id in peer.passed for peer in peers.values())
         )
 
 
 def _lack(own: Facts, peers: Mapping[str, Facts]) -> str:
-    """Say what the leader hook of a peer has, and this server's lacks."""
-    hooks = {name: set(it.addresses) for name, it in peers.items() if it.addresses is not None}
+    """Return a phrase if this server lacks a leader hook or floating IP that a peer has; else
+    "".
+    """
+    hooks = {
+        name: set(peer.addresses) for name, peer in peers.items() if peer.addresses is not None
+    }
     if own.addresses is None:
         return f"has no RAFT_LEADER_HOOK, unlike {listed(hooks)}" if hooks else ""
     for name, theirs in hooks.items():

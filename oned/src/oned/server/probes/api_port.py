@@ -1,4 +1,4 @@
-"""Finds a server whose API port is blocked, by connecting to each other's.
+"""Detects a blocked API port, by having the servers connect to each other's.
 
 Followers forward every change to that port of the leader.
 """
@@ -36,12 +36,13 @@ class Facts:
 
 
 def witnesses(name: str, peers: Mapping[str, Facts]) -> list[str]:
-    """Return the peers that show a server's port to be blocked: all that can reach any port.
+    """Return the peers that can connect to some API port, if all find that of ``name`` blocked.
 
-    One that reaches none, for example because of its own firewall, proves nothing.
+    Otherwise return []. A peer that reaches no port, for example because of its own firewall,
+    proves nothing.
     """
     able = [peer for peer, facts in peers.items() if facts.open]
-    return able if all(name in peers[each].blocked for each in able) else []
+    return able if all(name in peers[peer].blocked for peer in able) else []
 
 
 class ApiPort(Probe[Facts]):
@@ -57,17 +58,25 @@ class ApiPort(Probe[Facts]):
         self._failures: dict[str, int] = {}
 
     def facts(self) -> Facts:
+        """Return which servers' ports were open at the last attempt, and which keep failing."""
         return Facts(
             tuple(name for name, count in self._failures.items() if not count),
             tuple(name for name, count in self._failures.items() if count >= FAILURES),
         )
 
     def judge(self, peers: Mapping[str, Facts]) -> Iterator[Finding]:
+        """Record which peers to test, and yield a finding if they find this server's port
+        blocked.
+        """
         self._peers = set(peers)
         if others := witnesses(self._server, peers):
             yield API_PORT.found(f"has an API port that {listed(others)} cannot connect to")
 
     async def run(self) -> None:
+        """Connect to the peers' API ports each second, and count the failures in a row.
+
+        This server's own port is tried too while no peer's is open.
+        """
         while True:
             wanted = set(self._peers)
             # Its own port only shows that this server can connect at all, as any open port does.
@@ -84,6 +93,7 @@ class ApiPort(Probe[Facts]):
             }
 
     async def _is_open(self, member: Member) -> bool:
+        """Return True if a TCP connection to the member's API port succeeds in time."""
         loop = asyncio.get_running_loop()
         max_age = 0.0 if self._failures.get(member.name) else RESOLVED_SECONDS
         with suppress(OSError, ValueError):

@@ -48,12 +48,16 @@ class Backups(Probe[None]):
         self._reported = self._nightly = BackupReport()
 
     async def run(self) -> None:
+        """Call ``step`` every ``PAUSE_SECONDS``, until cancelled."""
         while True:
             await self.step()
             await asyncio.sleep(until_tick(PAUSE_SECONDS))
 
     async def step(self) -> None:
-        """Read both reports. One that cannot be read now keeps its last value."""
+        """Reload the nightly job's file, and the operator's report in the database.
+
+        If the file hangs or the database is unreadable, that report keeps its last value.
+        """
         nightly = await self._background.result(partial(_read_nightly, self._path))
         if nightly is not None:
             self._nightly = nightly
@@ -61,6 +65,7 @@ class Backups(Probe[None]):
             self._reported = backup_report.read(reader)
 
     def judge(self, peers: Mapping[str, None]) -> Iterator[Finding]:  # noqa: ARG002
+        """Yield one finding if the operator's or the nightly backup has failed or is overdue."""
         if fault := self._describe_fault(self._reported):
             yield BACKUP.found(f"The scheduled backup of the zone {fault}")
         elif fault := self._describe_fault(self._nightly):
@@ -72,12 +77,17 @@ class Backups(Probe[None]):
             )
 
     def _describe_fault(self, report: BackupReport) -> str:
+        """Return "has failed" or "is overdue" for a report, or "" if all is well."""
         if report.failed:
             return "has failed"
         return "is overdue" if 0 < report.deadline < self._now() else ""
 
 
 def _read_nightly(path: Path) -> BackupReport:
+    """Return the report in the nightly job's file, or an empty report if the file is missing.
+
+    A file that is unreadable, or has no deadline, means that the backup has failed.
+    """
     try:
         with path.open("rb") as file:
             content = file.read(32)

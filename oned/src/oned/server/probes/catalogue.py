@@ -1,4 +1,4 @@
-"""Creates the probes of a server."""
+"""Creates a server's *probes*: the periodic checks of its machine, files and settings."""
 
 from __future__ import annotations
 
@@ -33,10 +33,14 @@ def build(
     config: Config,
     environment: Environment,
 ) -> list[Probe[Any]]:
+    """Return the probes, unstarted, and have the API report plain HTTP requests to one of them."""
+
     def leads() -> bool:
+        """Return True if this server is the leader."""
         return node.core.is_leading
 
     def is_readable() -> bool:
+        """Return True if this server's database works."""
         return node.database == "ok"
 
     def has_peers() -> bool:

@@ -28,6 +28,10 @@ class Cleartext(Probe[None]):
         self._senders: dict[Hashable, float] = {}
 
     def note(self, address: Hashable) -> None:
+        """Record a plain HTTP request from ``address``, and log a warning if the sender is new.
+
+        New senders beyond ``SENDERS_MAX`` are ignored.
+        """
         if address not in self._senders:
             if len(self._senders) >= SENDERS_MAX:
                 return
@@ -35,7 +39,8 @@ class Cleartext(Probe[None]):
         self._senders[address] = self._now()
 
     def judge(self, _peers: Mapping[str, None]) -> Iterator[Finding]:
+        """Forget senders older than ``MEMORY_SECONDS``, and yield a finding if any remain."""
         oldest = self._now() - MEMORY_SECONDS
-        self._senders = {it: at for it, at in self._senders.items() if at > oldest}
+        self._senders = {sender: at for sender, at in self._senders.items() if at > oldest}
         if self._senders:
             yield CLEARTEXT.found("receives passwords from other machines over plain HTTP")

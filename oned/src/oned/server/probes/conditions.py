@@ -40,6 +40,11 @@ class Conditions(Probe[None]):
         self._quiet_until = 0.0
 
     def judge(self, _peers: Mapping[str, None]) -> Iterator[Finding]:
+        """Yield the node's troubles, a disabled audit trail, and problems in status and tables.
+
+        If status and tables show none, they are skipped for ``_QUIET_SECONDS``, or until Raft's
+        state changes.
+        """
         if troubles := self._services.database.troubles():
             yield problems.TROUBLE.found("; ".join(troubles))
         if not self._services.audit.is_enabled:
@@ -65,6 +70,9 @@ class Conditions(Probe[None]):
             yield from self._of_tables(status)
 
     def _of_tables(self, status: Mapping[str, Any]) -> Iterator[Finding]:
+        """Yield findings if the zone is disabled or inactive, or its ENDPOINT wrongly names
+        HTTP.
+        """
         services = self._services
         zone_id = services.zone_id
         reader = services.database.reader

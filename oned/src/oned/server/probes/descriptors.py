@@ -22,6 +22,7 @@ class Descriptors(Probe[None]):
         self._until = -math.inf
 
     def judge(self, _peers: Mapping[str, None]) -> Iterator[Finding]:
+        """Yield a finding if descriptors are exhausted, or were within ``LINGER_SECONDS``."""
         if shortage := descriptors.shortage():
             self._shortage = shortage
             self._until = time.monotonic() + LINGER_SECONDS

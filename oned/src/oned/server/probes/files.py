@@ -28,7 +28,11 @@ class Background(Generic[T]):
         self._queue: SimpleQueue[Callable[[], None] | None] | None = None
 
     async def result(self, work: Callable[[], T]) -> T | None:
-        """Return what ``work`` returns, or None while it or an earlier job hangs."""
+        """Run ``work`` in the thread, and return its result, or None after ``HANG_SECONDS``.
+
+        After such a timeout, the next call ignores its own ``work``, and waits for the earlier
+        job's result instead. A job's exception is raised here.
+        """
         if self._queue is None:
             queue: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
             threading.Thread(target=_run_jobs, args=(queue,), name="probe", daemon=True).start()
@@ -63,7 +67,7 @@ def _complete(future: asyncio.Future[T], work: Callable[[], T]) -> None:
 
 
 class Watched(Generic[T]):
-    """What ``read`` makes of a file, which may be missing."""
+    """Caches the result of ``read`` for a file, which may be missing, until the file changes."""
 
     def __init__(self, path: Path, read: Callable[[Path], T]) -> None:
         self._path = path
@@ -71,10 +75,13 @@ class Watched(Generic[T]):
         self._known: tuple[object, T] | None = None
 
     def value(self) -> T:
-        """Return the value for the file as it is now. This blocks."""
+        """Return the result of ``read``, from the cache unless the file has changed.
+
+        This blocks.
+        """
         try:
-            it = self._path.stat()
-            signature = (it.st_dev, it.st_ino, it.st_ctime_ns, it.st_size)
+            status = self._path.stat()
+            signature = (status.st_dev, status.st_ino, status.st_ctime_ns, status.st_size)
         except OSError:
             signature = None
         if self._known is None or self._known[0] != signature:
@@ -86,7 +93,7 @@ class Watched(Generic[T]):
 
 
 def why_unreadable(path: Path) -> str:
-    """Say why a file cannot be used, such as "is missing", or return "". This blocks."""
+    """Return "is missing", "cannot be read" or "is empty", or "" for a usable file. This blocks."""
     try:
         size = path.stat().st_size
     except (FileNotFoundError, NotADirectoryError):

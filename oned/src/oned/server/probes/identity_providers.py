@@ -35,14 +35,17 @@ class _ProviderProbe(Probe[None]):
         raise NotImplementedError
 
     async def step(self) -> None:
+        """Check the provider once, and keep this result and the previous one for ``judge``."""
         self._previous, self._fault = self._fault, await self.check()
 
     async def run(self) -> None:
+        """Check the provider periodically until cancelled, and sooner after a failure."""
         while True:
             await self.step()
             await asyncio.sleep(RETRY_SECONDS if self._fault else PAUSE_SECONDS)
 
     def judge(self, _peers: Mapping[str, None]) -> Iterator[Finding]:
+        """Yield a finding if the last two checks have both failed."""
         if self._fault and self._previous:
             yield IDENTITY_PROVIDER.found(self._fault)
 
@@ -53,6 +56,7 @@ class OpenId(_ProviderProbe):
     name = "openid"
 
     async def check(self) -> str:
+        """Contact the provider, and return why it is unavailable; "" if it works or is unused."""
         config = self._services.config
         if not (config.oidc.issuer and config.console.enabled):
             return ""
@@ -83,6 +87,7 @@ class Ldap(_ProviderProbe):
         self._has_users = False
 
     async def check(self) -> str:
+        """Return a phrase that names the unreachable directories; "" if none, or LDAP is unused."""
         config = self._services.config
         if not (await asyncio.to_thread(config.uses_ldap) and self._is_needed()):
             return ""
@@ -91,6 +96,10 @@ class Ldap(_ProviderProbe):
         return f"cannot reach the LDAP directory at {listed(silent)}" if silent else ""
 
     def _is_needed(self) -> bool:
+        """Return True if oned.conf explicitly sets up LDAP, or an enabled user logs in with it.
+
+        The search for such users is cached until their table changes.
+        """
         config = self._services.config
         database = self._services.database
         if config.creates_ldap_users or config.ldap_auth_conf is not None:
@@ -109,6 +118,7 @@ class Ldap(_ProviderProbe):
 
 
 def _ask(path: Path) -> list[str]:
+    """Return the addresses of the unreachable directories in an LDAP file; [] if it is invalid."""
     from oned.api.logins.ldap import client  # noqa: PLC0415 - most zones never need it
 
     try:

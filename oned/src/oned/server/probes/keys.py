@@ -1,4 +1,8 @@
-"""Finds out whether this server has the keys and other files that a leader needs."""
+"""Checks that this server has the keys and other files that a leader needs.
+
+``one_key`` is the key that encrypts secret attributes. A *fault* is described by a phrase that
+follows the server's name. A *notice* is reported too, but does not count against the server.
+"""
 
 from __future__ import annotations
 
@@ -74,31 +78,47 @@ class Keys(Repeated[Facts]):
         self._searched_at = -math.inf
 
     async def check(self) -> Mapping[str, str]:
-        if (found := await self._files.result(self._look)) is None:
+        """Check the keys, the LDAP file, the API certificate and the archives' locations.
+
+        Return a phrase for each fault, by the fault's name. Report none of these while the database
+        is unreadable.
+        """
+        if (from_files := await self._files.result(self._look)) is None:
             return {"": _HANGS.format("its keys")}
         if not self._is_readable():  # the database is an impairment of its own
             return {}
-        (cipher, faults), self._notice = found, ""
+        cipher, faults = from_files
+        self._notice = ""
         if "ssh" in faults and not self._needs_ssh():
             del faults["ssh"]
         faults |= {"one_key": self._key_fault(cipher), "api": self._certificate_fault()}
         config = self._services.config
         follows = self._services.is_read_only
         wanted = {"ARCHIVE": config.archive, "STANDBY": config.standby if follows else None}
-        if places := {name: it.location for name, it in wanted.items() if it}:
+        if places := {name: archive.location for name, archive in wanted.items() if archive}:
             faults |= await self._archives.result(
-                lambda: {name: _archive_fault(name, it) for name, it in places.items()}
+                lambda: {name: _archive_fault(name, location) for name, location in places.items()}
             ) or {name: _HANGS.format(f"{name}/LOCATION") for name in places}
         return {name: text for name, text in faults.items() if text}
 
     def facts(self) -> Facts:
+        """Return the names of this server's faults, and its one_key's fingerprint, for its
+        peers.
+        """
         return Facts(self.failing, self._fingerprint)
 
     def judge(self, peers: Mapping[str, Facts]) -> Iterator[Finding]:
-        self._others = {name: it.fingerprint for name, it in peers.items() if it.fingerprint}
-        return self.findings([it.failing for it in peers.values()], self._notice)
+        """Store the peers' key fingerprints, and return at most one finding, of faults or a
+        notice.
+        """
+        self._others = {name: peer.fingerprint for name, peer in peers.items() if peer.fingerprint}
+        return self.findings([peer.failing for peer in peers.values()], self._notice)
 
     def _look(self) -> tuple[AttributeCipher | None, dict[str, str]]:
+        """Return the cipher of one_key, or None, and the faults of the SSH key and the LDAP file.
+
+        This reads files, and blocks.
+        """
         faults = {}
         if trouble := why_unreadable(self._ssh_key):
             faults["ssh"] = f"cannot log in to hosts: {self._ssh_key} {trouble}"
@@ -107,6 +127,12 @@ class Keys(Repeated[Facts]):
         return self._services.vault.read(), faults
 
     def _key_fault(self, cipher: AttributeCipher | None) -> str:
+        """Return a phrase if one_key (``cipher``) is missing though needed, or is wrong; else "".
+
+        While nothing is encrypted, the most common key among the servers is right, with a notice
+        unless a majority has it. Also store the key's fingerprint, and make the vault use a key
+        that fits the zone's data.
+        """
         reader = self._services.database.reader
         self._fingerprint = own = cipher.sign("fingerprint")[:32] if cipher else ""
         is_in_use = not sealing.is_zones_key(reader, None)
@@ -115,7 +141,7 @@ class Keys(Repeated[Facts]):
         if not sealing.is_zones_key(reader, cipher):
             return "has another one_key than the zone's attributes are encrypted with"
         self._services.vault.use(cipher)
-        differing = [name for name, it in self._others.items() if it != own]
+        differing = [name for name, fingerprint in self._others.items() if fingerprint != own]
         if is_in_use or not differing:
             return ""
         counts = Counter([own, *self._others.values()])
@@ -127,17 +153,22 @@ class Keys(Repeated[Facts]):
         return ""
 
     def _needs_ssh(self) -> bool:
+        """Return True if the zone has a host that is driven over SSH. Cached for a few seconds."""
         if self.now() - self._searched_at >= HOSTS_SECONDS:
             reader = self._services.database.reader
             self._searched_at = self.now()
-            real = [name for name, it in DRIVERS.items() if it == SSH]
+            real = [name for name, driver in DRIVERS.items() if driver == SSH]
             self._has_hosts = any(
-                any(search.matching(reader, Host, stored, lambda it: it.vm_mad in real))
+                any(search.matching(reader, Host, stored, lambda host: host.vm_mad in real))
                 for stored in map(_VM_MAD.written, real)
             )
         return self._has_hosts
 
     def _certificate_fault(self) -> str:
+        """Return a phrase if the API certificate has expired or is not valid yet; else "".
+
+        If it is valid but its replacement was rejected, set a notice.
+        """
         if self._certificates is None:
             return ""
         report = self._certificates.report()
@@ -152,6 +183,7 @@ class Keys(Repeated[Facts]):
 
 
 def _is_ldap_file(path: Path) -> bool:
+    """Return True if the file can be loaded as a valid ldap_auth.conf."""
     try:
         ldap.load(path)
     except ConfigError:
@@ -160,7 +192,10 @@ def _is_ldap_file(path: Path) -> bool:
 
 
 def _archive_fault(name: str, location: str) -> str:
-    """Check what can be checked without asking a bucket's store. This blocks."""
+    """Return a phrase if an archive's directory or S3 credentials are unusable; else "".
+
+    ``name`` is the setting, ARCHIVE or STANDBY. No bucket is contacted. This blocks.
+    """
     try:
         place = locations.place(location)
         if isinstance(place, locations.Bucket):

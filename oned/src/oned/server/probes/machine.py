@@ -41,7 +41,10 @@ _DELETED = (
 
 
 async def _in_thread(name: str, work: Callable[[threading.Event], None]) -> None:
-    """Run ``work`` until cancelled, which sets its event. A hanging disk must not delay exit."""
+    """Start ``work`` in a daemon thread, wait until cancelled, and then set its stop event.
+
+    The thread is not joined, because a hanging disk must not delay the exit.
+    """
     stop = threading.Event()
     threading.Thread(target=work, args=(stop,), name=name, daemon=True).start()
     try:
@@ -59,16 +62,21 @@ class Cpu(pace.CpuProbe):
         self._is_needed = asyncio.Event()
 
     def judge(self, peers: Mapping[str, float]) -> Iterator[Finding]:
+        """If this server has peers, start measuring, and yield a finding if it is starved of
+        CPU.
+        """
         if self._has_peers():
             self._is_needed.set()
             yield from super().judge(peers)
 
     async def run(self) -> None:
+        """Wait until there is a peer, and then measure timer delays in a thread until cancelled."""
         if not self._has_peers():
             await self._is_needed.wait()
         await _in_thread("cpu-probe", self._measure)
 
     def _measure(self, stop: threading.Event) -> None:
+        """Sleep repeatedly until ``stop`` is set, recording each delay and the CPU time used."""
         while not stop.is_set():
             # At random, or the timer could keep step with a throttled process's turns.
             seconds = pace.WAKE_SECONDS * (0.5 + random.random())  # noqa: S311
@@ -111,23 +119,29 @@ class Disk(pace.DiskProbe):
         self._alone_until = self._sync_due_at = 0.0
 
     def judge(self, peers: Mapping[str, float]) -> Iterator[Finding]:
+        """Yield findings for a slow, unwritable or nearly full disk, and a deleted database file.
+
+        Also record whether the server is alone and idle, so that the thread may skip syncs.
+        """
         self._index = self._last_index()
         self._alone_until = 0.0 if self._has_peers() else self._now() + _OVERDUE_SECONDS
         yield from super().judge(peers)
         if self._is_deleted:
-            found = DATABASE.found(
+            finding = DATABASE.found(
                 f"has lost its database: {self._database} was deleted or replaced"
             )
-            yield replace(found, remedy=_DELETED)
+            yield replace(finding, remedy=_DELETED)
         elif self._failures >= FAILURES and self._is_working():
             yield DATABASE.found(f"cannot write to {self._directory}: {self._error}")
         if self._shortage:
             yield DISK_SPACE.found(f"has a nearly full disk: {self._shortage} in {self._directory}")
 
     async def run(self) -> None:
+        """Check the disk in a thread, until cancelled."""
         await _in_thread("disk-probe", self._measure)
 
     def _measure(self, stop: threading.Event) -> None:
+        """Check the disk and the database's file repeatedly, until ``stop`` is set."""
         pause = 0.0
         while not stop.wait(pause):
             pause = self._check_disk()
@@ -160,7 +174,10 @@ class Disk(pace.DiskProbe):
         return self._now() < min(self._alone_until, self._sync_due_at)
 
     def _look_for_database(self) -> None:
-        """Another file under its name is no fault if the server has opened that one."""
+        """Record whether the database file that this process has open was deleted or replaced.
+
+        Another file under its name is no fault if the server has opened that one.
+        """
         inode = self._database.stat().st_ino if self._database.exists() else None
         if self._is_deleted or inode != self._inode:
             deleted = f"{self._database.resolve()} (deleted)"
@@ -168,6 +185,7 @@ class Disk(pace.DiskProbe):
             self._is_deleted = deleted in _open_files()
 
     def _sync(self) -> None:
+        """Write one byte to a test file beside the database, and sync it to disk."""
         file = os.open(self._directory / SYNC_FILE, os.O_WRONLY | os.O_CREAT, 0o600)
         try:
             os.write(file, b"\0")
@@ -177,13 +195,14 @@ class Disk(pace.DiskProbe):
 
 
 def _open_files() -> Iterator[str]:
+    """Yield the target of each of this process's file descriptors, as /proc shows it."""
     for descriptor in Path("/proc/self/fd").iterdir():
         with suppress(OSError):
             yield str(descriptor.readlink())
 
 
 def shortage(disk: os.statvfs_result) -> str:
-    """Say what is left on a disk that is nearly full; "" for any other."""
+    """Return a phrase with the free space or inodes of a nearly full disk; "" for any other."""
     free = disk.f_bavail * disk.f_frsize
     size = disk.f_blocks * disk.f_frsize
     if free < min(FREE_SHARE * size, FREE_BYTES):

@@ -19,6 +19,7 @@ class MySQLCopy(Probe[None]):
         self._mirror = mirror
 
     def judge(self, _peers: Mapping[str, None]) -> Iterator[Finding]:
+        """Yield a finding, with cause and remedy, if the copy in MySQL cannot be kept current."""
         if self._mirror is not None and (trouble := self._mirror.trouble()):
             yield MYSQL_BEHIND.found(
                 f"cannot keep its copy in MySQL up to date: {trouble.cause}",

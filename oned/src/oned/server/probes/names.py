@@ -85,6 +85,7 @@ class Names(Probe[Facts]):
         return [address for address in remembered if address in proven]
 
     def facts(self) -> Facts:
+        """Return the remembered API addresses, those that are this server's, and its pod's IP."""
         hosts = map(_api_host, self._configuration().members)
         remembered = {address for host in hosts for address in SERVERS.remembered(host)}
         pod_ip = self._environment.pod_ip
@@ -92,12 +93,17 @@ class Names(Probe[Facts]):
         return Facts(tuple(remembered), tuple(filter(self._listens_at, asked)), pod_ip)
 
     def hear(self, peer: str, facts: Facts) -> None:
+        """Store a peer's facts, and remember its pod's IP for its names that do not resolve."""
         self._peers[peer] = facts
         if facts.pod_ip and (member := self._configuration().named(peer)):
             for host in _names(member):
                 SERVERS.learn(host, facts.pod_ip)
 
     def judge(self, peers: Mapping[str, Facts]) -> Iterator[Finding]:
+        """Store the peers' facts, refresh the members' names, and yield a finding if DNS fails.
+
+        It is only a notice if just the names of hosts or other zones fail.
+        """
         self._peers = dict(peers)
         members = self._configuration().members
         names = {host for member in members for host in _names(member)}
@@ -114,7 +120,11 @@ class Names(Probe[Facts]):
                 yield PEER_NAMES.found(detail, severity=Severity.NOTICE)
 
     def _lasting_failures(self) -> list[str]:
-        """Return the peers' names that keep failing. A dead pod's name is expected to be gone."""
+        """Update since when the peers' names fail, and return those that have failed for long.
+
+        "No such name" does not count for a peer that is down: a dead pod's name is expected to be
+        gone.
+        """
         now = time.monotonic()
         before = self._failing_since
         lasting = set()
@@ -132,6 +142,7 @@ class Names(Probe[Facts]):
         return sorted(lasting)
 
     def _listens_at(self, address: str) -> bool:
+        """Return True if ``address`` is an IP of this machine on which the API port listens."""
         listens = self._listen_address in ("0.0.0.0", "::", address)  # noqa: S104
         return listens and is_address(address) and is_own(address)
 

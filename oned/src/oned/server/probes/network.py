@@ -1,4 +1,7 @@
-"""Asks the floating IP's network who has the address. ``oned.fitness.floating_ip`` judges that."""
+"""Asks the floating IP's network, as with ARP, which machine has the address.
+
+Each *round* of questions goes to ``oned.fitness.floating_ip``, which evaluates the answers.
+"""
 
 from __future__ import annotations
 
@@ -42,6 +45,7 @@ class Network(FloatingIpProbe):
         self._repairs = hooks.repairs
 
     async def run(self) -> None:
+        """Observe and record each floating IP every ``ROUND_SECONDS``, until cancelled."""
         try:
             while self._inquiries:
                 for ip, inquiry in self._inquiries.items():
@@ -54,6 +58,7 @@ class Network(FloatingIpProbe):
                 self._thread.submit(inquiry.close)
 
     async def _observe(self, inquiry: Inquiry) -> Round:
+        """Run one round in the thread, and return its result; empty while hooks are suspended."""
         if self._hooks.is_suspended:
             return Round()
         leads = self._roles().leader == self._server
@@ -61,9 +66,14 @@ class Network(FloatingIpProbe):
         return await asyncio.get_running_loop().run_in_executor(self._thread, observe)
 
     def facts(self) -> dict[str, View] | None:
+        """Return this server's view of each floating IP, or None while it is not observing."""
         return super().facts() if self._is_observing else None
 
     def judge(self, peers: Mapping[str, dict[str, View]]) -> Iterator[Finding]:
+        """Yield the floating IPs' problems, and tell the hook runner if an address is missing.
+
+        Earlier failures are forgotten after a repair of the hook, and while nothing is observed.
+        """
         self._has_peers = bool(peers)
         if not self._is_observing or self._repairs != self._hooks.repairs:
             self._repairs = self._hooks.repairs

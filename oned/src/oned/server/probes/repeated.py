@@ -58,6 +58,7 @@ class Repeated(Probe[F]):
         raise NotImplementedError
 
     async def run(self) -> None:
+        """Call ``step`` every ``pause_seconds``, or sooner after ``hurry``, until cancelled."""
         while True:
             self._sooner.clear()
             await self.step()
@@ -66,33 +67,48 @@ class Repeated(Probe[F]):
                     await self._sooner.wait()
 
     async def step(self) -> None:
-        """Check once, and record the result."""
+        """Run ``check`` once, and set ``failing`` to the faults found often enough in a row."""
         faults = await self.check()
         now = self.now()
         needed = self.leader_failures if self.leads() else FAILURES
         self._counts = {name: self._counts.get(name, 0) + 1 for name in faults}
         self.failing = tuple(name for name, count in self._counts.items() if count >= needed)
-        recent = {name: it for name, it in self._recent.items() if now - it[0] < LINGER_SECONDS}
+        recent = {
+            name: sighting
+            for name, sighting in self._recent.items()
+            if now - sighting[0] < LINGER_SECONDS
+        }
         self._recent = recent | {name: (now, faults[name]) for name in self.failing}
 
     def hurry(self) -> None:
+        """Make the next check start without waiting for the pause."""
         self._sooner.set()
 
     def findings(self, peers: Sequence[Collection[str]], notice: str = "") -> Iterator[Finding]:
-        """Yield one finding at most, given ``failing`` of each peer.
+        """Yield at most one finding, which lists this server's faults.
+
+        A fault that has just ended still counts while a peer has it. The finding is only a notice
+        if all peers have these faults too, and one has more.
 
         Args:
-            peers: their faults.
-            notice: what to report if there is no fault.
+            peers: ``failing`` of each peer.
+            notice: a text to report as a notice if there is no fault.
         """
-        theirs = [set(each) for each in peers]
+        theirs = [set(failing) for failing in peers]
         open_faults = set(self.failing).union(*theirs)
         own = {name: text for name, (_, text) in self._recent.items() if name in open_faults}
         # Findings are compared by name, so a fault of all would hide that a peer has a further one.
-        is_best = all(it >= own.keys() for it in theirs) and any(it > own.keys() for it in theirs)
-        texts = [own[name] for name in sorted(own, key=lambda it: all(it in t for t in theirs))]
+        is_best = all(faults >= own.keys() for faults in theirs) and any(
+            faults > own.keys() for faults in theirs
+        )
+        texts = [
+            own[name]
+            for name in sorted(own, key=lambda fault: all(fault in faults for faults in theirs))
+        ]
         if len(texts) > FAULTS_SHOWN:
             texts[FAULTS_SHOWN:] = [f"and {len(texts) - FAULTS_SHOWN} more"]
         if detail := "; ".join(texts) or notice:
-            found = self.impairment.found(detail)
-            yield found if own and not is_best else replace(found, severity=int(Severity.NOTICE))
+            finding = self.impairment.found(detail)
+            yield (
+                finding if own and not is_best else replace(finding, severity=int(Severity.NOTICE))
+            )

@@ -18,7 +18,7 @@ PAUSE_SECONDS = 2.0
 
 
 class Restore(Probe[None]):
-    """``reader`` returns None while the database cannot be read."""
+    """Reports a restore's problems. ``reader`` returns None while the database is unreadable."""
 
     name = "restore"
 
@@ -27,17 +27,22 @@ class Restore(Probe[None]):
         self._findings: list[Finding] = []
 
     async def run(self) -> None:
+        """Recompute the findings from the database every ``PAUSE_SECONDS``, until cancelled."""
         while True:
             if (reader := self._reader()) is not None:
                 self._findings = list(find(reader))
             await asyncio.sleep(until_tick(PAUSE_SECONDS))
 
     def judge(self, peers: Mapping[str, None]) -> Iterator[Finding]:  # noqa: ARG002
+        """Yield the findings that ``run`` last computed."""
         yield from self._findings
 
 
 def find(reader: Reader) -> Iterator[Finding]:
-    """Yield the problems of an active zone. They are public, so they name objects only by ID."""
+    """Yield findings for hosts and datastores that cannot be compared, and for differing VMs.
+
+    Yield nothing unless the zone is active. Findings are public, so they name objects only by ID.
+    """
     if activation.phase(reader) is not activation.Phase.ACTIVE:
         return
     names = [_describe(source) for source in comparison.awaited(reader) if source.error]
@@ -53,6 +58,7 @@ def find(reader: Reader) -> Iterator[Finding]:
 
 
 def _describe(source: comparison.Source) -> str:
+    """Return a public description of a host or datastore, such as "host 3", without its name."""
     if source.is_shared:
         return "a shared datastore"
     if source.host_id >= 0:
@@ -61,5 +67,6 @@ def _describe(source: comparison.Source) -> str:
 
 
 def _listed(names: list[str]) -> str:
+    """Join names with commas, in their order. A long list ends in "and N more"."""
     more = len(names) - NAMES_SHOWN
     return ", ".join(names[:NAMES_SHOWN]) + (f" and {more:,} more" if more > 0 else "")

@@ -1,4 +1,7 @@
-"""Keeps each server's endpoint in the zone on the protocol that its API port serves."""
+"""Keeps the scheme, http or https, of each server's registered endpoint in line with its port.
+
+Each server reports the scheme that it wants, and the leader stores it.
+"""
 
 from __future__ import annotations
 
@@ -54,18 +57,25 @@ class Scheme(Probe[str]):
         self._is_due = asyncio.Event()
 
     def facts(self) -> str:
+        """Return the scheme that this server's endpoint should have, or "" to leave it."""
         return wanted(self._endpoint(), self._config, is_own_host=self._is_own_host)
 
     def hear(self, peer: str, facts: str) -> None:
+        """Record the scheme that a peer wants, and wake ``run`` if it has changed."""
         if self._heard.get(peer) != facts:
             self._heard[peer] = facts
             self._is_due.set()
 
     def judge(self, peers: Mapping[str, str]) -> Iterable[Finding]:
+        """Replace the recorded schemes with the current peers'. Never return a finding."""
         self._heard = dict(peers)  # forget a peer that is gone: it may return with other settings
         return ()
 
     async def run(self) -> None:
+        """While this server leads, store the wanted schemes each second and after each change.
+
+        On any server, also look up whether an https endpoint without API_TLS names this machine.
+        """
         while True:
             with suppress(TimeoutError):
                 async with asyncio.timeout(until_tick(INTERVAL_SECONDS)):
@@ -78,14 +88,16 @@ class Scheme(Probe[str]):
                 await self._store({**self._heard, self._server: self.facts()})
 
     def _endpoint(self) -> str:
+        """Return this server's registered endpoint, or "" if it is no member."""
         member = self._database.configuration().named(self._server)
         return "" if member is None else member.endpoint
 
     async def _store(self, schemes: Mapping[str, str]) -> None:
+        """Commit those ``schemes``, by server name, that differ. A failure is only logged."""
         wrong = {
-            it.name: schemes[it.name]
-            for it in self._database.configuration().members
-            if schemes.get(it.name) in {"http", "https"} - {urlsplit(it.endpoint).scheme}
+            member.name: schemes[member.name]
+            for member in self._database.configuration().members
+            if schemes.get(member.name) in {"http", "https"} - {urlsplit(member.endpoint).scheme}
         }
         if not wrong:
             return

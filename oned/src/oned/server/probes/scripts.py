@@ -40,15 +40,15 @@ class Need(NamedTuple):
 
 
 def needs(hooks: Iterable[Hook]) -> list[Need]:
-    """Return each file that a leader needs for these hooks once."""
-    found: dict[str, Need] = {}
-    for hook in sorted(hooks, key=lambda it: (it.is_remote, it.oid)):
+    """Return the script files that a leader must have for these hooks, without duplicates."""
+    by_program: dict[str, Need] = {}
+    for hook in sorted(hooks, key=lambda candidate: (candidate.is_remote, candidate.oid)):
         program = "".join(hook.template.get("COMMAND").split(maxsplit=1)[:1])
         is_on_host = hook.is_remote and program.startswith("/")
         if hook.trigger and not is_on_host and _PLAIN.fullmatch(program):
             label = f"hook {hook.oid} ({hook.name[:NAME_LENGTH]})"
-            found.setdefault(program, Need(program, not hook.is_remote, label))
-    return list(found.values())
+            by_program.setdefault(program, Need(program, not hook.is_remote, label))
+    return list(by_program.values())
 
 
 class Scripts(Repeated[Facts]):
@@ -78,17 +78,24 @@ class Scripts(Repeated[Facts]):
         self._background: Background[tuple[dict[str, str], dict[str, str]]] = Background()
 
     async def check(self) -> Mapping[str, str]:
+        """Return a phrase for each unusable script, by its path, and update the scripts'
+        digests.
+        """
         if (hooks := self._hooks()) is not self._known:
             self._known = hooks
             self._files = {
-                it: Watched(self._directory / it.program, _digest)
-                for it in needs(chain.from_iterable(hooks.values()))
+                need: Watched(self._directory / need.program, _digest)
+                for need in needs(chain.from_iterable(hooks.values()))
             }
-        found = await self._background.result(self._look) if self._files else ({}, {})
-        faults, self._digests = found or ({"": "cannot read the hooks' scripts in time"}, {})
+        result = await self._background.result(self._look) if self._files else ({}, {})
+        faults, self._digests = result or ({"": "cannot read the hooks' scripts in time"}, {})
         return faults
 
     def _look(self) -> tuple[dict[str, str], dict[str, str]]:
+        """Return the faults of unusable scripts, and the digests of usable ones, both by path.
+
+        Scripts with an absolute path get no digest. This blocks.
+        """
         faults = {}
         digests = {}
         for (program, is_run, hook), file in self._files.items():
@@ -100,21 +107,24 @@ class Scripts(Repeated[Facts]):
         return faults, digests
 
     def facts(self) -> Facts:
+        """Return this server's unusable scripts and its scripts' digests, for its peers."""
         return Facts(self.failing, self._digests)
 
     def judge(self, peers: Mapping[str, Facts]) -> Iterator[Finding]:
+        """Return at most one finding: unusable scripts, or else a notice if a peer's differ."""
         differing = [
             (name, program)
-            for name, it in peers.items()
+            for name, peer in peers.items()
             for program, digest in self._digests.items()
-            if it.digests.get(program, digest) != digest
+            if peer.digests.get(program, digest) != digest
         ]
-        names, programs = ({it[part] for it in differing} for part in (0, 1))
+        names, programs = ({pair[part] for pair in differing} for part in (0, 1))
         notice = f"has another version of {listed(programs)} than {listed(names)}" if names else ""
-        return self.findings([it.failing for it in peers.values()], notice)
+        return self.findings([peer.failing for peer in peers.values()], notice)
 
 
 def _digest(path: Path) -> str:
+    """Return a shortened SHA-256 of a script, or "" if it cannot be read."""
     try:
         with path.open("rb") as file:
             return hashlib.sha256(file.read(SCRIPT_BYTES_MAX)).hexdigest()[:16]

@@ -1,4 +1,4 @@
-"""Finds that this server would not seal its backups."""
+"""Reports a server without a sealing key, which encrypts backups with the zone's keys in them."""
 
 from __future__ import annotations
 
@@ -27,11 +27,13 @@ class Sealing(Probe[None]):
         self._seals: bool | None = None
 
     async def run(self) -> None:
+        """Check for the sealing key every ``PAUSE_SECONDS``, until cancelled."""
         while True:
             self._seals = await self._background.result(self._keyring.seals)
             await asyncio.sleep(until_tick(PAUSE_SECONDS))
 
     def judge(self, peers: Mapping[str, None]) -> Iterator[Finding]:  # noqa: ARG002
+        """Yield a finding if the last check found no sealing key."""
         if self._seals is False:
             yield UNSEALED.found(
                 "Not every server seals its backups, so they lack the zone's keys and settings"

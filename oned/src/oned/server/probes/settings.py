@@ -1,4 +1,4 @@
-"""Compares the settings that decide calls with those of the peers."""
+"""Compares the settings that affect the results of API calls with those of the other servers."""
 
 from __future__ import annotations
 
@@ -29,6 +29,7 @@ class Settings(Probe[dict[str, str]]):
             self._digests[LDAP] = ""
 
     async def run(self) -> None:
+        """Keep the digest of ldap_auth.conf current. Return immediately if LDAP is not in use."""
         background: Background[str] = Background()
         while self._ldap is not None:  # each login reads the file, so it needs no restart
             if digest := await background.result(self._ldap.value):
@@ -36,13 +37,19 @@ class Settings(Probe[dict[str, str]]):
             await asyncio.sleep(LDAP_SECONDS)
 
     def facts(self) -> dict[str, str]:
+        """Return the digest of each setting by its name, to send to the peers."""
         return self._digests
 
     def judge(self, peers: Mapping[str, dict[str, str]]) -> Iterator[Finding]:
-        """Name the differences. A setting that only one release knows is none."""
+        """Yield a finding that names the settings whose digests differ from a peer's, if any.
+
+        A setting that only one of the two releases has does not count.
+        """
         groups: dict[frozenset[str], list[str]] = {}
         for peer, theirs in sorted(peers.items()):
-            if names := {it for it, own in self._digests.items() if theirs.get(it, own) != own}:
+            if names := {
+                setting for setting, own in self._digests.items() if theirs.get(setting, own) != own
+            }:
                 groups.setdefault(frozenset(names), []).append(peer)
         if groups:
             parts = [f"from {listed(who)} in {listed(names)}" for names, who in groups.items()]

@@ -1,4 +1,4 @@
-"""Reports the VMs whose records this leader cannot write."""
+"""Reports VMs whose *record*, the copy of their definition beside their disks, is unwritable."""
 
 from __future__ import annotations
 
@@ -20,5 +20,6 @@ class VmRecords(Probe[None]):
         self._unwritten = observed.unwritten_records
 
     def judge(self, _peers: Mapping[str, None]) -> list[Finding]:
+        """Return one finding for all VMs whose records this leader cannot write; [] if none."""
         vms = [Affected(problems.VM_RECORDS, "vm", oid, _TEXT) for oid in sorted(self._unwritten)]
         return [summarize(vms)] if vms else []

@@ -1,4 +1,8 @@
-"""Starts a leader's work once it is known that the zone has not gone back in time.
+"""Starts a leader's background work once it is known that the zone's data was not rolled back.
+
+After a *cold start*, in which all servers were down, a *check* reads the log positions (*marks*)
+that earlier leaders left on *witnesses*: the hosts and Kubernetes' EndpointSlice. A mark beyond
+this log proves a *revert*, and the zone then begins a new history, as after a restore.
 
 A server that has followed another leader since it started checks nothing, so no failover waits.
 """
@@ -45,9 +49,11 @@ _log = structlog.get_logger()
 class LeaderWork(Protocol):
     """Loops that act outside the zone while this server leads."""
 
-    def leading(self, term: Term, /) -> None: ...
+    def leading(self, term: Term, /) -> None:
+        """Start the work, because this server leads in ``term``."""
 
-    def following(self, term: Term, /) -> None: ...
+    def following(self, term: Term, /) -> None:
+        """Stop the work, because this server does not lead, or a check has begun."""
 
 
 class RevertCheck:
@@ -73,6 +79,7 @@ class RevertCheck:
         cluster.mark = witnesses.mark
 
     def leading(self, term: Term) -> None:
+        """Handle this server's election: restart the leader's work, after a check if one is due."""
         self._tasks.cancel_all()
         if self._is_working:
             self._stop_work(term)
@@ -80,19 +87,23 @@ class RevertCheck:
         self._advance(term)
 
     def following(self, term: Term) -> None:
+        """Handle the loss of leadership: cancel any check, unblock writes, and stop the work."""
         self._tasks.cancel_all()
         self._term = None
         self._changes.is_held = False
         self._stop_work(term)
 
     def changed(self, changes: Sequence[RowChange]) -> None:
-        """Follow the rows of ``system_attributes``."""
+        """On a working leader, begin a check if changed ``system_attributes`` rows call for one."""
         is_relevant = any(row.key in (reverts.NAME, LEVEL, activation.COPY) for row in changes)
         if is_relevant and self._term is not None and self._is_working:
             self._advance(self._term)
 
     def report(self) -> dict[str, object]:
-        """Return fields of ``/status``. During a check, it is unknown if the zone stays active."""
+        """Return ``last_revert`` for ``/status``, and ``activation`` as None during a check.
+
+        It is then unknown whether an active zone stays active.
+        """
         fields: dict[str, object] = {"last_revert": ""}
         with suppress(StorageError):  # the store has reported it
             if self._node.database == "ok":
@@ -102,11 +113,15 @@ class RevertCheck:
         return fields
 
     async def close(self) -> None:
+        """Cancel any running check, and wait for it to end."""
         self._tasks.cancel_all()
         await self._tasks.ended()
 
     def _advance(self, term: Term) -> None:
-        """Begin a check if one is due, and otherwise let the leader work."""
+        """Begin a check if one is due, which blocks writes and stops the leader's work.
+
+        Otherwise unblock writes, start the work, and store a changed ServiceAccount.
+        """
         zone = self._changes.services.zone.value
         may_act = zone.phase in (Phase.ACTIVE, Phase.ASKING)
         if not may_act or self._node.roles.elections.has_followed:
@@ -128,6 +143,7 @@ class RevertCheck:
                 work.leading(term)
 
     def _has_witnesses(self) -> bool:
+        """Return True if the zone has an EndpointSlice or hosts that could hold a mark."""
         return self._cluster.is_used or bool(self._changes.read(original.hosts))
 
     def _stop_work(self, term: Term) -> None:
@@ -136,6 +152,10 @@ class RevertCheck:
             work.following(term)
 
     async def _check(self, term: Term) -> None:
+        """Read the witnesses' marks, and commit a new history if they prove a revert.
+
+        Then call ``_advance``, which resumes the leader's work.
+        """
         if self._is_cold:
             kept = self._last_entry_before(term)
             await self._changes.decide(reverts.open_check, kept, self._cluster.account())
@@ -155,6 +175,7 @@ class RevertCheck:
         self._advance(term)
 
     def _last_entry_before(self, term: Term) -> int:
+        """Return the index of the last log entry from before ``term``, or the log's base index."""
         log = self._node.core.log
         index = log.last_index
         while index > log.base_index and log.term_at(index) == term:
@@ -162,10 +183,14 @@ class RevertCheck:
         return index
 
     async def _ask_slice(self) -> None:
+        """Read the mark on the EndpointSlice, and commit what it shows."""
         await self._changes.decide(reverts.note_slice, await self._cluster.first_mark())
 
     async def _read_future(self, kept: int) -> Future:
-        """Return what the archive has beyond entry ``kept``. The hosts tell the rest."""
+        """Return what the archive shows of the lost changes after log entry ``kept``.
+
+        A failure to read it is only logged. The hosts report the rest later.
+        """
         store = self._node.store
         config = self._changes.services.config
         warnings: list[str] = []

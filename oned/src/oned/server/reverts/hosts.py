@@ -1,4 +1,8 @@
-"""Makes hosts the witnesses of how far the zone's log has come."""
+"""Leaves *marks*, the zone's position in its log, on hosts, and reads them back.
+
+After a *cold start*, in which all servers were down, a mark beyond the log proves a *revert*: the
+zone's data was rolled back.
+"""
 
 from __future__ import annotations
 
@@ -30,6 +34,7 @@ class Witnesses:
 
     @property
     def start(self) -> reverts.ColdStart:
+        """The stored state of the latest cold start, with the hosts that are still to be asked."""
         return self._start.value
 
     def mark(self) -> str:
@@ -40,12 +45,15 @@ class Witnesses:
         return ""
 
     async def ask(self, hosts: Iterable[str], term: int, seconds: float) -> None:
-        """Read the marks of those hosts that answer in time, and commit the verdict."""
+        """Read the marks of the hosts that answer in time, and commit whether they prove a
+        revert.
+        """
         outputs: dict[str, str] = {}
         logins = asyncio.Semaphore(CONCURRENT_LOGINS)
         seconds *= self._changes.services.config.timeouts.factor("ssh")
 
         async def ask_one(host: str) -> None:
+            """Read one host's mark into ``outputs``, unless it is unreachable or too slow."""
             with suppress(Unreachable, TimeoutError):
                 async with asyncio.timeout(seconds), logins:
                     outputs[host] = await self._shell(host, reverts.SCRIPT)
@@ -62,9 +70,14 @@ class MarkingDriver:
         self._driver = driver
 
     async def prepare(self) -> None:
+        """Prepare the wrapped driver."""
         await self._driver.prepare()
 
     async def connect(self, host: str, token: Token) -> Connection:
+        """Connect to a host, verify its mark, and return a connection that leaves new marks.
+
+        Raise ``Unreachable`` if the mark cannot be read, or a revert is proven.
+        """
         # Connect first: the way in which that fails decides whether the host is fenced.
         try:
             connection = await self._driver.connect(host, token)
@@ -79,6 +92,10 @@ class MarkingDriver:
         return _MarkingConnection(connection, self._witnesses.mark)
 
     async def _hear(self, host: str, token: Token) -> None:
+        """Read a host's mark, unless that was done since the cold start.
+
+        Raise ``Unreachable`` if it is still unread, or any mark has proven a revert.
+        """
         if host in self._witnesses.start.unasked:
             await self._witnesses.ask([host], token["term"], SURVEY_SECONDS)
         start = self._witnesses.start
@@ -92,9 +109,13 @@ class _MarkingConnection:
         self._mark = mark
 
     async def run(self, order: Order, progress: Callable[[str], None]) -> Result:
+        """Run an order on the host, with the current mark added, and return its result."""
         return await self._connection.run({**order, "mark": self._mark()}, progress)
 
     async def ask(self, query: Query) -> Result:
+        """Send a query to the host, and return its result. "write-records" gets the current
+        mark.
+        """
         if query["query"] == "write-records":
             query = query.copy()
             query["mark"] = self._mark()
@@ -103,6 +124,7 @@ class _MarkingConnection:
     def reports(
         self, *, hypervisor: str, datastores: str, interval_seconds: float
     ) -> AsyncIterator[Report]:
+        """Return the wrapped connection's stream of monitoring reports."""
         return self._connection.reports(
             hypervisor=hypervisor, datastores=datastores, interval_seconds=interval_seconds
         )
