@@ -162,21 +162,26 @@ class AdminServer:
         return self._listener.port
 
     async def _get_livez(self, _request: web.Request) -> web.Response:
-        """Always succeed, because a restart would not repair a disk."""
+        """Always respond with 200, even if the disk fails: a restart would not repair it."""
         return web.json_response({"live": True})
 
     async def _get_healthz(self, _request: web.Request) -> web.Response:
+        """Respond with 200 if the process and its database work, and otherwise with 503."""
         if self._healthy():
             return web.json_response({"healthy": True})
         return _refusal("healthy", "the database cannot be written, or the server stopped working")
 
     async def _get_readyz(self, _request: web.Request) -> web.Response:
+        """Respond with 200 if the server can answer calls, and otherwise with 503 and the
+        reason.
+        """
         reason = readiness(self._status())
         if reason is None:
             return web.json_response({"ready": True})
         return _refusal("ready", reason)
 
     async def _get_leader(self, _request: web.Request) -> web.Response:
+        """Respond with 200 if this is a serving leader or solo server, and otherwise with 503."""
         status = self._status()
         facts = {"term": status["term"], "leader_id": status["leader_id"]}
         if status["state"] in ("leader", "solo") and status["serving"]:
@@ -189,9 +194,11 @@ class AdminServer:
         return _refusal("leader", reason, **facts)
 
     async def _get_status(self, _request: web.Request) -> web.Response:
+        """Respond with the server's status as JSON."""
         return web.json_response(dict(self._status()))
 
     async def _get_metrics(self, _request: web.Request) -> web.Response:
+        """Update the gauges from the status, and respond with all metrics in Prometheus' format."""
         self._lag_monitor.note_scrape()
         self._metrics.observe_status(self._status())
         body, content_type = self._metrics.exposition()
@@ -199,6 +206,7 @@ class AdminServer:
 
 
 def _refusal(what: str, reason: str, **facts: object) -> web.Response:
+    """Return a 503 response whose JSON has the key ``what`` as false, the reason, and ``facts``."""
     return web.json_response({what: False, "reason": reason, **facts}, status=503)
 
 
@@ -220,4 +228,5 @@ async def _explain(
 
 
 def _allowed(error: web.HTTPException) -> dict[str, str]:
+    """Return a dictionary with the error's ``Allow`` header, or an empty one if it has none."""
     return {"Allow": error.headers["Allow"]} if "Allow" in error.headers else {}

@@ -48,6 +48,10 @@ class CloudScrapes:
         self._running = 0
 
     async def answer(self, request: web.Request) -> web.StreamResponse:
+        """Stream the metrics, or refuse if access is denied or too many scrapes are running.
+
+        A scrape that exceeds ``SCRAPE_SECONDS`` has its connection aborted.
+        """
         if (refusal := await self._check_access(request)) is not None:
             return refusal
         if self._running >= SCRAPES_MAX:
@@ -59,12 +63,13 @@ class CloudScrapes:
                 await self._stream(request, response)
         except (TimeoutError, ConnectionError):
             if request.transport is not None:
-                request.transport.abort()  # A part must not look like the whole.
+                request.transport.abort()  # A truncated response must not look complete.
         finally:
             self._running -= 1
         return response
 
     async def _check_access(self, request: web.Request) -> web.Response | None:
+        """Return None if the request may scrape, and otherwise the error response to send."""
         if self._settings.access == "off":
             return _error(404, "these metrics are off: set CLOUD_METRICS/ACCESS in oned.conf")
         if self._settings.access == "open":
@@ -73,20 +78,25 @@ class CloudScrapes:
             token = await asyncio.to_thread(_read_token, self._settings.token_file)
         except ConfigError as error:
             return _error(503, f"CLOUD_METRICS/TOKEN_FILE {error}")
-        scheme, _, given = request.headers.get("Authorization", "").partition(" ")
-        is_equal = hmac.compare_digest(given.strip().encode(errors="replace"), token.encode())
+        scheme, _, presented = request.headers.get("Authorization", "").partition(" ")
+        is_equal = hmac.compare_digest(presented.strip().encode(errors="replace"), token.encode())
         if scheme.lower() == "bearer" and is_equal:
             return None
         return _error(401, "the bearer token is missing or wrong", {"WWW-Authenticate": "Bearer"})
 
     async def _stream(self, request: web.Request, response: web.StreamResponse) -> None:
+        """Collect the series, and write them to ``response`` in pieces.
+
+        Series that have ended since this scraper's last scrape are sent once more, so that
+        Prometheus marks them stale.
+        """
         scraper = request.remote, request.headers.get("User-Agent")
         async with self._collecting:
             time_ms = int(1000 * self._wall())
             current = await self._collect()
             now = time.monotonic()
             if not current:
-                self._endings = series.Endings()  # They go on, from another server.
+                self._endings = series.Endings()  # Another server continues the series.
             endings = self._endings
             endings.follow(current, now)
             ended = endings.untold(scraper, now)
@@ -99,6 +109,7 @@ class CloudScrapes:
 
 
 def _read_token(path: Path | None) -> str:
+    """Return the bearer token in a file. Raise ``ConfigError`` if unset, unreadable or empty."""
     if path is None:
         raise ConfigError("is not set to an absolute path")
     try:
@@ -111,4 +122,5 @@ def _read_token(path: Path | None) -> str:
 
 
 def _error(status: int, text: str, headers: dict[str, str] | None = None) -> web.Response:
+    """Return a response with this status, and ``{"error": text}`` as its JSON body."""
     return web.json_response({"error": text}, status=status, headers=headers)

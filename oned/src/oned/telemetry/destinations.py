@@ -60,11 +60,12 @@ def choose(
 
 
 def _is_journal(stream: TextIO, environ: Mapping[str, str]) -> bool:
+    """Return True if ``stream`` is connected to systemd's journal, by ``JOURNAL_STREAM``."""
     try:
-        found = os.fstat(stream.fileno())
+        status = os.fstat(stream.fileno())
     except (OSError, ValueError):
         return False
-    return environ.get("JOURNAL_STREAM") == f"{found.st_dev}:{found.st_ino}"
+    return environ.get("JOURNAL_STREAM") == f"{status.st_dev}:{status.st_ino}"
 
 
 class Descriptor:
@@ -83,7 +84,8 @@ class Descriptor:
         rest = (b"\n" if self._is_cut else b"") + text.encode(errors="backslashreplace")
         while rest:
             count = os.write(self._file.fileno(), rest)
-            self._is_cut, rest = not rest[:count].endswith(b"\n"), rest[count:]
+            self._is_cut = not rest[:count].endswith(b"\n")
+            rest = rest[count:]
 
     def flush(self) -> None:
         """Do nothing: there is no buffer."""
@@ -131,6 +133,9 @@ class LogFile:
         self._file.close()
 
     def _make_room(self, needed: int) -> None:
+        """Rotate the file if ``needed`` more bytes would not fit, or reopen it if it was
+        renamed.
+        """
         opened = os.fstat(self._file.fileno())
         # logrotate, and OpenNebula's "one start", rename the file.
         if self._path.exists() and os.path.samestat(self._path.stat(), opened):
@@ -153,6 +158,7 @@ class Syslog:
         syslog.openlog("oned", syslog.LOG_PID, syslog.LOG_DAEMON)
 
     def write(self, text: str, /) -> None:
+        """Send each line to syslog, with the priority from its prefix, such as ``<3>``."""
         for line in text.splitlines():
             rank, _, rest = line.removeprefix("<").partition(">")
             syslog.syslog(int(rank), rest)

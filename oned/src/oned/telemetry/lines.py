@@ -51,6 +51,10 @@ class Lines:
         self._ranked = ranked
 
     def __call__(self, _logger: WrappedLogger, _method: str, event: EventDict) -> str:
+        """Return a structlog event as text, with a prefix on each line.
+
+        The standard keys, such as ``level``, are removed from ``event``.
+        """
         level = event.pop("level", "")
         package = _PACKAGE.match(event.pop(_SOURCE.value, ""))
         module = _MODULES.get(package[1] if package else "", "ONE")
@@ -64,11 +68,15 @@ class Lines:
         return whole.replace("\0", "\\0").encode("utf-8", "backslashreplace").decode()
 
     def prefix(self, module: str, level: str) -> str:
+        """Return the start of a line: the time or syslog priority, and then ``[Z0][module][I]:
+        ``.
+        """
         letter, rank = _LEVELS.get(level, _LEVELS["error"])
         begin = f"<{rank}>" if self._ranked else f"{time.ctime()} "
         return f"{begin}[Z{self.zone_id}][{module}][{letter}]: "
 
 
 def _shown(value: object) -> str:
+    """Return a field's value as text, JSON-quoted if it is empty or has special characters."""
     text = str(value)
     return text if _PLAIN.fullmatch(text) else json.dumps(text, ensure_ascii=False)

@@ -37,11 +37,12 @@ class LogQueue:
         return self
 
     def __exit__(self, *_error: object) -> None:
+        """Wait up to ``DRAIN_SECONDS`` for the queued records to be written."""
         with self._changed:
             self._changed.wait_for(lambda: not self._records, DRAIN_SECONDS)
 
     def write(self, text: str, /) -> None:
-        """Queue a record, or drop it."""
+        """Queue a record, or count it as lost if ``WAITING_BYTES`` are queued already."""
         with self._changed:
             if self._size >= WAITING_BYTES:
                 self._lost += 1
@@ -54,6 +55,7 @@ class LogQueue:
         """Do nothing: the thread flushes each record."""
 
     def _run(self) -> None:
+        """Write queued records for ever. After catching up, log how many were lost, if any."""
         while True:
             with self._changed:
                 self._changed.wait_for(lambda: self._records)
@@ -74,6 +76,7 @@ class LogQueue:
                 self._changed.notify_all()
 
     def _deliver(self, text: str) -> bool:
+        """Write and flush one record, and return True if that succeeded."""
         try:
             self._destination.write(text)
             self._destination.flush()

@@ -60,6 +60,11 @@ class _Malformed(logging.Filter):
         self._next = 0.0
 
     def filter(self, record: logging.LogRecord) -> bool:
+        """Strip the exception from a record about a malformed request, and lower it to a warning.
+
+        Return False, which drops it, if another passed within a second. Other records pass
+        unchanged.
+        """
         error = record.exc_info[1] if record.exc_info else None
         if not isinstance(error, HttpProcessingError | RequestPayloadError):
             return True
@@ -86,6 +91,7 @@ class _Origin:
     stream: Stream | None = None
 
     def __call__(self, _logger: WrappedLogger, _method: str, event: EventDict) -> EventDict:
+        """Add the server's identity fields that ``event`` lacks, and return it."""
         for key, value in self.tell().items():
             event.setdefault(key, value)
         return event
@@ -104,7 +110,7 @@ def identify(tell: Callable[[], Mapping[str, object]]) -> None:
 
 
 def set_zone_id(zone_id: int) -> None:
-    """Set the ID in OpenNebula's lines, which only the database knows."""
+    """Set the zone ID in the ``[Z0]`` prefix of text logs, once it is read from the database."""
     if _origin.lines is not None:
         _origin.lines.zone_id = zone_id
 
@@ -158,7 +164,7 @@ def setup(level: int, stream: Stream | None = None, lines: Lines | None = None) 
     )
     logging.getLogger("aiohttp.server").addFilter(_malformed)
     root = logging.getLogger()
-    for old in [each for each in root.handlers if each.name == __name__]:
+    for old in [installed for installed in root.handlers if installed.name == __name__]:
         root.removeHandler(old)
     handler.name = __name__
     root.addHandler(handler)
@@ -185,6 +191,7 @@ def write_json(event: str, objects: Sequence[str]) -> None:
 
 
 def _redact(_logger: WrappedLogger, _method: str, event: EventDict) -> EventDict:
+    """Replace the values of ``SECRET_FIELDS`` in ``event`` with asterisks, and return it."""
     for key in SECRET_FIELDS.intersection(event):
         event[key] = "***"
     return event

@@ -26,7 +26,7 @@ class LagMonitor:
         self._watched_until = 0.0
 
     def start(self) -> None:
-        """Set the timer for the next measurement."""
+        """Schedule the next measurement. Measurements then repeat until ``stop``."""
         now = time.monotonic()
         is_watched = now < self._watched_until
         pause = INTERVAL_SECONDS if is_watched else until_tick(_UNWATCHED_INTERVAL_SECONDS)
@@ -42,6 +42,7 @@ class LagMonitor:
             self.start()
 
     def _beat(self, due: float) -> None:
+        """Report how long after ``due`` this timer has fired, and schedule the next."""
         self._late(max(0.0, time.monotonic() - due))
         self.start()
 

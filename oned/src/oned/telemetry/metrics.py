@@ -186,6 +186,7 @@ class Metrics:
         )
 
     def _make_fitness_metrics(self) -> None:
+        """Register the metrics of impairments, problems, clock offset and automatic transfers."""
         self._impairment = self._gauge(
             "oned_impairment",
             "1 while this server has the impairment, else 0. The severity is critical, degraded"
@@ -231,14 +232,14 @@ class Metrics:
         self._term.set(status["term"])
         self._is_leader.set(leads)
         self._serving.set(bool(status["serving"]))
-        for each in STATES:
-            self._state.labels(each).set(each == state)
+        for name in STATES:
+            self._state.labels(name).set(name == state)
         self._commit.set(status["commit"])
         self._applied.set(status["applied"])
         self._last.set(status["log_index"])
         self._log_entries.set(status["log_index"] - status["log_base"])
-        for each in DATABASE:
-            self._database.labels(each).set(each == status["database"])
+        for condition in DATABASE:
+            self._database.labels(condition).set(condition == status["database"])
         self._knows_leader.set(leads or state == "solo" or status["leader_id"] >= 0)
         self._initialised.set(bool(status["initialised"]))
         self._differ.set(bool(status["databases_differ"]))
@@ -268,6 +269,9 @@ class Metrics:
             self._unrouted.labels(self._server).set(unrouted)
 
     def _observe_problems(self, listed: Iterable[Mapping[str, Any]]) -> None:
+        """Set ``oned_problem`` to 1 for each ``listed`` problem, and to 0 for other declared
+        ones.
+        """
         self._problem.clear()
         for declared in problems.ALL.values():
             failover = str(declared.failover).lower()
@@ -277,13 +281,16 @@ class Metrics:
             self._problem.labels(entry["name"], entry["severity"], failover, entry["server"]).set(1)
 
     def _observe_fitness(self, fitness: Mapping[str, Any]) -> None:
-        """Export only this server's own findings, so that each has one series in a zone."""
-        (own,) = (it for it in fitness["servers"] if it["name"] == fitness["server"])
+        """Update the metrics of this server's impairments, clock offset and automatic transfers.
+
+        The peers' are left out, so that each has only one series in a zone.
+        """
+        (own,) = (server for server in fitness["servers"] if server["name"] == fitness["server"])
         self._impairment.clear()
         for declared in impairments.ALL.values():
             self._impairment.labels(declared.name, declared.severity.name.lower()).set(0)
-        for found in own["impairments"]:
-            self._impairment.labels(found["name"], found["severity"]).set(1)
+        for impairment in own["impairments"]:
+            self._impairment.labels(impairment["name"], impairment["severity"]).set(1)
         self._clock_offset.clear()
         if (offset := own["clock_offset_seconds"]) is not None:
             self._clock_offset.labels(self._server).set(offset)
@@ -293,6 +300,7 @@ class Metrics:
         self._transfers_counted = fitness["transfers_made"]
 
     def _observe_snapshots(self, snapshots: Mapping[str, Any]) -> None:
+        """Update the gauges of the Raft snapshots that this server is sending or receiving."""
         self._sending.clear()
         for name, seconds in snapshots["sending"].items():
             self._sending.labels(name).set(seconds)
@@ -300,6 +308,9 @@ class Metrics:
         self._received.set(snapshots["received_bytes"])
 
     def _observe_members(self, status: Mapping[str, Any], *, leads: bool) -> None:
+        """Update which members are refused and, on a leader, their lag, contact and
+        reachability.
+        """
         # Clear first, so that no stale value remains for a former member, or after stepping down.
         known_to_leaders = (self._lag, self._contact, self._reachable, self._one_errors)
         counts = (self._voters_reachable, self._voters_needed)
@@ -338,4 +349,5 @@ class Metrics:
         return generate_latest(self.registry), CONTENT_TYPE_PLAIN_1_0_0
 
     def _gauge(self, name: str, text: str, *labels: str) -> Gauge:
+        """Register and return a gauge with this name, help text and label names."""
         return Gauge(name, text, labels, registry=self.registry)

@@ -41,7 +41,9 @@ class Gauges:
     meanings: Mapping[str, str]
 
     def labelled(self, *values: int | str) -> str:
-        """Return the labels of a series, with their values escaped."""
+        """Return the label text of a series, such as ``{one_vm_id="7"}``, with its values
+        escaped.
+        """
         pairs = [
             f'{name}="{value.translate(_ESCAPES) if isinstance(value, str) else value}"'
             for name, value in zip(self.labels, values, strict=True)
@@ -68,7 +70,7 @@ def render(current: Series, ended: Series, time_ms: int) -> Iterator[bytes]:
 
 
 class Endings:
-    """Knows which series have ended since each scraper's last scrape."""
+    """Tracks which series have ended since each scraper's last scrape."""
 
     def __init__(self) -> None:
         self._last: Series = {}
@@ -76,7 +78,10 @@ class Endings:
         self._told: dict[object, float] = {}
 
     def follow(self, current: Series, now: float) -> None:
-        """Compare the series with those of the last call."""
+        """Record as ended the series that the previous call had, and ``current`` lacks.
+
+        Forget ended series that have returned, or are older than ``LOOKBACK_SECONDS``.
+        """
         for gauges, rows in current.items():
             last = self._last.get(gauges, {})
             self._ended[gauges] = {
@@ -87,7 +92,10 @@ class Endings:
         self._last = current
 
     def untold(self, scraper: object, now: float) -> Series:
-        """Return the last values of the series that the scraper still takes for current."""
+        """Return the last values of the series that have ended since the scraper's last scrape.
+
+        Return {} for a scraper that has not scraped within ``LOOKBACK_SECONDS``.
+        """
         told = self._told.get(scraper)
         if told is None or now - told >= LOOKBACK_SECONDS:
             return {}

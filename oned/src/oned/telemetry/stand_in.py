@@ -76,13 +76,16 @@ class StandIn:
         self._stopped = threading.Event()
 
     def start(self) -> None:
+        """Start the heartbeat on the event loop, and the thread that watches it."""
         asyncio.get_running_loop().call_later(BEAT_SECONDS, self._beat)
         threading.Thread(target=self._watch, name="admin-stand-in", daemon=True).start()
 
     def stop(self) -> None:
+        """Tell the heartbeat and the thread to end, without waiting for them."""
         self._stopped.set()
 
     def _beat(self) -> None:
+        """Record that the event loop runs, schedule the next beat, and copy the status if due."""
         if self._stopped.is_set():
             return
         self._beat_at = time.monotonic()
@@ -93,6 +96,7 @@ class StandIn:
                 self._last = self._status()
 
     def _is_blocked(self) -> bool:
+        """Return True if the event loop's heartbeat is overdue, and the disk hangs too."""
         is_late = time.monotonic() - self._beat_at >= BLOCKED_SECONDS
         return is_late and self._disk_wait() >= BEAT_SECONDS
 
@@ -101,6 +105,9 @@ class StandIn:
         return max(self._beat_at + BLOCKED_SECONDS - time.monotonic(), POLL_SECONDS)
 
     def _watch(self) -> None:
+        """Until stopped, answer requests and feed systemd's watchdog whenever the loop is
+        blocked.
+        """
         while not self._stopped.wait(self._pause()):
             if self._is_blocked():
                 systemd.notify("WATCHDOG=1")
@@ -109,6 +116,7 @@ class StandIn:
                         self._answer(client)
 
     def _answer(self, client: socket.socket) -> None:
+        """Read one HTTP request from ``client``, and send the response of ``build_answer``."""
         client.settimeout(CLIENT_SECONDS)
         method, target, _ = client.recv(REQUEST_BYTES).decode("latin-1").split(" ", 2)
         is_ok, content = build_answer(target.partition("?")[0], self._last)

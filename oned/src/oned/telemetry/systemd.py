@@ -38,6 +38,7 @@ async def watched(environ: Mapping[str, str] = os.environ) -> AsyncIterator[None
         return
 
     async def beat() -> None:
+        """Send one keep-alive to systemd's watchdog."""
         notify("WATCHDOG=1", environ)
 
     async with Supervisor() as tasks:

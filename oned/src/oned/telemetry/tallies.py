@@ -28,11 +28,14 @@ class Series:
         self._bounds = bounds
 
     def observe(self, value: float) -> None:
+        """Count ``value`` in its bucket, and add it to the sum."""
         self.counts[bisect_left(self._bounds, value)] += 1
         self.sum += value
 
 
 class _Tally(Collector):
+    """The base of a metric that keeps one ``Series`` for each combination of label values."""
+
     def __init__(
         self,
         name: str,
@@ -51,6 +54,7 @@ class _Tally(Collector):
             registry.register(self)
 
     def labels(self, *values: str) -> Series:
+        """Return the series with these label values, creating it on first use."""
         if values not in self._series:
             self._series[values] = Series(self._bounds)
         return self._series[values]
@@ -60,6 +64,7 @@ class Counter(_Tally):
     """Counts the observations of each series."""
 
     def collect(self) -> Iterator[Metric]:
+        """Yield one metric family for a scrape, with the number of observations of each series."""
         family = CounterMetricFamily(self._name, self._documentation, labels=self._labelnames)
         for values, series in list(self._series.items()):
             family.add_metric(values, sum(series.counts), created=series.created)
@@ -67,9 +72,10 @@ class Counter(_Tally):
 
 
 class Histogram(_Tally):
-    """Sorts them into buckets."""
+    """Counts the observations of each series in buckets."""
 
     def collect(self) -> Iterator[Metric]:
+        """Yield one metric family for a scrape, with each series' cumulative buckets and sum."""
         family = HistogramMetricFamily(self._name, self._documentation, labels=self._labelnames)
         for values, series in list(self._series.items()):
             counts = zip(map(floatToGoString, self._bounds), accumulate(series.counts), strict=True)

@@ -1,5 +1,12 @@
-"""The files of a zone's identity, on their way into a sealed backup and onto a new machine.
+"""Collects a zone's keys and settings for a sealed backup, and restores them on a new machine.
 
-``layout`` says where they are, ``collecting`` reads them, and ``deposits`` covers those that only
-root can read. ``installing`` restores them, and ``credentials`` creates what no backup has.
+A *sealed* backup is encrypted with the *sealing key*, and opened with the *recovery key*. Its
+*manifest* holds those files beside the database. A *deposit* is a set of files that root has
+encrypted in advance, because the server's user cannot read them. Begin with ``layout``.
+
+- ``layout`` maps the files' names in a backup to paths
+- ``collecting`` reads the files, and ``deposits`` covers those that only root can read
+- ``installing`` restores them, and ``adapting`` fits the settings to the new machine
+- ``replacements`` writes files so that a failed restore can be undone
+- ``credentials`` creates what no backup has: a certificate, and a missing login
 """

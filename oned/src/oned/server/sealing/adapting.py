@@ -33,7 +33,7 @@ def merge_variables(restored: str, own: str) -> str:
 
 
 def move_paths(text: str, moves: Mapping[str, str]) -> str:
-    """Replace each whole path that is a key of ``moves``."""
+    """Return ``text`` with each complete path that is a key of ``moves`` replaced by its value."""
     paths = [re.escape(former) for former, path in moves.items() if former != path]
     if not paths:
         return text
@@ -45,6 +45,7 @@ def move_listeners(settings: str, address_for: Callable[[str], str]) -> str:
     """Replace each LISTEN_ADDRESS of an oned.conf by the result of ``address_for``."""
 
     def move(match: re.Match[str]) -> str:
+        """Return a matched setting with its new address. A matched comment stays unchanged."""
         address = match[2] and address_for(match[2])
         return match[0] if address == match[2] else f'{match[1]}"{address}"'
 

@@ -1,4 +1,6 @@
-"""Reads the files of a zone's identity. One that cannot be read is named, and fails no backup.
+"""Reads a zone's keys, settings and scripts for an encrypted backup.
+
+A file that cannot be read is listed as left out, and fails no backup.
 
 A symbolic link is stored as the file that it points to, which a new machine may lack. A server's
 own peer key is never collected.
@@ -52,14 +54,20 @@ class Collector:
         self._entries = 0
 
     def add_authority(self, directory: Path) -> None:
-        """Take the CA, if its key is readable. Its folders are about members, which are reset."""
+        """Add the files in the CA's directory to ``files``, if the CA's key is readable.
+
+        Its subfolders are skipped: they are about members, which a restore resets.
+        """
         if os.access(directory / "ca.key", os.R_OK):
             for path in sorted(filter(Path.is_file, directory.glob("[!.]*"))):
                 if not _SKIPPED.search(path.name):
                     self._add(f"ca/{path.name}", path)
 
     def add_server_files(self) -> None:
-        """Take all but the CA."""
+        """Add credentials, settings, the files that they name, SSH files and hooks to ``files``.
+
+        The CA's own directory is left to ``add_authority``.
+        """
         machine = self._machine
         folders = self._machine.folders
         self._add_credentials()
@@ -82,6 +90,7 @@ class Collector:
             self._add("etc", machine.etc, skipped=[*folders.values(), *others])
 
     def _add_credentials(self) -> None:
+        """Add the ``*_auth`` and ``*_key`` files to ``files``, except for the recovery key."""
         config = self._machine.config
         environment = self._machine.environment
         default = self._machine.folders["credentials"]
@@ -99,7 +108,11 @@ class Collector:
                     self._add(f"credentials/{path.name}", path)
 
     def _add(self, name: str, path: Path, skipped: Collection[Path] = ()) -> None:
-        """Take a file, or a directory without the ``skipped`` paths. The first of a name wins."""
+        """Add a file to ``files`` as ``name``, or a directory's tree without ``skipped`` paths.
+
+        A missing path, or a name that was added before, is ignored. Other failures are recorded in
+        ``left_out``.
+        """
         self._entries += 1
         if name in self.files:
             return
@@ -122,7 +135,10 @@ class Collector:
                 self._add(f"{name}/{child}", path / child, skipped)
 
     def _read(self, name: str, path: Path) -> list[str]:
-        """Take a regular file, or return the names in a directory."""
+        """Return the names in a directory, or add a regular file to ``files`` and return [].
+
+        A file that exceeds the remaining size limit goes to ``left_out`` instead.
+        """
         with resolved(path) as place:
             status = place.stat()
             if stat.S_ISDIR(status.st_mode):
@@ -136,6 +152,10 @@ class Collector:
         return []
 
     def _file(self, content: bytes, status: os.stat_result) -> File:
+        """Return a ``File`` with this content, and the mode and owner with which to restore it.
+
+        If its group is not the server's, the group gets only the permissions of others.
+        """
         mode = status.st_mode & 0o777
         if status.st_gid != self._group:  # It is restored with the server's group.
             mode = mode & ~stat.S_IRWXG | (mode & stat.S_IRWXO) << 3

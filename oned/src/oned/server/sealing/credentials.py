@@ -22,7 +22,11 @@ from oned.storage.store import Store
 
 
 def locate(machine: Layout, store: Store, author: str) -> Environment:
-    """Return this server's addresses: a lost member's if this machine has them, else new ones."""
+    """Return the environment with this server's endpoints, unless those are configured already.
+
+    If this machine has the address of the restored member with its name, or of the backup's
+    ``author``, that one is reused. Otherwise the address is detected.
+    """
     configuration = store.configurations()[-1][1]
     members = filter(None, map(configuration.named, (machine.environment.server_name, author)))
     own = (member.endpoint for member in members if is_own(host_of(member.endpoint)))
@@ -34,12 +38,18 @@ def host_of(endpoint: str) -> str:
 
 
 def needs_certificate(machine: Layout) -> bool:
-    """Whether it has none of any name. One of another name points to a mistake in the settings."""
+    """Return True if this server is not solo, and has no peer certificate of any name.
+
+    One of another name points to a mistake in the settings.
+    """
     return not (machine.config.federation.solo or machine.server_certificates())
 
 
 def create_login(machine: Layout, store: Store, changes: Replacements) -> Iterator[str]:
-    """Give the administrator a random password if there is no one_auth, and yield a note."""
+    """If one_auth is missing, write it with a random password, and yield a note for the user.
+
+    The password in the database is not changed here.
+    """
     path = machine.environment.auth_file
     if not path.exists() and (administrator := User.load(store, ONEADMIN)):
         login = f"{administrator.name}:{secrets.token_hex(16)}\n"

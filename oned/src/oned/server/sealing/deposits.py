@@ -36,7 +36,10 @@ def turn_on(machine: Layout, key: SealingKey, authority: Path) -> None:
 
 
 def refresh(machine: Layout, authority: Path) -> None:
-    """Deposit this machine's files again, if it seals and this user may; raises OnedError."""
+    """Rewrite the deposits of the CA and of the files that only root can read.
+
+    Do nothing without a sealing key, or without write access to its folder. Raises ``OnedError``.
+    """
     keyring = Keyring.of(machine.config.path)
     if not keyring.seals() or not os.access(keyring.folder, os.W_OK):
         return
@@ -67,7 +70,10 @@ def _is_hidden(machine: Layout, name: str) -> bool:
 
 
 def share(machine: Layout, authority: Path) -> dict[str, bytes]:
-    """Return what a member needs to seal, and to follow an encrypted archive; raises OnedError."""
+    """Return the files to send to a member, by name: the sealing key and the CA's deposit, if any.
+
+    A standby adds its recovery key, for following an encrypted archive. Raises ``OnedError``.
+    """
     keyring = Keyring.of(machine.config.path)
     files = {}
     if keyring.seals():
@@ -80,7 +86,10 @@ def share(machine: Layout, authority: Path) -> dict[str, bytes]:
 
 
 def accept(machine: Layout, shared: dict[str, bytes]) -> list[Path]:
-    """Store what the CA's server has sent, and return the keys that changed; raises OnedError."""
+    """Store the files from ``share`` that differ, and return the paths of the changed keys.
+
+    Raises ``OnedError``.
+    """
     changed = []
     for name in (AUTHORITY, keys.SEALING_KEY, keys.RECOVERY_KEY):
         path = _path(machine, name)
@@ -113,6 +122,7 @@ def build_manifest(machine: Layout) -> Manifest:
 
 
 def _is_deposited(machine: Layout, path: Path) -> bool:
+    """Return True if ``path`` has not changed since the deposit of root's files was written."""
     try:
         return path.stat().st_ctime <= _path(machine, ROOTS_FILES).stat().st_mtime
     except OSError:
@@ -120,14 +130,19 @@ def _is_deposited(machine: Layout, path: Path) -> bool:
 
 
 def _authority_deposit(machine: Layout, authority: Path, key: SealingKey) -> bytes:
+    """Return the CA's files as an encrypted deposit; empty if the CA's key is not readable here."""
     collector = Collector(machine)
     collector.add_authority(authority)
     return backups.build_deposit(collector.files, key) if collector.files else b""
 
 
 def _path(machine: Layout, name: str) -> Path:
+    """Return the path of the file ``name`` in the sealing folder."""
     return machine.etc / keys.FOLDER / name
 
 
 def _write(machine: Layout, name: str, content: bytes) -> None:
+    """Write a file in the sealing folder, owned by root if possible, for the server's group to
+    read.
+    """
     write_file(_path(machine, name), File(content, MODE, is_roots=True), machine.owner())

@@ -1,4 +1,4 @@
-"""Installs the files of a sealed backup.
+"""Installs the keys, settings and scripts in the *manifest* of a sealed (encrypted) backup.
 
 A machine that is a server of the backup's zone keeps its own files, which may be newer: a restore
 must not bring back a key that was replaced after a leak. Any other machine gets the backup's. It
@@ -50,6 +50,8 @@ def adapt(
 ) -> Layout:
     """Rewrite the manifest's settings for this machine, and return the layout that they describe.
 
+    ``manifest.files`` is changed in place, and messages for the user are appended to ``notes``.
+
     Raises:
         OnedError: the backup has no valid oned.conf.
     """
@@ -58,12 +60,14 @@ def adapt(
         raise StorageError("the backup has no oned.conf: 'onedb unseal' shows what it has")
 
     def read_layout() -> Layout:
+        """Parse the manifest's current oned.conf and oned.env, and return their file layout."""
         variables = environment_file.parse(_text(files.get(layout.VARIABLES)))[0]
         variables = environment_file.merged(variables, environ)
         config = parse_config(_text(files[layout.SETTINGS]), path=config_path, environ=variables)
         return Layout(config, load_environment(config, variables))
 
     def rewrite(name: str, text: str) -> None:
+        """Replace the content of the manifest's file ``name``, if it has one."""
         if name in files and text != _text(files[name]):
             files[name] = replace(files[name], content=text.encode())
 
@@ -81,6 +85,10 @@ def adapt(
         rewrite(name, adapting.move_paths(_text(files.get(name)), moves))
 
     def address_for(former: str) -> str:
+        """Return the listen address ``former`` if it works here, or else this machine's address.
+
+        A replacement is reported in ``notes``.
+        """
         if former in ("0.0.0.0", "::") or is_own(former):  # noqa: S104
             return former
         anywhere = Config(listen_address="::") if ":" in former else Config()
@@ -94,6 +102,7 @@ def adapt(
 
 
 def _text(file: File | None) -> str:
+    """Return a file's content as text, or "" if there is no file or it is not text."""
     try:
         return textfiles.decode(file.content) if file else ""
     except textfiles.NotText:  # The server could not read it either.
@@ -131,7 +140,10 @@ def replace_files(manifest: Manifest, machine: Layout, changes: Replacements) ->
 
 
 def _drop_orphans(files: dict[str, File], machine: Layout) -> None:
-    """Leave out the HTTPS files from a CA that is lost: no new server's would match them."""
+    """Remove the trusted CAs from ``files``, and the HTTPS files if a lost CA issued them.
+
+    This is for a backup without the CA's key. No new server's files would match them.
+    """
     trusted = _certificates(files.pop(layout.TRUSTED, File(b"")).content)
     present = _certificates(content_of(machine.folders["ca"] / pki.AUTHORITY_CERTIFICATE))
     if (tls := machine.config.api_tls) is None or set(trusted) & set(present):
@@ -183,6 +195,7 @@ def _may_take_authority(manifest: Manifest, machine: Layout) -> bool:
 
 
 def _certificates(text: bytes | None) -> list[x509.Certificate]:
+    """Return the certificates in PEM ``text``, or [] if it is None or invalid."""
     try:
         return x509.load_pem_x509_certificates(text or b"")
     except ValueError:
@@ -190,6 +203,10 @@ def _certificates(text: bytes | None) -> list[x509.Certificate]:
 
 
 def _put(name: str, file: File, machine: Layout, changes: Replacements) -> None:
+    """Write the backup's file ``name`` to its path on this machine, if it has one.
+
+    Credentials, and SSH, CA and sealing files, get restrictive permissions.
+    """
     if name.startswith(("credentials/", "ssh/")):
         file = File(file.content, PRIVATE | file.mode & 0o100)
     elif name.startswith("ca/"):

@@ -1,4 +1,7 @@
-"""Maps the names of a sealed backup's files to the paths of a machine."""
+"""Maps the names of the files in a sealed (encrypted) backup to the paths of a machine.
+
+A *name*, such as ``etc/oned.conf`` or ``ssh/config``, begins with a key of ``Layout.folders``.
+"""
 
 from __future__ import annotations
 
@@ -31,6 +34,7 @@ class Layout:
 
     @property
     def etc(self) -> Path:
+        """The directory of oned.conf."""
         return self.config.path.parent
 
     @property
@@ -47,7 +51,9 @@ class Layout:
         }
 
     def path(self, name: str) -> Path | None:
-        """Return where a file belongs; None if it is not for a server, as the operator's are."""
+        """Return the local path for a name; None if it is no server's file, but the operator's,
+        say.
+        """
         special = {
             SETTINGS: self.config.path,
             LOGIN: self.environment.auth_file,
@@ -58,7 +64,7 @@ class Layout:
         return special.get(name) or (folder / rest if folder and rest else None)
 
     def name(self, path: Path) -> str:
-        """Return the name for a file that a setting refers to."""
+        """Return the name under which a backup stores the file at ``path``."""
         path = Path(os.path.normpath(path.absolute()))
         return next(
             f"{first}/{path.relative_to(folder)}"

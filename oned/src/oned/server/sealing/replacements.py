@@ -36,11 +36,15 @@ class Replacements:
         return self
 
     def __exit__(self, failure: type[BaseException] | None, *_details: object) -> None:
+        """Undo all writes and renames if the block has raised an exception."""
         if failure is not None:
             self._undo.close()
 
     def put(self, path: Path, file: File, owner: tuple[int, int]) -> None:
-        """Write a file, unless it has that content already. See ``write_file``."""
+        """Write a file, unless it has that content already, and keep the former under another name.
+
+        See ``write_file``.
+        """
         if content_of(path) == file.content:
             return
         self.move_aside(path)
@@ -103,21 +107,27 @@ def write_file(path: Path, file: File, owner: tuple[int, int]) -> None:
 
 
 def _set_access(descriptor: int, mode: int, user: int, group: int) -> None:
+    """Set an open file's permissions and, if this process is root, its owner and group."""
     if os.geteuid() == 0:
         os.fchown(descriptor, user, group)
     os.fchmod(descriptor, mode & 0o777)
 
 
 def _missing_parents(path: Path) -> list[Path]:
+    """Return the parent directories of ``path`` that do not exist, outermost first."""
     return [folder for folder in reversed(path.parents) if not os.path.lexists(folder)]
 
 
 def _rename(path: Path, target: Path) -> None:
+    """Rename ``path`` to the name of ``target`` in the same directory, or raise
+    ``StorageError``.
+    """
     with _translated(path), resolved(path.parent) as parent:
         (parent / path.name).rename(parent / target.name)
 
 
 def _remove(path: Path) -> None:
+    """Delete a file or an empty directory, and ignore any failure."""
     with suppress(OSError), resolved(path.parent) as parent:
         place = parent / path.name
         if place.is_dir():
@@ -128,6 +138,7 @@ def _remove(path: Path) -> None:
 
 @contextmanager
 def _translated(path: Path) -> Iterator[None]:
+    """Turn an ``OSError`` in the block into a ``StorageError``: ``path`` cannot be written."""
     try:
         yield
     except OSError as error:

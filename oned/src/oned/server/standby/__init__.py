@@ -1,4 +1,8 @@
-"""Runs a standby's replay of its primary's archive: see ``oned.resources.zone.standby``."""
+"""Replays a primary zone's archived log on its *standby*, a read-only zone that can take over.
+
+Begin with ``follower``, which polls the archive. ``metrics`` exports its lag and the zone's role.
+``oned.resources.zone.standby`` decides how entries are applied.
+"""
 
 from oned.server.standby.follower import Follower
 from oned.server.standby.metrics import Metrics

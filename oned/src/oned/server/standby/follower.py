@@ -1,4 +1,9 @@
-"""On a standby's leader, polls the primary's archive and proposes its entries."""
+"""On a standby's leader, polls the primary's archive and proposes its entries.
+
+A *standby* is a read-only zone that replays the archived log of another, its *primary*. Its
+*position*, a ``Standby``, is the last entry that it has applied. If it cannot continue from there,
+it *starts again* from a *base*, a snapshot in the archive.
+"""
 
 from __future__ import annotations
 
@@ -49,6 +54,7 @@ class Follower:
     """Does nothing unless this server leads a standby. It answers ``standby.ARCHIVE_QUERY``."""
 
     def __init__(self, node: Node, changes: Changes, archiver: Archiver) -> None:
+        """Set up the follower, and route the queries of ``changes.ask`` through it."""
         self._node = node
         self._changes = changes
         self._archiver = archiver
@@ -68,10 +74,12 @@ class Follower:
         self._until_us = 0
         self._is_behind = False
         self._error = "" if settings else "oned.conf has no STANDBY"
-        self._ask_host, changes.ask = changes.ask, self._ask
+        self._ask_host = changes.ask
+        changes.ask = self._ask
         changes.services.observed.standby = self._describe
 
     def start(self) -> None:
+        """Start polling if oned.conf has STANDBY, with a warning if the zone is not a standby."""
         if self._settings is not None:
             self._tasks.keep("standby", partial(self._run, self._settings.interval_seconds))
             with suppress(StorageError):  # the store has reported it
@@ -79,11 +87,15 @@ class Follower:
                     _log.warning("STANDBY has no effect: the zone is not a standby")
 
     async def close(self) -> None:
+        """Stop polling, and end the worker process."""
         await self._tasks.stop()
         await self._worker.close()
 
     def report(self) -> dict[str, Any] | None:
-        """Return the standby's section of ``/status``: see docs/reference/admin-api.md."""
+        """Return the standby's section of ``/status``; None unless this server leads a standby.
+
+        See docs/reference/admin-api.md.
+        """
         if (position := self._position()) is None:
             return None
         now = int(self._changes.services.sources.wall() * timestamps.SECOND)
@@ -99,19 +111,25 @@ class Follower:
         }
 
     def _describe(self) -> str:
-        if (found := self.report()) is None:
+        """Return the lag, error and warning as text for users; "" unless this leads a standby."""
+        if (status := self.report()) is None:
             return ""
-        lag = f"{found['lag_seconds']:.0f} s behind its primary, at entry {found['index']}"
+        lag = f"{status['lag_seconds']:.0f} s behind its primary, at entry {status['index']}"
         state = f"{lag}: {self._error}" if self._error else lag
-        return f"{state}. {found['warning']}" if found["warning"] else state
+        return f"{state}. {status['warning']}" if status["warning"] else state
 
     def _position(self) -> Standby | None:
-        """Return None unless this server leads a standby."""
+        """Return the standby's stored position, or None unless this server leads a standby."""
         with suppress(StorageError):  # the store has reported it
             return self._stored.value if self._node.leads() else None
         return None
 
     async def _ask(self, target: Target, query: Query, uid: int) -> Result:
+        """Answer ``ARCHIVE_QUERY`` with the archive's state, and pass other queries on to hosts.
+
+        A primary also triggers a write to its archive. A standby first catches up, and waits up to
+        the query's ``seconds`` for its entry ``index``.
+        """
         if query["query"] != standby.ARCHIVE_QUERY:
             return await self._ask_host(target, query, uid)
         if self._stored.value is None:
@@ -126,19 +144,25 @@ class Follower:
         return Result(outcome="done", details={**state, "lag_seconds": lag})
 
     def _lacks(self, index: int) -> bool:
-        """Whether waiting may bring this entry."""
+        """Return True if this standby follows without errors, but has not reached entry
+        ``index``.
+        """
         position = self._position()
         return position is not None and position.index < index and not self._error
 
     def _flush(self) -> ArchiveState:
+        """Trigger a write to this zone's archive, and return its present state without waiting."""
         self._archiver.flush()
         if self._changes.services.config.archive is None:
             return ArchiveState(error="oned.conf has no ARCHIVE", is_behind=True)
-        found = self._archiver.report() or {}
-        is_behind = not found.get("since") or found["backlog"] > 0
-        return ArchiveState(error=found.get("errors", {}).get("log", ""), is_behind=is_behind)
+        status = self._archiver.report() or {}
+        is_behind = not status.get("since") or status["backlog"] > 0
+        return ArchiveState(error=status.get("errors", {}).get("log", ""), is_behind=is_behind)
 
     async def _catch_up(self) -> ArchiveState:
+        """Trigger a poll, wait up to ``CATCH_UP_SECONDS`` for it, and return the resulting
+        state.
+        """
         if self._tasks.count:
             self._is_wanted.set()
             try:
@@ -151,6 +175,9 @@ class Follower:
         return ArchiveState(error=self._error, is_behind=self._is_behind)
 
     async def _run(self, interval_seconds: int) -> None:
+        """While leading a standby, apply the archive's new entries at each interval or on
+        request.
+        """
         while True:
             self._is_wanted.clear()
             caught_up = self._caught_up
@@ -165,7 +192,11 @@ class Follower:
                     await self._is_wanted.wait()
 
     async def _round(self, position: Standby) -> bool:
-        """Apply one batch. Return whether the next should follow at once."""
+        """Read and commit one batch of entries after ``position``, or start again if necessary.
+
+        Return True if the next round should follow immediately. Errors are recorded for ``report``,
+        not raised.
+        """
         try:
             if position.is_partial:
                 return await self._start_again(position, "it has only a part of a backup")
@@ -195,13 +226,21 @@ class Follower:
         return False
 
     def _lacking_shared_values(self) -> Standby | None:
-        """Return the position if a promotion could not give the federation its values back."""
+        """Return the position if this federated standby lacks its primary's shared values; else
+        None.
+
+        Without them, such as oneadmin's password, a promotion could not give the federation its
+        values back.
+        """
         position = self._position()
         is_federated = self._changes.services.membership.epoch
         return position if position and is_federated and not position.knows_primary else None
 
     async def _start_again(self, after: Standby, reason: str, *, takes_any: bool = False) -> bool:
-        """Take one step to a base of the archive. Return whether there was one."""
+        """Commit the next batch of a base from the archive, and return True if there was one.
+
+        ``reason`` says why the log cannot be followed, and is recorded as the standby's error.
+        """
         assert self._settings is not None
         self._is_behind = True
         if not self._error:
@@ -220,7 +259,11 @@ class Follower:
         return True
 
     async def apply(self, position: Standby, entries: Sequence[Archived]) -> None:
-        """Commit the entries that follow ``position``, as far as this zone can apply them."""
+        """Commit the archived entries that follow ``position``.
+
+        An entry that a database constraint rejects is committed as an empty one. Any other failure
+        is raised, after the entries before its cause were committed.
+        """
         if not entries:
             return
         try:
@@ -239,7 +282,10 @@ class Follower:
                 raise
 
     def _note(self, error: str) -> None:
-        """Log a failure and the recovery from it once, not at each attempt."""
+        """Store the current error ("" for none), and log when following fails or recovers.
+
+        The error is cleared if this server no longer leads a standby.
+        """
         if self._position() is None:  # leadership was lost, or the zone was promoted
             error = ""
         elif error and not self._error:

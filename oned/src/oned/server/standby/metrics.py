@@ -26,6 +26,7 @@ class Metrics:
         tables: Callable[[], Reader | None] = lambda: None,
     ) -> None:
         def holds(condition: Callable[[Reader], bool]) -> float:
+            """Return 1 if this server leads and ``condition`` is true, else 0; NaN on an error."""
             try:
                 return (reader := tables()) is not None and condition(reader)
             except OnedError:  # The other metrics must still tell that the database has failed.
@@ -54,4 +55,5 @@ class Metrics:
 
 
 def _is_inactive(reader: Reader) -> bool:
+    """Return True if the zone is neither active nor a standby."""
     return activation.phase(reader) is not activation.Phase.ACTIVE and not standby.read(reader)
