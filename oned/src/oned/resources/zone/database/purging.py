@@ -90,8 +90,10 @@ _ALWAYS = Period(-(2**63), 2**63)
 
 
 def _vms(call: Call, first: int, last: int) -> tuple[list[tuple[int, bool]], int]:
-    """Return up to ``VMS_MAX`` pairs of VM ID and whether it is DONE, and the next ID or
-    ``END``.
+    """List up to ``VMS_MAX`` VMs with IDs from ``first`` to ``last``, inclusive.
+
+    Returns:
+        A list of ``(VM ID, whether it is DONE)``, and the ID at which to continue, or ``END``.
     """
     states = call.reader.rows(*_VMS(first, last, VMS_MAX))
     vms = [(int(oid or 0), state == State.DONE.value[0]) for oid, state in states]
@@ -184,7 +186,9 @@ def _line_times(body: str) -> list[int]:
 
 
 def _prune(deletions: _Deletions, oid: int, period: Period) -> bool:
-    """Delete a VM's history records and log lines in a period, except the newest.
+    """Delete a VM's history records and log lines within ``period``.
+
+    Its last two history records and its last ``LOG_LINES_KEPT`` log lines always stay.
 
     Returns False if the batch became full first.
     """
@@ -194,7 +198,11 @@ def _prune(deletions: _Deletions, oid: int, period: Period) -> bool:
 
 
 def history(draft: Draft, period: Period, first: int, last: int) -> Batch:
-    """Delete the history records and log lines of a period, except for each VM's newest."""
+    """Delete a batch of the history records and log lines within ``period``.
+
+    Each VM keeps its last two history records and its last ``LOG_LINES_KEPT`` log lines. The
+    returned count covers only history records.
+    """
     deletions = _Deletions(draft)
     vms, following = _vms(draft.call, first, last)
     unfinished = (oid for oid, _ in vms if not _prune(deletions, oid, period))
@@ -202,7 +210,11 @@ def history(draft: Draft, period: Period, first: int, last: int) -> Batch:
 
 
 def history_by_creation(draft: Draft, period: Period, first: int, last: int) -> Batch:
-    """Delete all but the newest history and log of the live VMs that were created in a period."""
+    """Delete a batch of the history and log of the live VMs that were created within ``period``.
+
+    Each VM keeps its last two history records and its last ``LOG_LINES_KEPT`` log lines. The
+    returned count covers only history records.
+    """
     deletions = _Deletions(draft)
     vms, following = _vms(draft.call, first, last)
     live = (oid for oid, is_done in vms if not is_done)
@@ -233,9 +245,10 @@ KINDS = {
 
 
 def purge(call: Call, kind: str, period: Period, first: int, last: int = counters.OID_MAX) -> Batch:
-    """Delete one batch of the data ``kind``, from the key ``first`` on.
+    """Delete one batch of old data, from the key ``first`` on, and commit. This is idempotent.
 
-    It is harmless to repeat one.
+    ``kind`` is "done" (terminated VMs), "history", "history-by-creation" or "accounting". Raises
+    ``Failure`` while the data migration that builds the accounting rows is unfinished.
     """
     records.require_complete(call)  # That data migration reads the history.
     with Draft(call) as draft:

@@ -72,7 +72,10 @@ def _repair(call: Call, token: str, text: str) -> str:
 
 
 def _holds(call: Call, guard: Guard) -> bool:
-    """Return True if a guard's rows exist, or have the digest, as the guard requires."""
+    """Return True if the precondition ``guard`` holds.
+
+    A guard requires either that its rows exist, or that their content has a certain hash.
+    """
     guarded: list[Row]
     if model := editing.models().get(guard.table):
         guarded = list(filter(None, [model.KIND.rows.read(call.reader, guard.key[:1])]))

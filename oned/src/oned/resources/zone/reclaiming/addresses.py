@@ -218,7 +218,7 @@ def _take(intake: Intake, network: Network, lease: Lease, holder: int) -> None:
 
 
 def _join_router(intake: Intake) -> VirtualRouter | None:
-    """Add the VM to its virtual router and return that. Return None if it has none in this zone.
+    """Add the VM to its virtual router, and return the router, or None if this zone has none.
 
     If the router is lost, its ID is reserved, and the VM keeps the floating addresses until it
     ends. Another router with that ID is an obstacle.

@@ -45,10 +45,13 @@ class Decision(NamedTuple):
 
 
 def decide(call: Call, difference: Difference, *, is_forced: bool = False) -> Decision:
-    """Try to reclaim a VM in a copy of ``call``, which itself stays unchanged.
+    """Try to reclaim the VM of ``difference`` in a trial copy of ``call``, which stays unchanged.
 
-    Returns that copy with a description of the effects, or only the obstacles. ``is_forced``
-    accepts a record that disagrees with the host.
+    ``is_forced`` accepts a record that disagrees with the host.
+
+    Returns:
+        On success, lines that describe the effects, and the trial call with the changes. Otherwise
+        lines that say what prevents the reclaim, and no call.
     """
     group = {difference.vm: difference}
     while True:
@@ -128,7 +131,7 @@ def _release(draft: Draft, oid: int, *, has_ended: bool) -> Vm | None:
 
 
 def _end(run: Run) -> None:
-    """Mark a VM as DONE in the database, and note that in its log."""
+    """Mark the VM of ``run`` as DONE, release its leases and images, and note that in its log."""
     vm = run.vm
     teardown.set_saving(vm, "NO")  # Its termination has saved the persistent disks.
     vm.state, vm.lcm_state = teardown.end_vm(run).value

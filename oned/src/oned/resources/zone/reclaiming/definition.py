@@ -93,8 +93,9 @@ def _join_group(intake: Intake) -> None:
 def _schedule(intake: Intake, *, keeps_owner: bool) -> None:
     """Store the record's scheduled actions, and skip their overdue runs.
 
-    Actions whose user or group is unknown are dropped, because they would run with another's
-    rights.
+    An action is dropped if this zone lacks its user or group, because it would run with another's
+    rights. For the actions that run as the VM's owner, ``keeps_owner`` says whether that user
+    exists.
     """
     vm = intake.vm
     now = intake.call.now
@@ -115,10 +116,11 @@ def _schedule(intake: Intake, *, keeps_owner: bool) -> None:
 
 
 def _continue_history(intake: Intake, former: Vm | None) -> None:
-    """Merge the VM's current history record with the database's, and update the accounting.
+    """Join the reclaimed VM's history to that of ``former``, and update the accounting.
 
-    Unless both describe the same stay on a host, the database's ends where the new one begins. So
-    no time is billed twice.
+    ``former`` is the database's version of the VM. Its last history record is closed where the
+    reclaimed VM's begins, unless the two describe the same stay on a host. So no time is billed
+    twice.
     """
     draft = intake.draft
     vm = intake.vm

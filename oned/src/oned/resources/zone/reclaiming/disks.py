@@ -43,10 +43,12 @@ def book(intake: Intake) -> None:
 
 
 def _update(intake: Intake, recorded: Image) -> Image:
-    """Open the zone's image with the recorded ID for editing, and return it.
+    """Load the zone's image with the ID of ``recorded`` into the draft, and return it.
 
-    If it is unused or has failed, it gets the recorded source, size and so on. An obstacle is added
-    instead if it is another image, is busy, or is persistent and in use.
+    If no VM uses that image, or it has failed, it gets the source, size, format, snapshots, type
+    and persistence of ``recorded``, and becomes ready unless ``recorded`` is failed or locked. An
+    obstacle is added instead if the ID now belongs to a different image, or the image is busy, or
+    is persistent and in use.
     """
     oid = recorded.oid
     with snapshots.recounted(intake.draft, oid) as image:

@@ -146,7 +146,10 @@ def _follow_files(call: Call, vm: Vm, difference: Difference) -> VmRecord | None
 
 
 def _without_record(difference: Difference, *, is_managed: bool) -> str:
-    """Return the advice for a VM without a usable record. ``is_managed``: the database has it."""
+    """Return the advice for an administrator about a VM that has no usable record.
+
+    ``is_managed`` says whether the VM exists in the database.
+    """
     text = "no record describes it as it is."
     if any(sighting.unreadable for sighting in difference.sightings):
         text += " If one_key was replaced after the restored point, give the servers that key too."

@@ -81,12 +81,16 @@ class Intake:
             raise Blocked(self.vm.oid, *dict.fromkeys(self._obstacles))
 
     def reference(self, model: type[PoolObject], oid: int) -> Reference:
-        """Return what the record says of an object. One that was deleted by then has no name."""
+        """Return the name, owner and other details that the record has for the object ``oid``.
+
+        If the record has none, as for an object that was deleted earlier, the name is empty.
+        """
         return self.record.reference(model.KIND, oid) or Reference(model.KIND.root, oid, "")
 
     def is_common(self, model: type[PoolObject], oid: int) -> bool:
-        """Return True if an ID is known to predate the restored point, and so means the same
-        here.
+        """Return True if ``oid`` is known to have been assigned before the restored point.
+
+        Such an ID means the same object in the record and in this database.
         """
         return oid <= self._common_ids.get(model.KIND.table, -1)
 
@@ -100,19 +104,20 @@ class Intake:
         return current if current.name == recorded.name and has_owner else None
 
     def find(self, model: type[T], oid: int) -> T | None:
-        """Return the object that the record means, or one recreated with its name and owner, or
-        None.
+        """Return this zone's object for the ID ``oid`` in the record, or None if there is none.
 
-        A changed ID is noted.
+        That is the same object, or else one that was created again with its name and owner. If the
+        ID differs, a note for the administrator is added.
         """
         if current := self.same(model, oid):
             return current
         return self.namesake(model, oid, self.heir(self.reference(model, oid)))
 
     def namesake(self, model: type[T], oid: int, owner: User) -> T | None:
-        """Return the object of ``owner`` that replaces the recorded ``oid`` by name, or None.
+        """Return the object of ``owner`` with the name that the record gives ``oid``, or None.
 
-        A changed ID is noted.
+        An object does not count if it predates the restored point and has another owner than the
+        recorded one. If the ID differs, a note for the administrator is added.
         """
         recorded = self.reference(model, oid)
         new_id = objects.named(self.call.reader, model.KIND, recorded.name, owner.oid)
@@ -156,10 +161,11 @@ class Intake:
         owned.gname = group.name
 
     def require_datastore(self, oid: int) -> Datastore | None:
-        """Return a recorded datastore and clear its mark as lost, or add an obstacle and return
-        None.
+        """Return this zone's datastore for the ID ``oid`` in the record.
 
-        It must have its former ID, which is part of its paths.
+        If it is missing or is a different one, add an obstacle and return None. It must have its
+        former ID, which is part of its paths. A datastore that is found is removed from the list of
+        those that the restore has lost.
         """
         recorded = self.reference(Datastore, oid)
         datastore = self.same(Datastore, oid)
