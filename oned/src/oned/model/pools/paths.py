@@ -135,6 +135,8 @@ class BodyPath:
         templates = [at for at, each in enumerate(self._elements) if each.is_template]
         self._is_behind = self._is_single and self._at > max(templates, default=self._at)
         self._opening = f"<{self._steps[0]}>"
+        self._empty = f"<{self._steps[0]}/>"
+        self._root_end = f"</{kind.root if kind else ''}>"
         self._ending = f"</{self._steps[0]}></{kind.root if kind else ''}>"
 
     @cached_property
@@ -276,6 +278,8 @@ class BodyPath:
 
     def replace(self, body: str, new: str) -> str:
         """Return the body with the first element at this path, if any, replaced by ``new``."""
+        if self._is_top and body.endswith(ending := self._empty + self._root_end):
+            return f"{body[: -len(ending)]}{new}{self._root_end}"
         span = self.first(body)
         return f"{body[: span[0]]}{new}{body[span[3] :]}" if span else body
 
