@@ -1,6 +1,6 @@
 """Compares the CPU time of starting, idling and listing hosts with that of earlier releases.
 
-All versions run with this interpreter and its libraries, at the same time or in short turns, so
+All versions run with this interpreter and its libraries, at the same time and on one CPU, so
 that a machine whose speed drifts affects them alike.
 """
 
@@ -10,13 +10,13 @@ import argparse
 import compileall
 import os
 import re
-import resource
 import signal
 import subprocess
 import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from pathlib import Path
 from statistics import median
@@ -34,7 +34,7 @@ COMMAND_RUNS = 11
 LIST_TURNS = 15
 LISTS_PER_TURN = 4
 SETTLE_SECONDS = 12
-IDLE_SECONDS = 40
+IDLE_SECONDS = 30
 
 _PROGRAMS = {"onevm": "oned.cli.programs", "onedb": "oned.cli.server.onedb"}
 
@@ -76,17 +76,21 @@ class _Version:
             wait_until(self.solo.has_ended, "stopped")
         self._log.write_text("")
         self.solo.start()
+        _pin(self.solo.pid)
         wait_until(lambda: "serving" in self._log.read_text(), "serving")
         return _cpu_ms(self.solo.pid)
 
     def run_command(self, program: str, argument: str) -> float:
         """Run a command against the solo server, and return its CPU milliseconds."""
         code = f"import sys, {_PROGRAMS[program]} as cli; sys.argv[0] = {program!r}; cli.main()"
-        before = resource.getrusage(resource.RUSAGE_CHILDREN)
         command = [sys.executable, "-c", code, argument]
-        subprocess.run(command, env=os.environ | self._variables, capture_output=True, check=True)
-        after = resource.getrusage(resource.RUSAGE_CHILDREN)
-        return 1000 * (after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime)
+        variables = os.environ | self._variables
+        with subprocess.Popen(command, env=variables, stdout=subprocess.DEVNULL) as process:
+            _pin(process.pid)
+            _, status, usage = os.wait4(process.pid, 0)
+        if status:
+            raise BenchmarkError(f"'{program} {argument}' of {self._source} failed")
+        return 1000 * (usage.ru_utime + usage.ru_stime)
 
     def start_zone(self) -> None:
         os.environ["PYTHONPATH"] = str(self._source)
@@ -101,9 +105,16 @@ class _Version:
         """Call ``one.hostpool.info``, and return the leader's CPU milliseconds for one call."""
         leader = workload.Leader(self.zone)
         pid = self.pids_by_role()["leader"]
+        _pin(pid)
         before = _cpu_ms(pid)
         leader.calls("hostpool.info", [()] * LISTS_PER_TURN)
         return (_cpu_ms(pid) - before) / LISTS_PER_TURN
+
+
+def _pin(*pids: int) -> None:
+    """Move the main threads of processes to one CPU, since the CPUs of a VM differ in speed."""
+    for pid in pids:
+        os.sched_setaffinity(pid, {min(os.sched_getaffinity(0))})
 
 
 def _cpu_ms(pid: int) -> float:
@@ -119,8 +130,9 @@ def _written_bytes(pid: int) -> int:
 def _medians(
     versions: Sequence[_Version], turns: int, measure: Callable[[_Version], float]
 ) -> list[float]:
-    """Measure the versions in turns, and return the median of each."""
-    rounds = [[measure(version) for version in versions] for _ in range(turns)]
+    """Measure all versions at the same time, ``turns`` times, and return the median of each."""
+    with ThreadPoolExecutor(len(versions)) as pool:
+        rounds = [list(pool.map(measure, versions)) for _ in range(turns)]
     return [median(values) for values in zip(*rounds, strict=True)]
 
 
@@ -140,6 +152,8 @@ def _idle(versions: Sequence[_Version]) -> Iterator[_Row]:
     for version in versions:
         version.start_zone()
     servers = [version.pids_by_role() for version in versions]
+    for pids in servers:
+        _pin(*pids.values())
     time.sleep(SETTLE_SECONDS)
     before = {pid: _cpu_ms(pid) for pids in servers for pid in pids.values()}
     written = {version.solo.pid: _written_bytes(version.solo.pid) for version in versions}
