@@ -134,7 +134,10 @@ def short_has_any(paths: Iterable[str]) -> bool:
 
 
 def _part(template: Template, wanted: Mapping[str, tuple[str, ...]]) -> str:
-    """Return the XML of the ``wanted`` attributes. A vector keeps only the listed items, if any."""
+    """Return the XML of those attributes of ``template`` whose names are keys of ``wanted``.
+
+    Each name maps to the items to keep of a compound attribute, or to () to keep all of them.
+    """
     parts = [
         element(name, Vector.stored({key: text for key, text in value.items() if key in items}))
         if items and isinstance(value, Vector)
@@ -190,7 +193,7 @@ def _spelling(_call: Call, vm: Vm) -> Spelling | None:
 
 
 def _common_length(one: str, other: str) -> int:
-    """Return the length of the common prefix, up to its last angle bracket."""
+    """Return the index of the last "<" in the common prefix of two texts, or 0 if it has none."""
     same = bisect_left(range(len(one)), True, key=lambda at: not other.startswith(one[: at + 1]))
     return max(one.rfind("<", 0, same), 0)
 

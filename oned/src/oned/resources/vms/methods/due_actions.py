@@ -32,14 +32,20 @@ _NOTICE = "SCHED_ACTION: "
 def pending(
     call: Call, oid: int, table: Table[ScheduledAction] = SCHEDULES
 ) -> list[ScheduledAction]:
-    """Return the scheduled actions of a VM, or of a backup job in its ``table``, with a run
-    left.
+    """Return the scheduled actions of the object ``oid`` that still have a run ahead.
+
+    ``oid`` is a VM's ID by default, and a backup job's if ``table`` is that of the jobs' actions.
     """
     return [action for action in table.find(call.reader, vm=oid) if action.is_pending]
 
 
 def run_due(call: Call, methods: Registry, oid: int) -> None:
-    """Start the oldest due action that a VM accepts, and record why older ones are refused."""
+    """Start the oldest due action that the VM ``oid`` accepts, and mark that run as done.
+
+    Refused actions record the reason, and stay due. Actions whose series has ended are skipped, and
+    so are earlier starts and stops that the started action makes obsolete. If no action starts, the
+    first refusal may be shown in the VM's ERROR.
+    """
     if (vm := Vm.load(call.reader, oid)) is None:
         return
     draft = Draft(call)
@@ -88,10 +94,10 @@ def run_due(call: Call, methods: Registry, oid: int) -> None:
 
 
 def _in_turn(due: list[ScheduledAction]) -> list[ScheduledAction]:
-    """Return the due actions in the order in which to try them.
+    """Return the ``due`` actions, which are sorted oldest first, in the order in which to try them.
 
-    A start or stop that was refused before goes last if a later one is due, which would make it
-    obsolete.
+    An action that starts or stops the VM goes to the end if it has been refused before, and a later
+    due action would make it obsolete.
     """
     last = max((at for at, action in enumerate(due) if power.overrules(action.action)), default=0)
     waiting = [action for action in due[:last] if action.message and power.can_lapse(action.action)]
@@ -99,10 +105,11 @@ def _in_turn(due: list[ScheduledAction]) -> list[ScheduledAction]:
 
 
 def _show(draft: Draft, vm: Vm, refusal: str) -> None:
-    """Show why a scheduled action was refused in the VM's ERROR, or remove that message for "".
+    """Show ``refusal``, the reason why a scheduled action cannot run, in the VM's ERROR.
 
-    Nothing is added while the VM is pending or in a transient state. Each change of an action
-    causes another call, so the message stays current.
+    An empty ``refusal`` removes the earlier message. Nothing is added while the VM is pending,
+    cloning or in a transient state, and an ended or read-only VM is not changed. The leader calls
+    this after each change of an action, so the message stays current.
     """
     state = vm.lifecycle_state
     if notices.find(vm, _NOTICE) == notices.as_shown(refusal) or vm.read_only or not state.exists:
@@ -140,9 +147,9 @@ def _start(call: Call, event: AuditEvent, vm: Vm, action: ScheduledAction) -> tu
 
 
 def _act(call: Call, name: str, oid: int) -> None:
-    """Perform ``one.vm.action`` for a schedule.
+    """Authorize and begin the action ``name`` of ``one.vm.action`` on VM ``oid``, for a schedule.
 
-    Unlike a user's call, it skips no overdue actions.
+    A user's call would also cancel overdue scheduled starts and stops. This one does not.
     """
     with Draft(call) as draft:
         actions.perform(draft, name, oid)

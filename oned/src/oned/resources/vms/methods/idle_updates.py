@@ -1,4 +1,6 @@
-"""Warns of the attributes in ``one.vm.update`` that only a new VM reads."""
+"""Warns when ``one.vm.update`` sets attributes, such as MEMORY, that apply only at a VM's
+creation.
+"""
 
 from __future__ import annotations
 

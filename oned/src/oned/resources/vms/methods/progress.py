@@ -1,5 +1,8 @@
 """Shows a VM's open operation and *orders*, its requests to hosts, with their last known
 progress.
+
+An *operation* is a change in several steps, such as a migration. It is *open* until it has
+finished. A *placement* is the row that reserves ("books") capacity for a VM on a host.
 """
 
 from __future__ import annotations
@@ -20,6 +23,7 @@ from oned.resources.vms.model import Vm
 
 
 def register(registry: Registry) -> None:
+    """Register ``one.vm.orders`` and ``one.vm.operations``."""
     for noun, handler in (("orders", _orders), ("operations", _operations)):
         registry.read(
             f"one.vm.{noun}",
@@ -67,7 +71,10 @@ def _operations(call: Call, oid: int) -> str:
 
 
 def _operation(run: Run, row: OpenOrder | None, **fields: object) -> str:
-    """Return an OPERATION element with ``fields`` and its order. Without an order it has failed."""
+    """Return the XML of an OPERATION element with ``fields`` and the order ``row``.
+
+    Its FAILED is 1 if ``row`` is None, because an open operation without an order has failed.
+    """
     fields["failed"] = int(row is None)
     return xml.record("OPERATION", fields, _order(run, row) if row else "")
 

@@ -38,7 +38,8 @@ from oned.resources.vms.steps.hotplug import devices
 def _update_rows(draft: Draft, vm: Vm) -> None:
     """Update a VM's security group memberships and firewall rows whenever the VM is written.
 
-    Older VMs join the default group here too, when level 4's data migrations write them.
+    Does nothing until all servers of the zone support these rows. The data migration after that
+    upgrade rewrites older VMs, which then join the default group here.
     """
     if not draft.call.has(MEMBERS.level):
         return
@@ -60,10 +61,10 @@ def _update_members(draft: Draft, vm: Vm) -> None:
 
 
 def _update_ports(draft: Draft, vm: Vm, body: str) -> None:
-    """Store ``body``, the VM's NIC filters, in a row for each of its hosts, and delete other rows.
+    """Store ``body``, the JSON of the VM's NIC filters, in a firewall row for each of its hosts.
 
-    An empty ``body`` deletes all. An obsolete message about closed NICs is removed from the VM's
-    ERROR.
+    The VM's rows for other hosts are deleted, and an empty ``body`` deletes all of them. If no host
+    blocks the VM's NICs any longer, the message about that is removed from its ERROR.
     """
     placements = draft.find(PLACEMENTS, vm=vm.oid) if body else []
     hosts = {placement.host_id for placement in placements if not placement.is_stored}
@@ -79,6 +80,7 @@ def _update_ports(draft: Draft, vm: Vm, body: str) -> None:
 
 
 def register(registry: Registry) -> None:
+    """Register ``one.vm.attachsg``, ``one.vm.detachsg`` and ``one.vm.firewall``."""
     manage = verbs.needed(Right.MANAGE, Vm.KIND)
     use = verbs.needed(Right.USE, SecurityGroup.KIND)
     with registry.since(MEMBERS.level):
@@ -158,8 +160,9 @@ def _status(call: Call, vm: Vm) -> str:
 
 
 def _nic(nic: Mapping[str, str], status: str) -> str:
-    """Return the XML of a NIC's filters with ``status``, or with "not filtered" for some
-    drivers.
+    """Return a NIC element with the NIC's network, security groups, spoofing filters and STATUS.
+
+    STATUS is ``status``, or says "not filtered" if the NIC's network driver applies no filters.
     """
     if "VN_MAD" in nic and not filtering.is_filtered(nic):
         status = f"not filtered: driver {filtering.driver_of(nic)}"

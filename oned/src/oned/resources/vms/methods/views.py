@@ -44,6 +44,7 @@ _POLLED = BodyFields(Vm.KIND, "LAST_POLL", "MONITORING")
 
 
 def register(registry: Registry) -> None:
+    """Register ``one.vm.info``, ``one.vm.log`` and the three ``one.vmpool.info*`` methods."""
     verbs.register_info(registry, replace(RESOURCE, show=_with_history))
     for name, extended in (("info", False), ("infoextended", True)):
         registry.read(
@@ -102,10 +103,16 @@ def _with_history(call: Call, oid: int, body: str) -> str:
 def _pool(  # noqa: PLR0917
     call: Call, flag: int, start: int, end: int, state: int, query: str, *, extended: bool
 ) -> Listing | Stream:
-    """List the VMs that match OpenNebula's owner filter, ID range or page, state and search query.
+    """Handle ``one.vmpool.info`` and ``infoextended``: list the VMs that match all filters.
 
-    A ``state`` of -2 means any, and -1 any but DONE. ``extended`` gives full XML instead of short
-    forms.
+    Args:
+        call: provides the caller, whose rights limit the list.
+        flag: OpenNebula's filter by owner.
+        start: the first ID, or the offset of a page.
+        end: the last ID, -1 for no limit, or below that the negated size of a page.
+        state: a STATE number, -2 for any, or -1 for any but DONE.
+        query: search terms such as ``VM.NAME=web``, or "".
+        extended: list the full XML instead of short forms.
     """
     if not _ANY <= state <= _LAST_STATE:
         raise wrong_parameter(f"Incorrect state filter {state}")

@@ -20,7 +20,11 @@ _NOTICE = "FIREWALL: The NICs are closed, because "
 
 
 def changing(call: Call, loaded: Iterable[Ports]) -> list[Ports]:
-    """Return those ``loaded`` rows that are newly closed or newly open. Each needs ``confirm``."""
+    """Return the rows in ``loaded`` that are closed where the stored row is open, or the reverse.
+
+    ``loaded`` has the rows with their status after a host has loaded its rules. Pass each returned
+    row to ``confirm``, which stores it.
+    """
     stored = ((row, PORTS.get(call.reader, row.vm, row.host_id)) for row in loaded)
     return [row for row, old in stored if old and _is_closed(old) != _is_closed(row)]
 

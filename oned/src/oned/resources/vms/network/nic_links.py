@@ -1,5 +1,7 @@
 """Derives a NIC's bridge, VLAN and bandwidth settings from its network, and passes them to
 hosts.
+
+These are its *link settings*. NIC_DEFAULT is the VM's attribute with defaults for all of its NICs.
 """
 
 from __future__ import annotations
@@ -31,11 +33,11 @@ _MULTICAST = range(0xE000_0000, 0xF000_0000)
 
 
 def inherited(call: Call, network: Network, nic: Items, given: Items) -> dict[str, str]:
-    """Return a leased NIC with its network's link settings and its bandwidth limits added.
+    """Return a copy of a leased NIC with its network's link settings and its bandwidth limits.
 
-    ``given`` is the NIC without NIC_DEFAULT. Its own limits override the network's.
-
-    Anybody may set limits in NIC_DEFAULT, so those apply only where the network has none.
+    ``given`` is the NIC as the user wrote it, without NIC_DEFAULT. Limits in ``given`` override the
+    network's. Anybody may set limits in NIC_DEFAULT, so those apply only where the network has
+    none. Raises ``Failure`` for invalid limits.
     """
     own = [key for key in BANDWIDTH_LIMITS if key in given]
     link = _current(call, network, nic)
@@ -48,9 +50,10 @@ def inherited(call: Call, network: Network, nic: Items, given: Items) -> dict[st
 
 
 def own_limits(nic: Items, keys: Collection[str]) -> dict[str, str]:
-    """Return the NIC's OWN_LIMITS item, extended by the directions of the limits ``keys``.
+    """Return {"OWN_LIMITS": directions} for a NIC that now sets the bandwidth limits ``keys``.
 
-    The item lists the directions, INBOUND and OUTBOUND, in which the NIC overrides its network.
+    OWN_LIMITS lists the directions, INBOUND and OUTBOUND, in which the NIC overrides its network's
+    limits. Those that the NIC already lists are kept.
     """
     directions = {*nic.get(OWN_LIMITS, "").split(), *map(_direction, keys)}
     return {OWN_LIMITS: " ".join(sorted(directions))}
@@ -83,7 +86,12 @@ def _current(call: Call, network: Network, nic: Items) -> dict[str, str]:
 
 
 def updated(call: Call, network: Network, nic: Items, defaults: Items) -> dict[str, str]:
-    """Return a NIC, alias or PCI device with the network's current settings."""
+    """Return a copy of a NIC, alias or PCI NIC, updated with the network's current link settings.
+
+    ``defaults`` is the VM's NIC_DEFAULT. The NIC keeps its bridge and its own bandwidth limits. If
+    the network now has another bridge, only limits and Open vSwitch filtering are updated. A PCI
+    NIC gets only VLAN_ID, and a NIC whose address range is gone is copied unchanged.
+    """
     if not network.find_range(int(nic["AR_ID"])):
         return dict(nic)
     link = _current(call, network, nic)
@@ -161,6 +169,10 @@ def tags(nic: Items) -> Tags | None:
 
 
 def first_tag(port: Tags) -> int:
-    """Return the only VLAN that a port has until the agent sets its tags; 0 for a trunk of all."""
+    """Return the VLAN ID with which libvirt creates an Open vSwitch port, or 0 to allow all VLANs.
+
+    That is the port's own VLAN, or else the first one of its trunk. The host's agent sets the
+    complete tags afterwards.
+    """
     trunks = drivers.VLAN_LIST.read(port["trunks"], ())
     return port["vlan"] or next((span.start for span in trunks), 0)

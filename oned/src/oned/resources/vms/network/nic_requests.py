@@ -1,4 +1,8 @@
-"""Turns a VM's NIC back into the vector that asks for the same one in a template."""
+"""Turns a VM's NIC back into the vector that asks for the same one in a template.
+
+A *vector* is a compound attribute, such as ``DISK = [ ... ]``, and its *items* are its key-value
+pairs.
+"""
 
 from __future__ import annotations
 
@@ -55,7 +59,8 @@ def build(call: Call, vm: Vm, nic: Items, *, has_ip: bool) -> dict[str, str]:
 def own_items(network: Network | None, nic: Items, defaults: Items) -> dict[str, str]:
     """Return a NIC's items without its addresses, and without generated or inherited ones.
 
-    Anybody may write NIC_DEFAULT, so a limit or an exemption from there is never the NIC's own.
+    ``defaults`` is the VM's NIC_DEFAULT. Anybody may write that, so a bandwidth limit or a disabled
+    spoofing filter that comes from there counts as inherited.
     """
     items = checks.given(nic, without=(*_GENERATED, *BANDWIDTH_LIMITS))
     for key in nics.INHERITED:
