@@ -149,8 +149,10 @@ class DiskProbe(Probe[float]):
         return max([*seconds, waited]) if seconds or waited >= SYNC_SECONDS else None
 
     def judge(self, peers: Mapping[str, float]) -> Iterator[Finding]:
-        """Yield ``DISK_SPEED`` if this disk is far slower than a peer's, or else ``DISKS_SLOW``
-        if all servers' disks are slow.
+        """Yield a finding if syncs on this disk are slow.
+
+        It is ``DISK_SPEED`` if a peer's disk is far faster, or else ``DISKS_SLOW`` if all servers'
+        disks are slow.
         """
         seconds = tuple(self._seconds)
         waited = self.waited()

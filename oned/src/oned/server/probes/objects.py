@@ -24,12 +24,16 @@ class Objects(Probe[None]):
         self._findings: list[Finding] = []
 
     async def run(self) -> None:
+        """Refresh the index of objects with problems each second, while the database is
+        readable.
+        """
         while True:
             if self._is_readable():
                 await self._index.refresh()
             await asyncio.sleep(INTERVAL_SECONDS)
 
     def judge(self, _peers: Mapping[str, None]) -> list[Finding]:
+        """Return one finding for each kind of problem; none while the database is unreadable."""
         if self._version != self._index.version:
             self._version = self._index.version
             self._findings = [summarize(objects) for objects in self._index.affected.values()]
