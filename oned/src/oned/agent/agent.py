@@ -51,9 +51,11 @@ class Agent:
         self._mounts = Mounts(system)
 
     async def accept(self) -> None:
-        """Create the journal's directories, and store the leader's token. Call this first.
+        """Create the journal's directories, and store the token that identifies this leader by its
+        Raft term.
 
-        From then on, the host refuses older leaders. Raises ``Stale`` if it refuses this one.
+        Call this first. From then on, the host refuses older leaders. Raises ``Stale`` if the host
+        refuses this leader.
         """
         for name in ("orders", "locks"):
             await self._system.make_directory(f"{journal.directory(self._system)}/{name}")
@@ -172,9 +174,11 @@ async def _outcome(attempt: Attempt) -> Result:
         raise AgentError(f"This release cannot {work['action']}. Finish the zone's upgrade")
 
     async def act() -> Result:
-        """Check the action's mounts, run it once, and return its result with any warnings.
+        """Check that the action's directories are reachable, run it once, and return its result
+        with any warnings.
 
-        If the order carries a recovery record of the VM, that is written too.
+        If the order carries a recovery record (a copy of the VM's database entry), that record is
+        written to the VM's storage too.
         """
         # An order that waits here holds no thread, says why it waits, and can be cancelled.
         for directory in action.mounts(work):

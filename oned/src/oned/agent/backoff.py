@@ -21,7 +21,10 @@ class Backoff:
     factor: float = 2
 
     def after(self, pause: float) -> float:
-        """Return the pause that follows ``pause``. After 0, it is the first."""
+        """Return the seconds to wait next, if the last wait was ``pause``.
+
+        For 0, return ``first``.
+        """
         return min(max(pause * self.factor, self.first), self.most)
 
     def nth(self, count: int) -> float:
@@ -32,6 +35,7 @@ class Backoff:
             return self.most
 
     def __iter__(self) -> Iterator[float]:
+        """Yield growing pauses in seconds, without end."""
         pause = self.first
         while True:
             yield pause

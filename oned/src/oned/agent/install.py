@@ -16,7 +16,8 @@ PYTHON_MIN = (3, 9)
 
 
 def install(target: Path, files: "dict[str, str]") -> None:
-    """Create the directory ``target`` atomically from texts by relative path.
+    """Create the directory ``target`` atomically, with ``files``, which maps relative paths to
+    contents.
 
     A version that is already installed there is kept.
     """

@@ -93,7 +93,9 @@ class Reporter:
         return report
 
     async def _try_tpm(self, datastores: str) -> None:
-        """Test whether swtpm works, and keep YES or NO for the host's attribute SWTPM."""
+        """Test whether swtpm works in the directory ``datastores``, and set ``self._swtpm`` to
+        YES or NO.
+        """
         self._swtpm = "NO" if await self._system.facet(TPMS).fault(datastores) else "YES"
 
     async def _complete(self, host: Report) -> Report:

@@ -73,7 +73,11 @@ class System(Protocol):
         """The home directory of oneadmin."""
 
     def facet(self, facet: Facet[T]) -> T:
-        """Return this host's implementation of one of the further interfaces, such as bridges."""
+        """Return this host's implementation of the interface that ``facet`` names.
+
+        A facet is a group of operations beyond those of ``System``, such as those on network
+        bridges.
+        """
 
     def now(self) -> float:
         """Return the Unix time, for the journal. All waiting is done with asyncio."""
@@ -134,7 +138,12 @@ class System(Protocol):
     async def examine(
         self, source: str, safe_addresses: Sequence[str], reading: Reading
     ) -> ImageInfo:
-        """Return the format and size that ``fetch`` would give a file or URL as a disk image."""
+        """Return the format and size that the file or URL ``source`` would have once imported as a
+        disk image.
+
+        ``safe_addresses`` lists the otherwise restricted addresses that a URL may reach.
+        ``reading`` has the options for reading the source.
+        """
 
     async def fetch(
         self,
@@ -144,10 +153,14 @@ class System(Protocol):
         safe_addresses: Sequence[str],
         reading: Reading,
     ) -> ImageInfo:
-        """Copy, unpack and convert a real path or a URL to ``target``; return format and size.
+        """Copy the file or URL ``source`` to ``target``, unpack and convert it, and return its
+        format and size.
 
-        Raises ``Failed`` once the image is clearly above ``limit_mb``. The names of scratch files
-        begin with ``target``.
+        A path must have its symbolic links resolved. ``safe_addresses`` lists the otherwise
+        restricted addresses that a URL may reach. ``reading`` has the options for reading the
+        source. The names of scratch files begin with ``target``.
+
+        Raises ``Failed`` once the image is clearly above ``limit_mb``.
         """
 
     # libvirt. A start or a destroy is never cancelled: libvirt might still carry it out later.
@@ -165,7 +178,10 @@ class System(Protocol):
         """Continue a domain that is halted in this state."""
 
     async def domains_version(self) -> int | None:
-        """Return a cheap number that changes with the active domains, or None if unavailable."""
+        """Return a number that changes when the active domains do, or None if there is none.
+
+        Reading it is cheaper than listing the domains.
+        """
 
     async def start_domain(self, xml: str, lock: Lock, *, validate: bool = False) -> None:
         """Start a transient domain. With ``validate``, the XML must match libvirt's schema."""

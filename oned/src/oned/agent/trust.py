@@ -8,10 +8,10 @@ from pathlib import Path
 
 
 def client_context(cafile: str | Path | None = None, capath: str | None = None) -> ssl.SSLContext:
-    """Return a context that trusts these CAs, or else the system's, alike on every Python.
+    """Return a TLS context that trusts the CAs in ``cafile`` and ``capath``, or else the system's.
 
-    Python 3.13 and later would refuse a CA without the key usage extension, which is what a plain
-    ``openssl req -x509`` creates.
+    Strict X.509 checks are turned off. With them, Python 3.13 and later would refuse a CA without
+    the key usage extension, which is what a plain ``openssl req -x509`` creates.
 
     Raises:
         OSError: the file cannot be read, or has no certificate.

@@ -42,7 +42,10 @@ _FREE_TEXTS = ("title", "description", "metadata")
 
 
 def may_copy(work: Work) -> bool:
-    """Return True if an adoption may copy data, so that quick ones should not queue behind it."""
+    """Return True if the adoption may copy data, and so may be slow.
+
+    Quick adoptions should not queue behind such a one.
+    """
     holders = work["disks"].values() if "disks" in work else [work]
     is_fetched = bool(work["front_ends"]) or "checkpoint" in work
     return is_fetched or any(it.get("snapshots") for it in holders)
@@ -87,10 +90,11 @@ async def adopt_image(attempt: Attempt, work: AdoptImage) -> Result:
 
 
 async def _claim_directory(attempt: Attempt, work: AdoptVm) -> None:
-    """Mark the VM's directory as owned by it, and activate it on this host.
+    """Write the owner file that names the VM into its directory, and activate the directory on this
+    host.
 
-    With a ``former_directory``, the files are first fetched from there. Raises ``Failed`` if the
-    directory is missing or another VM's.
+    If ``work`` has a ``former_directory``, the files are first fetched from there. Raises
+    ``Failed`` if the directory is missing or another VM's.
     """
     system = attempt.system
     machine = work["machine"]
@@ -123,15 +127,16 @@ async def _remove_device_links(attempt: Attempt, work: AdoptVm) -> None:
 def _with_formats(
     work: AdoptVm, definition: str, findings: Findings, *, is_running: bool
 ) -> AdoptVm:
-    """Return a copy of ``work`` whose disk files have the formats in the domain XML.
+    """Return a copy of ``work`` in which each disk file has the format given in the domain XML
+    ``definition``.
 
-    The corrections are also stored in ``findings``. For a guest that is off, only the disks in
-    ``as_defined`` are corrected, because its XML may be older than its disks. A file is never
-    probed, because a guest can write any header into a raw disk.
+    The corrected formats are also stored in ``findings``. For a guest that is off, only the disks
+    listed in ``work["as_defined"]`` are corrected, because its XML may be older than its disks. A
+    file is never probed, because a guest can write any header into a raw disk.
 
     Raises:
-        Failed: a format is neither raw nor qcow2, or the order is from a release without
-            corrections.
+        Failed: a corrected format is neither raw nor qcow2, or the order comes from an older
+            release that cannot record corrections.
     """
     disks = dict(work["disks"])
     formats = {}
@@ -155,10 +160,11 @@ def _with_formats(
 async def _adopt_files(
     attempt: Attempt, work: AdoptVm, uuid: str | None, findings: Findings
 ) -> None:
-    """Convert the VM's qcow2 chains and links to images from OpenNebula's layout to ours.
+    """Convert the VM's qcow2 backing chains and its links to images from OpenNebula's layout to
+    OneZone's.
 
-    Thin disks and reserved snapshot numbers are added to ``findings``. Raises ``Failed`` if a disk
-    is missing.
+    Records in ``findings`` which disks are overlays on their image, and the snapshot numbers that
+    must not be reused. Raises ``Failed`` if a disk is missing.
     """
     system = attempt.system
     machine = work["machine"]
