@@ -96,9 +96,7 @@ def is_current(reader: Reader, account: Account) -> bool:
 
 
 def has_only_gained(reader: Reader, account: Account) -> bool:
-    """Return True if the LDAP user exists, and ``account`` takes no group or role away from
-    them.
-    """
+    """Return True if the LDAP user exists, and would lose no group or role by ``account``."""
     user = users.by_name(reader, account.name)
     if user is None or user.driver != LDAP_DRIVER or not user.groups <= account.gids:
         return False

@@ -67,7 +67,9 @@ def _at(row: Receipts, now: float) -> Receipts:
 
 
 def answer_to(reader: Reader, uid: int, key: str, now: float = math.inf) -> int | None:
-    """Return the ID that the call with this key returned, or None if it has changed nothing.
+    """Return the ID in the user's receipt for ``key``, or None if there is no receipt.
+
+    None means that no call with this key has changed anything.
 
     Raises:
         Failure: the key is so old that its receipt may have been dropped.
@@ -80,12 +82,18 @@ def answer_to(reader: Reader, uid: int, key: str, now: float = math.inf) -> int 
 
 
 def first_id(answer: object) -> int:
-    """Return the ID with which an answer begins, or -1. Other answers may be secrets."""
+    """Return the first word of a call's ``answer`` as an integer, or -1 if it is not one.
+
+    Receipts store only such IDs, because other answers may be secrets.
+    """
     return _ID.read(str(answer).partition(" ")[0], -1)
 
 
 def once(method: Method, key: str) -> Method:
-    """Return a write method that takes effect at most once for this key."""
+    """Return a copy of the write ``method`` that takes effect at most once for ``key``.
+
+    Once the key has a receipt, the copy's handler raises ``AlreadyDone``.
+    """
 
     def handle(call: Call, *arguments: Any) -> Any:
         """Run the handler, and record a receipt if it changes anything.

@@ -4,6 +4,8 @@ Tokens are deleted. Console logins are not stored, but end when one of two rando
 the user's ``stamp``, or the ``serial`` of their token. A zone that cannot change the federation's
 shared rows stores a *denial*: a revocation that applies locally until the master zone has applied
 it (``oned.model.accounts.denials``).
+
+A *draft* collects the writes of one transaction.
 """
 
 from __future__ import annotations
@@ -39,7 +41,11 @@ def are_recorded(reader: Reader) -> bool:
 
 
 def new_stamp(call: Call, *_arguments: object) -> str:
-    """Return 16 random hexadecimal digits, which do not reveal the call's secret."""
+    """Return 16 random hexadecimal digits, which are the same throughout one call.
+
+    They are a hash of the random value ``call.fresh``, which must not be revealed because it may
+    also become a token.
+    """
     return hashlib.sha256(f"stamp {call.fresh}".encode()).hexdigest()[:16]
 
 
@@ -47,8 +53,9 @@ def new_stamp(call: Call, *_arguments: object) -> str:
 def _record(draft: Draft, user: User) -> None:
     """Invalidate outdated tokens and logins just before a changed user is stored.
 
-    Deletes the tokens that the change makes unusable or would revive. If the credentials have
-    changed, ends the user's console logins.
+    Deletes the tokens that the change makes unusable, and the tokens without a serial that it would
+    make usable again. If the credentials have changed, ends the user's console logins. Does nothing
+    for a new user.
     """
     call = draft.call
     if draft.is_new(User, user.oid) or (before := User.load(call.reader, user.oid)) is None:
@@ -68,9 +75,10 @@ def _record(draft: Draft, user: User) -> None:
 
 
 def follow(draft: Draft, before: str, after: str) -> None:
-    """End a user's logins to this slave zone if a copied user body has new credentials.
+    """End a user's console logins to this slave zone if the master has changed the credentials.
 
-    ``before`` and ``after`` are the bodies. Does nothing if the federation supports stamps.
+    ``before`` and ``after`` are the user's XML before and after the replicated change. Does nothing
+    if the federation supports stamps, since the new stamp then ends the logins.
     """
     if not are_recorded(draft.call.reader):
         user = User.parse(before)
@@ -79,13 +87,16 @@ def follow(draft: Draft, before: str, after: str) -> None:
 
 
 def revoke(call: Call, user: User, subject: str, prepared: str) -> None:
-    """Disable a user or delete tokens. A zone that cannot change users stores a denial instead.
+    """Disable a user or delete the user's tokens, and save the change.
+
+    A zone that cannot change the shared rows stores a denial instead, if all zones support denials.
 
     Args:
         call: an already authorized call.
-        user: as it is stored.
-        subject: ``ACCOUNT``, ``ALL_TOKENS`` or one token's digest: see ``Denial``.
-        prepared: the stamp under which a slave stores the denial if it misses the master's answer.
+        user: the stored user, without this zone's denials applied.
+        subject: ``ACCOUNT`` to disable the user, ``ALL_TOKENS``, or the digest of one token.
+        prepared: the random ID that a forwarding slave zone chose for the revocation, or "". The
+            slave stores a denial with that ID if the master's answer is lost.
     """
     key = ("a" if subject == ACCOUNT else "t") + (prepared or new_stamp(call))
     denial = Denial(user.oid, subject, user.name, key, call.caller.uid)

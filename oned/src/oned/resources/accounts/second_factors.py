@@ -122,9 +122,9 @@ def _require_level(call: Call, feature: str) -> None:
 
 
 def _own(call: Call) -> User:
-    """Load the calling user, and refuse calls that do not come from the web console.
+    """Return the calling user. Refuse a call that does not come from the web console.
 
-    So somebody who has only the password must pass the console's login.
+    Otherwise somebody who has only the password could bypass the console's login through the API.
     """
     if call.caller.via != "console":
         raise unauthorized(call.caller.uid, "Only the web console may call this")
@@ -164,7 +164,12 @@ def _read(call: Call, user: User, code: str) -> tuple[int, str]:
 
 
 def _check(call: Call, code: str) -> int:
-    """Verify the caller's code, record the attempt in this zone, and return a ``Verdict``."""
+    """Verify the caller's TOTP or recovery code in this zone, and return a ``Verdict``.
+
+    A wrong code is counted, and a right TOTP code is recorded as used. A recovery code resets the
+    count, but is not consumed here. During the pause after too many wrong codes, only recovery
+    codes are accepted.
+    """
     user = _own(call)
     step, recovery = _read(call, user, code)
     digest = factors.digest(factors.secret_of(user, call.reader.cipher))
@@ -193,7 +198,10 @@ def _refuse(call: Call, verdict: Verdict) -> int:
 
 
 def _spend(call: Call, code: str) -> int:
-    """Mark the caller's code as used in the user's shared row, and return a ``Verdict``."""
+    """Consume the caller's TOTP or recovery code for all zones, and return ``Verdict.RIGHT``.
+
+    For a wrong or used code, leave the user unchanged and return ``WRONG_CODE`` or ``USED_CODE``.
+    """
     user = _own(call)
     _require_level(call, "A second factor")
     step, recovery = _read(call, user, code)

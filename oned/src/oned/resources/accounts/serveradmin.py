@@ -28,6 +28,8 @@ def _info(call: Call) -> str:
     """Return serveradmin's password and its hash as XML, and audit the read.
 
     Refuses callers outside group oneadmin.
+
+    The password is left empty if it was changed or imported.
     """
     call.authorize(AccessCheck(Right.ADMIN, User.KIND.type))
     if not call.caller.is_admin:

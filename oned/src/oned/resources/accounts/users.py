@@ -126,9 +126,10 @@ def register(registry: Registry) -> None:
 
 
 def _allocate(call: Call, name: str, password: str, driver: str, group_ids: tuple[int, ...]) -> int:
-    """Create a user in the given groups, of which the first is primary, and return its ID.
+    """Create a user in the groups ``group_ids``, and return the user's ID.
 
-    The default is the caller's group, or ``users`` if that is oneadmin.
+    The first group is the primary one. Without ``group_ids``, the user joins the caller's group, or
+    the group ``users`` if the caller's group is oneadmin.
     """
     caller = call.caller
     driver = _DRIVER.canonical(driver) or CORE_DRIVER
@@ -190,7 +191,11 @@ def _note_login(user: User) -> None:
 
 
 def _passwd(call: Call, oid: int, password: str) -> int:
-    """Change a user's password, and return ``oid``. With some drivers, only admins may."""
+    """Change the password of user ``oid``, and return ``oid``.
+
+    A new password ends the user's console logins. If the user's authentication driver is not in
+    ``PASSWORD_CHANGE``, only administrators may change the password.
+    """
     user = call.load_authorized(User, oid, Right.MANAGE)
     if user.driver not in PASSWORD_CHANGE and not call.caller.is_admin:
         raise action_error(f"Password for driver {user.driver} cannot be changed.")
@@ -220,7 +225,10 @@ def _chauth(call: Call, oid: int, driver: str, password: str) -> int:
 
 
 def _enable(call: Call, oid: int, enable: bool, *, prepared: str = "") -> int:
-    """Enable a user, or disable it and revoke its tokens. Return ``oid``; refuse oneadmin."""
+    """Enable a user, or disable it and revoke its tokens. Return ``oid``; refuse oneadmin.
+
+    ``prepared`` is the revocation's ID, if a federation's slave zone has forwarded the call.
+    """
     user = call.load_authorized(User, oid, Right.ADMIN)
     if oid == ONEADMIN:
         raise action_error("Cannot enable/disable oneadmin user")

@@ -3,6 +3,9 @@
 An *order* is a stored action for a host; the app is LOCKED while it has one. The image's storage
 host does the copying, so no data passes through a server. Each order names its destination in full,
 so later changes to the marketplace do not affect it.
+
+To *release* an image is to remove the app from its APP_CLONES, so that the copy no longer blocks
+changes to the image.
 """
 
 from __future__ import annotations
@@ -101,6 +104,7 @@ def order_copy(draft: Draft, app: App, market: Marketplace, image: Image) -> Non
 
 
 def is_being_deleted(call: Call, app: App) -> bool:
+    """Return True if the app has an order that removes its file or cancels its copy."""
     row = orders.load(call.reader, App.KIND.root, app.oid)
     return row is not None and row.purpose != PUBLISH
 
@@ -127,7 +131,11 @@ def order_cancellation(draft: Draft, app: App, copying: OpenOrder) -> None:
 
 
 def order_removal(draft: Draft, app: App, market: Marketplace) -> bool:
-    """Lock an app and order its file's removal. If it has no file, only return False."""
+    """Lock an app, order a host to delete its file, and return True.
+
+    Return False, without an order, if the app has no file that a host could have written. Refuses
+    if the file is in an S3 bucket and no host is available.
+    """
     if (place := _place(draft, app, market)) and (target := _remover(draft.call, app, market)):
         work = {**Unpublish(action="unpublish", staged=""), **place}
         _order(draft, app, target, work, FORCED if app.state == AppState.ERROR else REMOVE)
@@ -146,7 +154,7 @@ def abandon(draft: Draft, app: App) -> None:
 
 
 def withdraw(draft: Draft, oid: int) -> None:
-    """Delete the order of an app that may be gone, and release its image."""
+    """Delete the order of app ``oid``, and release its image. The app need not exist any more."""
     draft.delete(orders.ROWS, orders.name(App.KIND.root, oid))
     reader = draft.call.reader
     stored = _PUBLISHED_AS.written(oid)
@@ -159,7 +167,12 @@ def withdraw(draft: Draft, oid: int) -> None:
 
 
 def finish(draft: Draft, row: OpenOrder, result: Result) -> None:
-    """Apply the result of an app's open order, or keep it for the master of the federation."""
+    """Handle a host's ``result`` for an app's order ``row``, and release the app's image.
+
+    Outside a federation, the app becomes READY, goes to ERROR or is removed. In a federation, the
+    outcome is only stored in the job's progress row, for the master zone to apply. The result is
+    discarded if that row, or outside a federation the app, does not exist.
+    """
     call = draft.call
     is_done = result["outcome"] == "done"
     if is_done:
@@ -179,9 +192,12 @@ def finish(draft: Draft, row: OpenOrder, result: Result) -> None:
 
 
 def conclude(draft: Draft, app: App, purpose: str, detail: str, *, is_done: bool) -> None:
-    """Apply the outcome of an order: make the app READY, put it in ERROR, or remove it.
+    """Update or remove ``app`` after its order has succeeded (``is_done``) or failed.
 
-    ``detail`` is the published file's MD5, or the reason for a failure.
+    If ``purpose`` is ``PUBLISH``, success makes the app READY; otherwise success removes the app. A
+    failure puts the app in ERROR, except that a failed removal still removes it if ``purpose`` is
+    ``FORCED`` or the marketplace is gone. ``detail`` is the published file's MD5, or the reason for
+    the failure.
     """
     call = draft.call
     if purpose == PUBLISH and is_done:
@@ -196,6 +212,7 @@ def conclude(draft: Draft, app: App, purpose: str, detail: str, *, is_done: bool
 
 
 def _has_market(call: Call, app: App) -> bool:
+    """Return True if the app's marketplace still exists."""
     return objects.exists(call.reader, Marketplace.KIND, app.market_id)
 
 
@@ -254,7 +271,10 @@ def _remover(call: Call, app: App, market: Marketplace) -> Target | None:
 
 
 def _order(draft: Draft, app: App, target: Target, work: Work, purpose: str) -> None:
-    """Store an order for ``target`` to do ``work``, replacing the app's last, and lock the app."""
+    """Store an order for ``target`` to do ``work``, and lock the app.
+
+    The order replaces the app's previous order, if there is one.
+    """
     extra_seconds = app.size if purpose == PUBLISH else 0
     seconds = min(_TIMEOUT_SECONDS + extra_seconds, _TIMEOUT_MAX_SECONDS)
     new = ordering.build(

@@ -102,7 +102,10 @@ def update(draft: Draft, vdc: Vdc, gids: Iterable[int]) -> None:
 
 
 def forget(draft: Draft, gids: Iterable[int], kind: ObjectType, member: Member) -> None:
-    """Delete these groups' grants for a deleted resource, whose deletion removes the rules."""
+    """Delete the grants that the groups ``gids`` have for ``member``, a deleted resource.
+
+    The ACL rules are not deleted here, but as part of the resource's deletion.
+    """
     for gid in gids:
         for grant in GRANTS.find(draft.call.reader, group_id=gid):
             if grant.reason()[1:] == (kind.value, *member):
@@ -112,7 +115,8 @@ def forget(draft: Draft, gids: Iterable[int], kind: ObjectType, member: Member) 
 def welcome(draft: Draft, gid: int) -> None:
     """Add a new group to the default VDC, and give it that VDC's ACL rules.
 
-    If the zone's level has no VDCs yet, the group gets only the rules.
+    If the zone's level (the version of its stored formats) has no VDCs yet, the group gets only the
+    rules. Below ``Level.VMS`` it gets nothing until the level is raised.
     """
     if draft.call.has(Vdc.KIND.level):
         vdc = draft.edit(Vdc, DEFAULT)
@@ -130,7 +134,7 @@ def _default() -> Vdc:
 
 
 def group_rules(config: Config, gid: int) -> list[Rule]:
-    """Return the rules that the default VDC gives a group, until that VDC is changed."""
+    """Return the ACL rules that the default VDC, with its initial content, gives group ``gid``."""
     return [grant.rule() for grant in wanted(config, _default(), gid)]
 
 
@@ -139,7 +143,8 @@ def first_rows(
 ) -> Iterator[Statement]:
     """Yield the SQL statements that create the default VDC. No ACL rule is changed.
 
-    Those of ``gids`` join it that already have all its rules, according to ``exists``.
+    A group in ``gids`` joins the VDC only if it already has all the rules that the VDC would give
+    it. ``exists`` tells whether a rule is stored.
     """
     vdc = _default()
     yield vdc.insert()

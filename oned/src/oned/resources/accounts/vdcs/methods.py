@@ -137,9 +137,10 @@ def _change_group(call: Call, oid: int, gid: int, *, adds: bool) -> int:
 def _check_in_slave(
     call: Call, _oid: int, zone_id: int, member_id: int, *, model: type[PoolObject]
 ) -> str:
-    """Require ADMIN on a slave zone's own object, before the call goes to the master.
+    """Require ADMIN on a member in this slave zone, before the call is forwarded to the master.
 
-    The master does not have the object. Returns ``_CHECKED``, or "" if this zone lacks it too.
+    The master cannot check this, because it does not have the object. Returns ``_CHECKED``, or ""
+    without a check if the member is in another zone or does not exist.
     """
     if zone_id != call.zone_id or (member := call.peek(model, member_id)) is None:
         return ""
@@ -150,9 +151,11 @@ def _check_in_slave(
 def _authorize_member(
     call: Call, member: Member, model: type[PoolObject], *wanted: AccessCheck
 ) -> None:
-    """Require ``wanted``, and ADMIN on a member by the rules of the member's zone.
+    """Refuse unless the caller passes the checks ``wanted`` and has ADMIN on ``member``.
 
-    An object of a zone that the client has not called needs the right on its whole type.
+    The ACL rules of the member's zone apply. The right on the single object suffices only if it is
+    in this zone and the call was not forwarded from another. Otherwise the caller needs ADMIN on
+    all objects of its type.
     """
     check = AccessCheck(Right.ADMIN, model.KIND.type)
     # Only its own zone knows whether an object exists.
@@ -180,8 +183,8 @@ def _change_member(
 ) -> int:
     """Add a member to VDC ``oid`` or remove it, update the ACL rules, and return ``oid``.
 
-    Adding ``ALL_RESOURCES`` replaces that zone's single members of the type. ``prepared`` is the
-    result of ``_check_in_slave``.
+    Adding ``ALL_RESOURCES`` replaces that zone's single members of the type. ``prepared`` is
+    ``_CHECKED`` if a forwarding slave zone has already checked the caller's right on the member.
     """
     vdc = call.load(Vdc, oid)
     zone = call.load(Zone, zone_id)
@@ -240,7 +243,10 @@ def _remove_member(draft: Draft, deleted: PoolObject) -> None:
 
 
 def remove_member(draft: Draft, kind: Kind, zone_id: int, deleted: int) -> None:
-    """Take a deleted object out of all VDCs. Its rules are deleted with it."""
+    """Remove the object with the ID ``deleted`` from all VDCs, and delete the grants for it.
+
+    Its ACL rules are not deleted here, but as part of the object's deletion.
+    """
     member = Member(zone_id, deleted)
     for oid in _listing(draft.call, kind, member):
         vdc = draft.edit(Vdc, oid)
