@@ -131,7 +131,7 @@ def _release(draft: Draft, oid: int, *, has_ended: bool) -> Vm | None:
 
 
 def _end(run: Run) -> None:
-    """Mark the VM of ``run`` as DONE, release its leases and images, and note that in its log."""
+    """Mark the VM of ``run`` as DONE, release all its resources, and note that in its log."""
     vm = run.vm
     teardown.set_saving(vm, "NO")  # Its termination has saved the persistent disks.
     vm.state, vm.lcm_state = teardown.end_vm(run).value

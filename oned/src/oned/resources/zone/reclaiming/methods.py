@@ -54,10 +54,12 @@ def register(registry: Registry) -> None:
 
 
 def _reclaim(call: Call, oid: int, vm_id: int, check_only: bool, mode: str) -> str:
-    """Reclaim a VM's own difference, or else the next one of its backups. Return the result as XML.
+    """Handle ``one.zone.reclaim``: reclaim one difference of a VM, and return the result as XML.
 
-    ``check_only`` previews. ``mode`` is empty, "dismiss", or "force" to accept a VM's record
-    although its host differs from it.
+    The VM's own difference comes first. If it has none, or that is blocked, its first differing
+    backup chain is reclaimed. ``check_only`` previews, and changes nothing. The ``mode`` "dismiss"
+    dismisses the VM's difference instead. The ``mode`` "force" accepts the definition stored on the
+    VM's host although the guest or its files differ from it.
     """
     _check(call, oid, vm_id, mode)
     difference = differences.load(call.reader, vm_id)

@@ -37,7 +37,7 @@ _HANDOVER_STEPS = ("send", "recall", "probe")
 
 
 def locate(intake: Intake) -> list[Placement]:
-    """Return the record's placements with this zone's host IDs and new epoch numbers.
+    """Return the record's placements, with this zone's host IDs and new serial numbers (epochs).
 
     This also reserves their console ports, and updates the VM's history record. A missing host or
     datastore is an obstacle, except for a host that the VM has left.
@@ -139,9 +139,10 @@ def book(intake: Intake, placements: list[Placement], sightings: Sequence[Sighti
 
 
 def _moved_files(intake: Intake, sightings: Sequence[Sighting]) -> list[str]:
-    """Return the file names at a move's target if the copy is complete and none is at its origin.
+    """Return the names of the VM's files if an interrupted move has fully transferred them.
 
-    Otherwise the list is empty.
+    That is so if the target directory is complete, and the VM's directory was not found at the
+    origin. Otherwise the list is empty.
     """
     directories = {
         place.role: directory
@@ -209,10 +210,10 @@ def _recover(intake: Intake, run: Run, operation: OpenOperation, running_on: set
 
 
 def _renewed(run: Run, operation: OpenOperation) -> OpenOperation:
-    """Return a copy of an operation with a new ID, and with oneadmin as its caller.
+    """Return a copy of ``operation`` with a new ID, and with oneadmin as its caller.
 
-    The original caller's ID may be another user's by now. An interrupted operation that records
-    cannot describe is dropped.
+    The original caller's ID may be another user's by now. If ``operation`` has interrupted another
+    one that cannot continue from a record, such as a backup, the copy no longer refers to that one.
     """
     interrupted = operation.interrupted
     if interrupted and OpenOperation(*json.loads(interrupted)).kind in _NOT_RECORDED:

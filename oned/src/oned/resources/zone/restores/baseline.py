@@ -51,7 +51,7 @@ ROW = JsonRows(comparison.BASELINE, Baseline)
 
 
 def short_name(history: str) -> str:
-    """Return the last part of a history, by which an archive names it too."""
+    """Return the part of a history after its last dot. Archives name a history by that part."""
     return history.rpartition(".")[2]
 
 

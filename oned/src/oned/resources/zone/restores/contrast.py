@@ -58,7 +58,10 @@ class Version(NamedTuple):
 
     @property
     def activity(self) -> str:
-        """The kind of its open operation; empty if there is none, or only a hidden one."""
+        """The kind of the VM's running operation, such as "deploy", or "" if there is none.
+
+        Internal operations that users do not see, such as an inspection, also give "".
+        """
         kind = self.operation.kind if self.operation else ""
         return "" if kind in KINDS and KINDS[kind].KIND.is_hidden else kind
 
@@ -88,7 +91,9 @@ def leased_nics(vm: Vm) -> list[Vector]:
 
 
 def of_place(known: Version, later: Version) -> Iterator[str]:
-    """Yield where a VM is, if its home has changed."""
+    """Yield a clause that says where the VM went, if its home in ``later`` differs from
+    ``known``.
+    """
     home = later.home
     if _site(known.home) == _site(home):
         return
@@ -169,7 +174,10 @@ def _progress(version: Version) -> tuple[int, str, str] | None:
 
 
 def of_domain(expected: Version, domain: Domain) -> Iterator[str]:
-    """Yield the drives and NICs in which a running guest differs."""
+    """Yield a clause for each drive or NIC in which the guest ``domain`` differs from ``expected``.
+
+    Missing ones are not reported while an operation is running.
+    """
     spec = expected.vm.spec
     present = {f"drive {disk['target']}" for disk in domain["disks"]}
     present |= {f"NIC {nic['mac']}" for nic in domain["nics"]}
@@ -183,9 +191,11 @@ def of_domain(expected: Version, domain: Domain) -> Iterator[str]:
 
 
 def of_directory(expected: Version, directory: Directory, *, is_imported: bool) -> Iterator[str]:
-    """Yield the files in which a VM's directory differs.
+    """Yield a clause for each disk, snapshot or memory file that differs from ``expected``.
 
-    In a zone that ``is_imported``, OpenNebula's leftovers look like snapshots and saved memory.
+    Missing disks and unexpected saved memory count only for a VM that is on a host and has no
+    operation. If the zone ``is_imported``, snapshots and saved memory are ignored, because files
+    that OpenNebula left look like them.
     """
     vm = expected.vm
     files = directory["files"]

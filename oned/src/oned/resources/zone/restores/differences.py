@@ -84,7 +84,10 @@ class Difference(Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     @property
     def is_managed(self) -> bool:
-        """Whether it is about the live VM that has this ID in the database."""
+        """Whether this difference concerns a live VM of the database.
+
+        It is False for a VM that only the hosts or a later copy of the database have.
+        """
         return self.kind not in (Kind.LATER, Kind.UNKNOWN)
 
     @property
@@ -111,7 +114,11 @@ def ids(reader: Reader) -> list[int]:
 
 
 def save(draft: Draft, difference: Difference) -> None:
-    """Store a difference, lock its VM, and hold what it uses. Repeating this changes nothing."""
+    """Store a difference, and hold the addresses, ports and images of its VM. This is idempotent.
+
+    If the database has the VM, it shows the reasons, and is locked unless it has ended on its
+    hosts. A pending VM that has moved is also put on hold.
+    """
     oid = difference.vm
     former = ROWS.drafted(draft, difference.vm)
     vm = draft.call.view(Vm, oid) if difference.is_managed else None
@@ -158,9 +165,11 @@ def remove_notice(vm: Vm) -> None:
 
 
 def release(draft: Draft, vm_id: int, *, keeps_holds: bool = False) -> None:
-    """Delete the difference of a VM that is being reclaimed, and free its lock, holds and orders.
+    """Delete the difference of a VM that the database is being updated to match.
 
-    ``keeps_holds`` leaves all addresses on hold, and the images that its record does not name.
+    The VM gets its former lock back, its holds are released, and its held-back actions for hosts
+    may be sent. With ``keeps_holds``, all addresses stay held, and so do the images that its record
+    does not name.
     """
     if keeps_holds and (stored := ROWS.drafted(draft, vm_id)) and stored.record:
         unnamed = tuple(oid for oid in stored.held.images if oid not in stored.record.images)

@@ -19,14 +19,18 @@ _QUOTAS = (
 
 
 def _is_deposed(own: Membership, later: Membership) -> bool:
-    """Whether a restored master has become a slave since."""
+    """Return True if ``later`` shows the zone as a slave of a newer master than ``own`` knows."""
     if not (own.epoch and later.epoch and later.is_slave):
         return False
     return later.epoch.federation == own.epoch.federation and later.epoch.rank > own.epoch.rank
 
 
 def why_no_rollback(own: Membership, later: Membership) -> str:
-    """Say why the restored zone cannot roll accounts back; empty if it can. See ``notes``."""
+    """Return why the federation's accounts cannot be rolled back to this backup, or "" if they can.
+
+    Only a zone that was the master at the backup, and has not been replaced as such, can roll them
+    back.
+    """
     if own.epoch is None:
         return "the restored zone is in no federation, so it has the backup's accounts anyway"
     if own.is_slave:

@@ -37,5 +37,9 @@ def keep_for_datastore(draft: Draft, recorded: Reference) -> None:
 
 
 def common_with(reader: Reader, history: str) -> dict[str, int]:
-    """Return the last ID of each table that is known to mean the same in ``history``."""
+    """Return, by table, the highest ID that means the same object here and in ``history``.
+
+    These are the last IDs assigned before the point at which ``history`` was restored. The result
+    is empty if none were stored for it.
+    """
     return _LAST_IDS.get(reader, short_name(history)) or {}

@@ -1,6 +1,8 @@
 """Collects what happened after a restored point, from later copies of the zone's database.
 
-A *record* is a VM's complete definition at one moment. A *stamp* orders such moments.
+A ``Future`` holds the result. Its *evidence* about a VM is a ``Difference`` with the VM's newest
+record, or its termination. A *record* is a VM's complete definition at one moment. A *stamp* orders
+such moments. A ``Footprint`` summarizes what a VM uses.
 """
 
 from __future__ import annotations
@@ -70,7 +72,7 @@ class Footprint(NamedTuple):
         )
 
     def has_left(self, before: Footprint) -> bool:
-        """Whether it is on a host or datastore where it was not ``before``."""
+        """Return True if the VM is on a host, and its host or datastore differs from ``before``."""
         here, there = ((footprint.host_id, footprint.datastore) for footprint in (self, before))
         return self.host_id >= 0 and here != there
 
@@ -111,10 +113,12 @@ class Future:
         return cls(point=point, known={baseline.short_name(point.history): applied})
 
     def add(self, reader: Reader, applied: int = _END) -> None:
-        """Merge in the counters, membership, VMs and hosts of a copy whose last index is
-        ``applied``.
+        """Merge the ID counters, federation membership, VMs and hosts of a later copy into
+        ``self``.
 
-        A copy that is not newer than the restored point contributes at most its counters.
+        ``reader`` reads the copy, and ``applied`` is its last Raft index. A copy that is not newer
+        than the restored point contributes at most its counters. A standby's copy contributes no
+        VMs or hosts.
         """
         stamp = baseline.stamp_of(reader, applied)
         if self.point and zone_history.is_older(stamp.history, self.point.history):
@@ -165,10 +169,10 @@ class Future:
                 )
 
     def _offer(self, new: Difference, vm: Vm | None = None) -> None:
-        """Keep ``new`` as the evidence about its VM, unless the present evidence is newer or
-        better.
+        """Keep ``new`` as the evidence about its VM, unless the present evidence is newer.
 
-        ``vms`` and ``ended`` are updated to match. ``vm`` is the VM in the new record.
+        Present evidence of the same age also stays if it includes what hosts have reported.
+        ``self.vms`` and ``self.ended`` are updated to match. ``vm`` is the VM in the new record.
         """
         old = self.evidence.get(new.vm)
         if old and old.newest and (new.newest is None or new.newest < old.newest):

@@ -67,7 +67,10 @@ def keep_from_scheduler(draft: Draft, vm: Vm) -> None:
 
 
 def hold_vm(draft: Draft, vm: Vm) -> None:
-    """Lock a VM. Unlike other locks, this also stops what the zone does to it by itself."""
+    """Set a restore's lock on ``vm`` in place, replacing any other lock.
+
+    Unlike a user's lock, it also stops the zone's automatic actions on the VM.
+    """
     vm.lock = Lock(_USE, ONEADMIN, draft.call.now, _BY_RESTORE)
 
 
