@@ -1,6 +1,9 @@
 """Resolves a VM's NICs: leases an address for each, and adds the settings of its network.
 
 An *automatic* NIC has NETWORK_MODE = auto, and is *unconnected* until a network is chosen for it.
+
+An *alias* (NIC_ALIAS) is a further address of a NIC. ``vm.spec`` is the VM's TEMPLATE, as the
+server resolved it, and ``vm.template`` is its USER_TEMPLATE.
 """
 
 from __future__ import annotations
@@ -70,7 +73,11 @@ def resolve(draft: Draft, vm: Vm) -> dict[str, list[dict[str, str]]]:
 
 
 def resolve_another(draft: Draft, vm: Vm, name: str, written: Mapping[str, str]) -> dict[str, str]:
-    """Take the lease for a validated NIC, PCI or NIC_ALIAS, and return it for adding to the VM."""
+    """Return the resolved items of a device that is attached to an existing VM. The caller adds it.
+
+    ``name`` is NIC, PCI or NIC_ALIAS, and ``written`` has the user's validated items. An address is
+    leased, except for a PCI device that is no NIC.
+    """
     items = attributes.items(name, written)
     if name == "NIC":
         with checks.inside(name):
@@ -131,7 +138,10 @@ def _next_id(devices: _Nics, key: str) -> int:
 def _pci(
     draft: Draft, vm: Vm, given: dict[str, str], nics: _Nics, devices: _Nics
 ) -> dict[str, str]:
-    """Return a resolved PCI device, with IDs after the existing ones. A PCI NIC takes a lease."""
+    """Return the resolved items of the PCI device ``given``, and lease an address if it is a NIC.
+
+    Its PCI_ID and NIC_ID follow those of the VM's existing ``nics`` and PCI ``devices``.
+    """
     device = pci.resolve(_next_id(devices, "PCI_ID"), given)
     if not pci.is_nic(device):
         return device
@@ -147,9 +157,11 @@ def _pci(
 def _alias(  # noqa: PLR0917
     draft: Draft, vm: Vm, given: dict[str, str], nics: _Nics, aliases: _Nics, devices: _Nics
 ) -> dict[str, str]:
-    """Take a lease for an alias and return it resolved. Raise ``Failure`` if PARENT is unknown.
+    """Lease an address for the alias ``given``, and return its resolved items.
 
-    Warns of security settings that differ from the parent's, since they do not apply.
+    ``nics``, ``aliases`` and the PCI ``devices`` are the VM's existing ones, after which it is
+    numbered. Raises ``Failure`` if its PARENT names none of ``nics``. Warns of security settings
+    that differ from the parent's, since they do not apply.
     """
     carrier = next((nic for nic in nics if nic["NAME"] == given.get("PARENT")), None)
     if carrier is None:
@@ -170,7 +182,10 @@ def _alias(  # noqa: PLR0917
 
 
 def _first(draft: Draft, vm: Vm, number: int, given: dict[str, str]) -> dict[str, str]:
-    """Return a resolved NIC with its lease, or an automatic NIC validated but unconnected."""
+    """Return the items to store for the user's NIC ``given``, with ``number`` as its NIC_ID.
+
+    An automatic NIC is only validated, and stays unconnected. Any other leases an address.
+    """
     nic = {**hardware.section(vm, "NIC_DEFAULT"), **given}
     if not is_automatic(vm, given):
         return _nic(draft, vm, number, given)
@@ -253,9 +268,10 @@ def _address(draft: Draft, network: Network, vm: Vm, nic: dict[str, str]) -> dic
 
 
 def _leased(draft: Draft, network: Network, vm: Vm, nic: dict[str, str]) -> dict[str, str]:
-    """Lease an address, and return the NIC with it and with its network's name and defaults.
+    """Lease an address for ``nic``, and return a copy with the address and the network's settings.
 
-    A router's NIC is also recorded as a port, and takes no lease if it is FLOATING_ONLY.
+    Those are its name, ID and clusters, and defaults such as GATEWAY. A virtual router's NIC is
+    also recorded as a port of the router, and takes no lease if it is FLOATING_ONLY.
     """
     address = routers.connect(draft, vm, nic) or _address(draft, network, vm, nic)
     inherited = network.attributes(int(address["AR_ID"]), INHERITED)

@@ -1,4 +1,7 @@
-"""Updates a virtual router's ports and members when its VMs and their NICs come and go."""
+"""Updates a virtual router's ports and members when its VMs and their NICs come and go.
+
+A *port* is the row that records a router's NIC in one of its VMs.
+"""
 
 from __future__ import annotations
 
@@ -55,7 +58,7 @@ def disconnect(draft: Draft, vm: Vm, nic: Mapping[str, str]) -> None:
 
 
 def release(draft: Draft, vm: Vm) -> None:
-    """Take a VM that ends out of its router."""
+    """Remove a terminated VM from its virtual router, if it has one, and release its ports."""
     if "VROUTER_ID" in vm.spec:
         for nic in vm.spec.vectors("NIC"):
             disconnect(draft, vm, nic)

@@ -27,10 +27,14 @@ Items = Mapping[str, str]
 
 
 def inherited(call: Call, network: Network, nic: Items, given: Items) -> dict[str, str]:
-    """Return a leased NIC with its network's security groups and spoofing filters added.
+    """Return a copy of a leased NIC with its network's security groups and spoofing filters added.
 
-    ``given`` is the NIC without NIC_DEFAULT. Anybody may write NIC_DEFAULT, so it cannot turn off a
-    filter of the network. Raises ``Failure`` if the caller may not use a group.
+    The NIC's INHERITED_SECURITY_GROUPS, if set, replaces the network's groups. ``given`` is the NIC
+    as the user wrote it, without NIC_DEFAULT. Only ``given`` can turn off a filter of the network,
+    because anybody may write NIC_DEFAULT.
+
+    Raises ``Failure`` if the caller may not use a group. Until all servers support security groups,
+    the NIC only gets the default group.
     """
     if not call.has(MEMBERS.level):
         return {**nic, GROUPS: str(DEFAULT)}
@@ -57,10 +61,11 @@ def existing(call: Call, ids: Iterable[int]) -> set[int]:
 
 
 def group_items(call: Call, groups: set[int], *, are_own: bool) -> dict[str, str]:
-    """Return the items in which a NIC lists its security groups.
+    """Return the NIC item SECURITY_GROUPS that lists the IDs ``groups``.
 
-    ``are_own`` says that they differ from its network's. They are then repeated in a second item,
-    because OpenNebula's ``onevm save`` copies a NIC without SECURITY_GROUPS.
+    ``are_own`` means that they differ from the network's groups. They are then repeated as
+    INHERITED_SECURITY_GROUPS, if all servers support it, because OpenNebula's ``onevm save`` drops
+    SECURITY_GROUPS from a NIC.
     """
     items = {GROUPS: filtering.listed(groups)}
     if are_own and call.has(Level.SAFEGUARDS):
@@ -125,8 +130,11 @@ def _port(vm: Vm, nic: Items) -> Port:
     ]
 
     def own(*keys: str) -> Iterator[str]:
-        """Yield the addresses under ``keys`` of the NIC and its aliases, and a router's floating
-        ones.
+        """Yield the values of the address items ``keys``, such as IP, that the NIC may use as a
+        source.
+
+        They come from the NIC, its aliases on the same bridge, and a virtual router's floating
+        addresses.
         """
         yield from (
             leased[key] for leased in map(_leased, (nic, *aliases)) for key in keys if key in leased

@@ -128,7 +128,10 @@ class Adopt(Operation):
         return self.begin(run) if hardware.is_legacy(run.vm) else self.take_over
 
     def recover(self, run: Run, *, success: bool) -> Next:
-        """Retry, on success or failure alike: no other operation works without this step."""
+        """Retry the adoption, for both ``--success`` and ``--failure``.
+
+        It cannot be skipped, because no other operation works without it.
+        """
         del success
         return self.retry(run)
 
@@ -151,7 +154,10 @@ def refuse(draft: Draft, vm: Vm, reason: str) -> None:
 
 
 def _park(run: Run, reason: str) -> Next:
-    """Put the open adoption at its ``take_over`` step, set the VM's ERROR, and return ``FAIL``."""
+    """Write the ``reason`` why the VM cannot be adopted into its ERROR, and return ``FAIL``.
+
+    The operation's row gets an ID and the step ``take_over``, so that it can be retried later.
+    """
     number = run.current.id or run.draft.new_id(store.OPERATIONS.name)
     run.open = run.current._replace(id=number, step=Adopt.take_over.name)
     run.error(_REFUSED + reason)

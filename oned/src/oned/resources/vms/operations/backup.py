@@ -146,9 +146,10 @@ class BackUp(_Copy):
         return COMMIT
 
     def cancel(self, run: Run, error: str | None) -> Next:
-        """Release the backup's image, end its row, and return ``ABORT``.
+        """Refund the backup's reserved space, delete its row, and return ``ABORT``.
 
-        With an ``error`` the backup counts as failed, and with None as cancelled.
+        Its image is unlocked, or deleted if it holds no earlier backup. With an ``error`` the
+        backup counts as failed, and with None as cancelled.
         """
         images.release(run.draft, backup := self._backup(run))
         rows.end(run.draft, backup, error)
@@ -165,14 +166,19 @@ class BackUp(_Copy):
         )
 
     def give_way(self, run: Run, other: Operation) -> Next:
-        """End for the operation ``other``: commit if the copy is complete, or else postpone it."""
+        """End early so that the operation ``other`` can begin.
+
+        Commit if the disks are already copied. Otherwise abort, and queue the backup again, or
+        record it as failed if it has been interrupted too often.
+        """
         if run.step != self.capture.name:
             return COMMIT
         return self._postpone(run, f"{other.KIND.name} comes first")
 
     def abort(self, run: Run) -> State:
-        """Return the VM's former state, or record the guest's end and return POWEROFF if it
-        stopped.
+        """Return the state that the VM began in, or POWEROFF if the guest stopped during the copy.
+
+        In that case, also record the end of its run time in the history.
         """
         if self.is_lost:
             run.stamp("retime")
@@ -185,7 +191,11 @@ class BackUp(_Copy):
         return DiscardCopy(self.label, self.parent, freeze=self.freeze)
 
     def recover(self, run: Run, *, success: bool) -> Next:
-        """Repeat an unfinished copy for ``--success``, or cancel it. Commit if it is complete."""
+        """Commit if the disks are already copied.
+
+        Otherwise ``success`` repeats the step ``capture``, and its absence aborts and records the
+        backup as failed.
+        """
         if run.step != self.capture.name:
             return COMMIT
         return self.capture if success else self.cancel(run, "An administrator has aborted it")
@@ -241,7 +251,7 @@ class DiscardCopy(_Copy):
 
     @step(None)
     def discard(self, run: Run) -> Work:
-        """End the copy and the freeze, and delete the staging directory."""
+        """Cancel the copy, thaw the guest, and delete the staging directory."""
         return self.order(run, "discard-capture")
 
     @discard.result

@@ -1,4 +1,7 @@
-"""``recover --delete`` and ``--delete-db``, which interrupt any operation."""
+"""``recover --delete`` and ``--delete-db``, which interrupt any operation.
+
+A *placement* is the row that reserves ("books") capacity for a VM on a host.
+"""
 
 from __future__ import annotations
 
@@ -34,13 +37,18 @@ class Delete(Teardown):
     is_terminate: bool = False
 
     def may_begin(self, run: Run) -> bool:
-        """Return True for any VM that has not ended, but for a terminate only in PROLOG_FAILURE."""
+        """Return True unless the VM has ended.
+
+        If the request is a ``terminate`` action (``is_terminate``), return True only in the state
+        PROLOG_FAILURE.
+        """
         return run.state is State.PROLOG_FAILURE if self.is_terminate else run.state.exists
 
     def begin(self, run: Run) -> Next:
-        """Record the reason and start to remove the VM from its hosts.
+        """Return the first step that removes the VM from its hosts, or commit if it has no
+        placement.
 
-        Commit if it has no files.
+        The deletion is recorded as the ACTION of its history record.
         """
         if not run.has(Role.HOME):
             return COMMIT
@@ -86,7 +94,10 @@ class Forget(Operation):
 
 
 def _note_guests(run: Run) -> None:
-    """Record that the VM's guest, which is not stopped, may still write to its images."""
+    """Record that the VM's guest may still be writing to the images that it uses directly.
+
+    ``--delete-db`` does not stop the guest, so it can outlive the VM.
+    """
     written = [
         int(disk["IMAGE_ID"])
         for disk in run.vm.spec.vectors("DISK")
@@ -101,5 +112,8 @@ def _note_guests(run: Run) -> None:
 
 
 def _has_unsaved_writes(vm: Vm) -> bool:
-    """Whether persistent images lack what the guest wrote, so that somebody must check them."""
+    """Return True if the VM has run, and has a persistent disk that is still marked SAVE = YES.
+
+    Its image may then lack the guest's writes, and needs checking.
+    """
     return bool(vm.deploy_id) and any(it.get("SAVE") == "YES" for it in vm.spec.vectors("DISK"))

@@ -59,7 +59,10 @@ class AttachDisk(Operation):
 
     @create.result
     def created(self, run: Run, result: Result) -> Next:
-        """Continue with ``plug``, or commit if the VM is off. After an error, delete the disk."""
+        """Continue with ``plug``, or commit if the VM is off.
+
+        After an error, continue with ``delete``.
+        """
         if result["outcome"] != "done":
             return self.delete
         self.may_be_in_use = True
@@ -67,24 +70,27 @@ class AttachDisk(Operation):
 
     @step(State.HOTPLUG)
     def plug(self, run: Run) -> Work:
-        """Give it to the running guest."""
+        """Hot-plug the disk into the running guest."""
         return orders.disk(run, "plug", self.disk_id)
 
     @plug.result
     def plugged(self, _run: Run, result: Result) -> Next:
-        """Commit on success. Otherwise ask the host whether the guest has the disk."""
+        """Commit on success.
+
+        Otherwise continue with ``find``, which asks if the guest has the disk.
+        """
         return COMMIT if result["outcome"] == "done" else self.find
 
     @step(State.HOTPLUG)
     def find(self, run: Run) -> Work:
-        """After an error or `recover`: keep the disk if the guest has it."""
+        """After an error or `recover`, check whether the guest has the disk. If so, it stays."""
         return orders.disk(run, "find", self.disk_id)
 
     @find.result
     def found(self, _run: Run, result: Result) -> Next:
-        """Commit if the guest has or may have had the disk, and otherwise delete it.
+        """Commit if the guest has or may have had the disk, and otherwise continue with ``delete``.
 
-        Fail if the query has failed, and repeat it if it was interrupted.
+        Fail if the query has failed, and repeat the query if it was interrupted.
         """
         if result["outcome"] != "done":
             return FAIL if result["outcome"] == "failed" else self.find
@@ -113,10 +119,11 @@ class AttachDisk(Operation):
         return run.began_in
 
     def recover(self, run: Run, *, success: bool) -> Next:
-        """Return the next step for ``recover --success`` or ``--failure``.
+        """Return how to continue after ``onevm recover --success`` or ``--failure``.
 
-        An unfinished creation is repeated or deleted, respectively. After that, the host is asked
-        first.
+        While the disk is being created, ``success`` repeats that step, and a failure continues with
+        ``delete``. If the guest may have the disk, continue with ``find``. If it is already being
+        deleted, have the host inspect the VM.
         """
         if run.step == "create":
             return self.create if success else self.delete

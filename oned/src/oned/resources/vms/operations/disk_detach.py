@@ -39,9 +39,12 @@ class DetachDisk(Operation):
     is_disposable: bool = False
 
     def begin(self, run: Run) -> Next:
-        """Mark the disk as being detached, and unplug it. If the VM is off, save or delete it.
+        """Mark the disk as being detached, start a new history record, and continue with
+        ``unplug``.
 
-        Raises ``Failure`` if the disk does not exist or cannot be detached now.
+        If the VM is off, continue with ``save`` or ``delete`` instead. The next backup will be a
+        full one if backups include this disk. Raises ``Failure`` if the disk does not exist or
+        cannot be detached now.
         """
         if (disk := devices.find(run.vm, "DISK", self.disk_id)) is None:
             raise action_error("VM disk does not exist", attribute="DISK_ID")
@@ -56,33 +59,38 @@ class DetachDisk(Operation):
 
     @step(State.HOTPLUG, seconds=orders.UNPLUG_SECONDS)
     def unplug(self, run: Run) -> Work:
-        """Wait for the running guest to release the disk."""
+        """Ask the running guest to release the disk, and wait until it has."""
         return orders.disk(run, "unplug", self.disk_id)
 
     @unplug.result
     def unplugged(self, run: Run, result: Result) -> Next:
-        """Save or delete the disk on success. Otherwise ask the host whether the guest has it."""
+        """On success, continue with ``save`` if the disk is copied back to its image, or
+        ``delete``.
+
+        After an error, continue with ``find``, which asks whether the guest still has the disk.
+        """
         return self._dispose(run) if result["outcome"] == "done" else self.find
 
     @step(State.HOTPLUG)
     def find(self, run: Run) -> Work:
-        """After an error or `recover`: keep the disk if the guest has it."""
+        """After an error or `recover`, check whether the guest has the disk. If so, it stays."""
         return orders.disk(run, "find", self.disk_id)
 
     @find.result
     def found(self, run: Run, result: Result) -> Next:
-        """Abort if the guest still has the disk, and otherwise save or delete it.
+        """Abort if the guest still has the disk, and otherwise continue with ``save`` or
+        ``delete``.
 
-        Abort too if the query has failed, and repeat it if it was interrupted.
+        Abort too if the query has failed, and repeat the query if it was interrupted.
         """
         if result["outcome"] != "done":
             return ABORT if result["outcome"] == "failed" else self.find
         return ABORT if orders.is_attached(result, default=False) else self._dispose(run)
 
     def _dispose(self, run: Run) -> Next:
-        """Return ``save`` if the disk must be copied back.
+        """Return the step ``save`` if the disk must be copied back to its persistent image.
 
-        Else mark it disposable, for ``delete``.
+        Otherwise set ``is_disposable``, and return the step ``delete``.
         """
         disk = devices.get(run.vm, "DISK", self.disk_id)
         self.is_disposable = volumes.save_target(run.call, disk) is None
@@ -102,7 +110,7 @@ class DetachDisk(Operation):
 
     @step(_STATE)
     def replug(self, run: Run) -> Work:
-        """Give a disk that was not saved back to the guest, if it runs."""
+        """If the disk could not be saved and the guest runs, plug the disk in again."""
         return orders.disk(run, "plug", self.disk_id)
 
     @replug.result
@@ -132,7 +140,12 @@ class DetachDisk(Operation):
         return run.began_in
 
     def recover(self, run: Run, *, success: bool) -> Next:
-        """Return the next step for ``recover``. Even ``--success`` skips no unplug and no save."""
+        """Return how to continue after ``onevm recover --success`` or ``--failure``.
+
+        In the final steps, ``replug`` and ``delete``, have the host inspect the VM. Before them, a
+        failure continues with ``replug``. A ``success`` skips nothing: it repeats an unfinished
+        ``save``, or checks with ``find`` that the disk is unplugged.
+        """
         if run.step in {"replug", "delete"}:
             return super().recover(run, success=success)
         if not success:

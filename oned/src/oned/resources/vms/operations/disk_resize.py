@@ -37,7 +37,11 @@ class ResizeDisk(DiskChange):
     former_mb: int = 0
 
     def begin(self, run: Run) -> Next:
-        """Validate and record the new size, reserve the space, and continue with ``grow``."""
+        """Validate and record the new size, reserve the space, and continue with ``grow``.
+
+        Also start a new history record. The next backup will be a full one if backups include this
+        disk.
+        """
         disk = self.disk(run)
         self.former_mb = int(disk["SIZE"])
         if self.size_mb <= self.former_mb:
