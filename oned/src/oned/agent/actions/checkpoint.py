@@ -47,7 +47,11 @@ async def run(attempt: Attempt, work: Checkpoint) -> Result:
 
 
 async def _save(attempt: Attempt, machine: Machine, path: str) -> None:
-    """Delete any old checkpoint, and save the guest to a temporary file, which stops it."""
+    """Delete any old checkpoint at ``path``, and save the guest's memory to a temporary file beside
+    it.
+
+    Saving stops the guest.
+    """
     await attempt.say(f"Saving the memory of {machine['domain']}")
     await disks.delete(attempt, path)
     # A file that libvirt creates belongs to root, and could not be copied to another host.
@@ -58,9 +62,11 @@ async def _save(attempt: Attempt, machine: Machine, path: str) -> None:
 
 
 async def _publish(attempt: Attempt, path: str) -> bool:
-    """Rename a complete temporary checkpoint to ``path``, or delete an incomplete one.
+    """Rename the temporary checkpoint, if there is one, to ``path``.
 
-    Return True if there is a checkpoint at ``path`` afterwards.
+    Return True if ``path`` then exists.
+
+    An incomplete temporary checkpoint is deleted instead, together with any file at ``path``.
     """
     system = attempt.system
     partial = _partial(path)

@@ -55,9 +55,10 @@ async def _attach(attempt: Attempt, machine: Machine, xml: str) -> None:
 
 
 async def unplug(attempt: Attempt, work: Hotplug) -> Result:
-    """Ask the guest to release a device until it is gone, then clean up a NIC's network.
+    """Ask the guest repeatedly to release the order's device, until the device is detached.
 
-    Raises ``Failed`` if the guest still has the device at the order's timeout.
+    For a NIC, then remove its network setup from the host. Raises ``Failed`` if the guest still has
+    the device at the order's timeout.
     """
     machine = work["machine"]
     next_request = clock()
@@ -85,7 +86,12 @@ async def unplug(attempt: Attempt, work: Hotplug) -> Result:
 
 
 async def find(attempt: Attempt, work: Hotplug) -> Result:
-    """Report whether a device is attached, and finish the networking of an interrupted hotplug."""
+    """Return a result that says whether the guest runs and, if so, whether the order's device is
+    ``attached``.
+
+    For a NIC, also finish an interrupted hotplug: set up its network on the host if it is attached,
+    and remove that setup if not.
+    """
     present = await _devices(attempt, work["machine"])
     is_attached = await _find(attempt, present, work) is not None
     await (network.after if is_attached else network.clean)(attempt, work["nics"])

@@ -1,7 +1,8 @@
 """Actions that resize, snapshot and export disks, and change the snapshots of images.
 
-They work on any storage backend, through its ``Content``. ``work`` holds the arguments of the
-leader's order, and ``attempt`` is this agent's run of it.
+They work on any storage backend, through ``Content``, the interface to the data and snapshots of
+one disk or image. ``work`` holds the arguments of the leader's order, and ``attempt`` is this
+agent's run of it.
 """
 
 from __future__ import annotations
@@ -23,10 +24,11 @@ from oned.agent.storage.guest import Guest
 
 
 async def change_disk(attempt: Attempt, work: ChangeDisk) -> Result:
-    """Resize or export a disk, or create, revert to or delete a snapshot, as the order says.
+    """Resize or export a disk, or create, revert to or delete a snapshot, as ``work["action"]``
+    says.
 
-    The action ``settle-disk`` cleans up after an interrupted one, and returns the disk's size and
-    snapshots.
+    The action ``settle-disk`` instead cleans up after an interrupted change, including an
+    unfinished export to an image. Its result has the disk's size and snapshots.
     """
     action = work["action"]
     content = await _open(attempt, work)
@@ -77,10 +79,12 @@ async def _settle(content: Content) -> Result:
 
 
 async def _open(attempt: Attempt, work: ChangeDisk) -> Content:
-    """Return the disk's ``Content``, which acts through the guest if that has the disk open.
+    """Return the ``Content`` of the order's disk.
 
-    libvirt is asked, because the guest may have stopped since the order was written. A copy or
-    freeze that an interrupted attempt left in the guest is ended.
+    If a running guest uses the disk, changes go through libvirt.
+
+    This checks whether the guest runs, because it may have stopped since the order was written. It
+    also ends any disk copy or file system freeze that an interrupted attempt left in the guest.
 
     Raises:
         Failed: the order reverts a running guest's disk, or the disk cannot be changed safely.

@@ -61,7 +61,11 @@ async def pause(attempt: Attempt, work: Work) -> Result:
 
 
 async def set_aside(attempt: Attempt, work: Work) -> Result:
-    """Rename the directory of a VM that was recreated, so that nothing uses or deletes it."""
+    """Rename the old directory of a VM that was recreated, so that nothing uses or deletes its
+    disks.
+
+    The result's warning has the new path. A directory that the VM does not own is left alone.
+    """
     directory = work["machine"]["directory"]
     aside = f"{directory}.aside-{attempt.order['id']}"
     if await directories.is_owned(attempt, directory):

@@ -84,12 +84,13 @@ async def kill(attempt: Attempt, work: KillCommand) -> Result:
 
 
 async def status(mounts: Mounts, query: CommandStatus) -> Result:
-    """Poll a command, and return a result that has an ``Ending`` as details if it has exited.
+    """Poll a command, and return a result whose details have its exit code and output once it has
+    exited.
 
-    While the command runs, there are no details. The outcome is ``unknown`` if its result is lost.
-    The guest agent gives a result only once, so its reply is stored in the VM's directory for the
-    next leader. Raises ``Unavailable`` if the guest agent does not answer, or an earlier poll has
-    not ended.
+    While the command runs, there are no details. The outcome is ``unknown`` if the command's result
+    is lost. The guest agent gives a result only once, so its reply is stored in the VM's directory
+    for the next leader. Raises ``Unavailable`` if the guest agent does not answer, or an earlier
+    poll has not ended.
     """
     system = mounts.system
     machine = query["machine"]
@@ -144,9 +145,9 @@ def _pieces(output: bytes) -> list[str]:
 
 
 def _number(value: object) -> int:
-    """Return a guest's number as an unsigned 32-bit integer, or raise ``Uncertain`` if it is none.
+    """Convert a PID, signal or exit code from the guest to an unsigned 32-bit integer.
 
-    Windows has signed exit codes.
+    Windows has signed exit codes. Raises ``Uncertain`` if ``value`` is not an integer.
     """
     if not isinstance(value, int):
         raise Uncertain(_INVALID)

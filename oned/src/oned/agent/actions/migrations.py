@@ -53,7 +53,9 @@ async def vacate(attempt: Attempt, work: Vacate) -> Result:
 
 
 async def _require_movable(attempt: Attempt, work: Send) -> None:
-    """Raise ``Failed`` unless the guest runs, is not halted, and uses each disk to be copied."""
+    """Raise ``Failed`` unless the guest is running (not paused, asleep or crashed), and uses
+    each disk to be copied.
+    """
     machine = work["machine"]
     if not await machines.is_running(attempt.system, machine):
         raise Failed(f"{machine['domain']} is not running")

@@ -28,11 +28,11 @@ _POLL_SECONDS = 2
 
 
 async def take_over(attempt: Attempt, work: TakeOver) -> Result:
-    """Take over the storage of a VM whose host was fenced.
+    """Activate a VM's storage on this host, after the VM's former host was fenced (powered off).
 
-    This deletes that host's scratch directories, creates any disks that the order lists, and
-    activates the storage. Unless the guest already runs here, it also evicts the old host from the
-    volumes, and waits for its file locks.
+    This deletes the former host's scratch directories for the VM, and creates any disks that the
+    order lists. Unless the guest already runs here, it also revokes the former host's access to the
+    volumes, and waits a limited time for that host's file locks to expire.
     """
     machine = work["machine"]
     for stage in ("new", "old"):
@@ -97,8 +97,9 @@ async def release(attempt: Attempt, work: Handover) -> Result:
 async def delete(attempt: Attempt, work: Handover) -> Result:
     """Delete the VM's directory, and its volumes if the order has ``with_volumes``.
 
-    System snapshots that the order lists are removed from its disks first. Raises ``Failed`` if the
-    guest runs.
+    With ``evicts``, other hosts first lose their access to those volumes. System snapshots that the
+    order lists are removed from the disk files before the directory is deleted. Raises ``Failed``
+    if the guest runs.
     """
     machine = work["machine"]
     if await machines.is_running(attempt.system, machine):

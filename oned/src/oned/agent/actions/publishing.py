@@ -118,6 +118,7 @@ async def unpublish(attempt: Attempt, work: Unpublish) -> Result:
 
 
 async def _remove_staged(attempt: Attempt, staged: str) -> None:
+    """Delete the staged copy at the path ``staged``, and any partial copies. Do nothing for ""."""
     if staged and await attempt.system.exists(dirname(staged)):
         await disks.remove_partial(attempt.system, disks.local(staged))
         await attempt.system.remove(staged)
@@ -125,9 +126,10 @@ async def _remove_staged(attempt: Attempt, staged: str) -> None:
 
 
 async def _release_source(attempt: Attempt, work: Work) -> None:
-    """Have the storage backend release the source image on this host, if the order names one.
+    """Have the storage backend end this host's access to the image ``work["source"]``, if that is
+    set.
 
-    An order that cancels a ``Publish`` names its source too.
+    An order that cancels an unfinished publication sets it too.
     """
     if source := work.get("source"):
         await storage.backend(source).release_image(attempt, source)

@@ -16,7 +16,11 @@ from oned.agent.storage.files.content import require_closed
 
 
 async def create(attempt: Attempt, work: DiskWork) -> Result:
-    """Create a disk, after freeing its name of any data that an earlier disk with its ID left."""
+    """Create the order's disk, and preallocate its space if the order asks for that.
+
+    Disk IDs are reused, so any data that an earlier disk left under the same name is first moved
+    aside or deleted.
+    """
     volume = storage.volume(attempt, work["machine"], work["disk"])
     # Disk IDs are reused, and a failed deletion or a restored database can leave a file behind.
     if not attempt.noted("vacated"):

@@ -38,9 +38,10 @@ async def reserve(attempt: Attempt, work: Reserve) -> Result:
 
 
 async def store(attempt: Attempt, work: Transfer) -> Result:
-    """Release the VM's volumes, and copy its files to ``work["stored"]``, if that is set.
+    """Deactivate the VM's volumes on this host, and copy its directory to the storage host.
 
-    Raises ``Failed`` if the guest runs.
+    ``work["stored"]`` is the destination. Without it, nothing is copied. Raises ``Failed`` if the
+    guest runs.
     """
     machine = work["machine"]
     if await machines.is_running(attempt.system, machine):
@@ -59,7 +60,11 @@ async def store(attempt: Attempt, work: Transfer) -> Result:
 
 
 async def fetch(attempt: Attempt, work: Transfer) -> Result:
-    """Prepare this host for a stored VM, and copy its files from ``work["stored"]``, if set."""
+    """Prepare this host for a stopped or undeployed VM, and copy its directory from the storage
+    host.
+
+    ``work["stored"]`` is the source. Without it, nothing is copied.
+    """
     machine = work["machine"]
     stored = work["stored"]
     if not (stored or work["is_shared"]):

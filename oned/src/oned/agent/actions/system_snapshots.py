@@ -106,7 +106,11 @@ async def delete(attempt: Attempt, work: SystemSnapshot) -> Result:
 
 
 async def settle(attempt: Attempt, work: SystemSnapshot) -> Result:
-    """Clean up after an interrupted action, and report whether the snapshot ``exists``."""
+    """Clean up after an interrupted snapshot action, and report whether the snapshot ``exists`` in
+    any disk.
+
+    If the guest runs, this drops libvirt's metadata of the snapshot, and configures the NICs again.
+    """
     system = attempt.system
     machine = work["machine"]
     await storage.of(attempt, machine).require()
@@ -143,7 +147,9 @@ async def _times(attempt: Attempt, work: SystemSnapshot) -> dict[str, int]:
 
 
 async def _memory_disk(attempt: Attempt, domain_xml: str, name: str) -> str:
-    """Return the target of the disk that has a snapshot's memory; empty if none has."""
+    """Return the device name, such as ``vda``, of the disk that holds the memory of snapshot
+    ``name``, or "".
+    """
     for target, path in snapshot_xml.qcow2_files(domain_xml).items():
         if name in (await attempt.system.facet(DISK_FILES).describe(path, "qcow2")).with_memory:
             return target

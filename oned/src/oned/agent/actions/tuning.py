@@ -26,6 +26,9 @@ async def resize(attempt: Attempt, work: Resize) -> Result:
 
 
 async def limit_nic(attempt: Attempt, work: LimitNic) -> Result:
+    """Set the bandwidth limits of the NIC with the MAC address ``work["mac"]``, if the guest
+    runs.
+    """
     return await _unless_stopped(attempt, work["machine"], partial(_limit_nic, attempt, work))
 
 
@@ -120,6 +123,9 @@ async def _set_dimms(attempt: Attempt, uuid: str, wanted_mb: int) -> None:
 
 
 async def _limit_nic(attempt: Attempt, work: LimitNic) -> None:
+    """Have libvirt apply the bandwidth limits in ``work`` to the NIC with the address
+    ``work["mac"]``.
+    """
     await attempt.check()
     tuning = attempt.system.facet(TUNING)
     uuid = work["machine"]["uuid"]

@@ -1,6 +1,7 @@
-"""Creates, awaits and deletes the staging file of an upload.
+"""Creates, awaits and deletes the *staging file*, which receives an image that a client uploads.
 
 ``oned.agent.streams.upload`` fills that file but never creates it, so a late client leaves nothing.
+``work`` holds the arguments of the leader's order, and ``attempt`` is this agent's run of it.
 """
 
 from __future__ import annotations
@@ -73,7 +74,12 @@ async def _wait_until_complete(attempt: Attempt, work: AwaitUpload) -> None:
 
 
 async def end_upload(attempt: Attempt, work: EndUpload) -> Result:
-    """Run the action nested in ``work``, if any, delete the staging file, and return its result."""
+    """Run the action in ``work["work"]``, such as the import of the image, and then delete the
+    staging file.
+
+    Return that action's result, or success if there is no action. The file is deleted even if the
+    action has failed.
+    """
     # Noted, because the work cannot be repeated once the staged file is gone.
     result: Result | None = attempt.noted("upload result")
     if result is None:
@@ -105,6 +111,9 @@ async def _outcome(attempt: Attempt, work: Work | None) -> Result:
 
 
 def _progress_file(staged: str) -> str:
+    """Return the path of the file that shows the progress of validating the staging file
+    ``staged``.
+    """
     return f"{staged}.progress"
 
 
