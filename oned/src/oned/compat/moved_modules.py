@@ -312,6 +312,7 @@ MODULES = {
     "oned.resources.datastores.ceph": "oned.resources.datastores.backends.ceph.settings",
     "oned.resources.dedication_settings": "oned.resources.settings.dedication_settings",
     "oned.resources.directory_users": "oned.resources.accounts.directory_users",
+    "oned.resources.federation.partings": "oned.resources.federation.departures",
     "oned.resources.fencing": "oned.resources.reactions.fencing",
     "oned.resources.fencing.headroom": "oned.resources.reactions.fencing.headroom",
     "oned.resources.fencing.jobs": "oned.resources.reactions.fencing.jobs",
