@@ -88,7 +88,8 @@ class Judge:
     def add_sighting(self, oid: int, sighting: Sighting) -> None:
         """Merge a sighting, which may be empty, into a VM's case, and store the new verdict.
 
-        If a record confirms the VM's open operation, its held orders are released.
+        A VM that differs is locked. If a record confirms that the VM's running operation has not
+        progressed, the actions for hosts that the restore held back are released.
         """
         known = self._version(oid)
         case = self._case(oid)
@@ -124,6 +125,8 @@ class Judge:
 
         A VM that has vanished is listed as ended or missing. ``is_complete`` says that all hosts
         have answered: none was fenced or given up.
+
+        In that case, the difference of a vanished VM that the database lacks is deleted.
         """
         known = self._version(oid)
         case = self._case(oid)
@@ -226,18 +229,22 @@ class Judge:
         return Standing.DOUBTED if (runs or has_files) and before is Standing.UNSEEN else before
 
     def _is_bound(self, vm: Vm) -> bool:
-        """Whether a VM cannot have gone to another host without taking its directory along."""
+        """Return True if the VM could not have moved to another host and left its directory behind.
+
+        That is so if all its disks are files in that directory, its datastore has no shared
+        volumes, and its HA policy does not recreate it.
+        """
         backend = self._call.view(Datastore, vm.current_history.ds_id).backend
         is_local = all(map(volumes.is_in_directory, vm.spec.vectors("DISK")))
         is_recreated = policy.of(self._call, vm) == policy.RECREATE
         return is_local and not (backend.shares_volumes or is_recreated)
 
     def _decide(self, case: Difference, known: Version | None) -> bool:
-        """Store or withdraw a VM's difference, and update its standing.
+        """Evaluate ``case``, and return True if the VM agrees with the database.
 
-        Return True if the VM agrees.
-
-        Another VM with the same ID is stored as a difference even then.
+        A VM that differs gets its difference stored, and one that agrees gets it deleted. Its
+        standing is updated. If a host has a different VM with the same ID, that is stored as a
+        difference in either case.
         """
         was_managed = case.is_managed
         case = self._verdicts.of_known(case, known) if known else self._verdicts.of_unknown(case)
@@ -260,11 +267,12 @@ class Judge:
         return True
 
     def _save(self, case: Difference, known: Version | None) -> None:
-        """Store a case as a difference, and reserve the IDs of the VM and the objects in its
-        record.
+        """Store ``case`` as a difference, which locks the VM and reserves its addresses and images.
 
-        Unknown hosts in the record are awaited too. If the VM has ended, an operation that ends it
-        may continue.
+        The ID counters are raised past the VM and the unshared objects in its record, unless it has
+        no record and an implausibly high ID. Hosts that only the record names are added to those
+        that the comparison waits for. A VM that has ended is not locked, and its held-back
+        termination may continue.
         """
         name = f"one-{case.vm}"
         if known and case.is_managed:

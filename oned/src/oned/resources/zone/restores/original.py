@@ -132,8 +132,9 @@ def _signs_of_servers(
     def is_original(url: str, history: str | None, has_leader: bool) -> bool:
         """Return True if the server at ``url`` counts as a live server of the original.
 
-        It must have a related history, and also a leader if this zone was restored in place. One
-        that reports no history counts unless it is another member of this zone.
+        Its ``history`` must have the same first part as this zone's. If this zone was restored at
+        one of the original's addresses, the server must also have a leader. A server that reports
+        no history counts unless it is another member of this zone.
         """
         if history is None:
             return url not in others

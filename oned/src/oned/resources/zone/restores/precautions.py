@@ -81,9 +81,13 @@ class Findings:
 def take(draft: Draft, future: Future, *, hold: bool = False) -> Findings:
     """Apply all precautions of a restore, commit ``draft``, and return what they have found.
 
-    This skips overdue scheduled actions, invalidates fences, holds orders, opens the comparison,
-    raises the ID counters, and makes a federated zone resynchronize. With ``hold``, a federation's
-    master waits for an administrator.
+    This skips overdue scheduled actions, stops treating fenced hosts as off, holds back orders, and
+    opens the comparison with the hosts and backup datastores. VMs that differ in ``future`` are
+    locked, and their addresses and images reserved. An imported zone that is not active yet needs
+    none of that.
+
+    It also raises the ID counters, and makes a federated zone resynchronize. With ``hold``, a
+    federation's master waits for an administrator.
     """
     reader = draft.call.reader
     findings = Findings()
@@ -143,7 +147,11 @@ def _open_comparison(draft: Draft, future: Future) -> None:
 
 
 def _take_later_data(draft: Draft, future: Future, findings: Findings) -> None:
-    """Store the differences that later copies show, and add all stored ones to ``findings``."""
+    """Store the differences that later copies show, and add all stored ones to ``findings``.
+
+    Storing a difference locks its VM unless that has ended, and reserves its addresses, ports and
+    images.
+    """
     call = draft.call
     judge = Judge(draft)
     stored = set(differences.ids(call.reader))
@@ -213,7 +221,10 @@ def _skip_overdue(draft: Draft, findings: Findings) -> None:
 
 
 def _invalidate_fences(draft: Draft) -> None:
-    """Mark each fenced host as returning: it was off at the backup, but may run guests again."""
+    """Stop treating the fenced hosts as powered off, and begin their return to service.
+
+    A host that was off at the time of the backup may be running guests again.
+    """
     for row in fences.FENCES.find(draft.call.reader):
         fence = fences.parse(row.body)
         phases.begin_return(draft, draft.call.view(Host, fence.host_id), fence)

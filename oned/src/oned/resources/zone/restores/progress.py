@@ -28,7 +28,10 @@ BATCH_CHARACTERS = 64 * 1024
 
 
 def batches(by_vm: Mapping[int, Sighting]) -> Iterator[dict[int, Sighting]]:
-    """Split sightings into the input of ``take_in``. There is at least one batch."""
+    """Split the sightings, by VM ID, into batches that each fit one transaction.
+
+    At least one batch is yielded, even if it is empty.
+    """
     batch = dict[int, Sighting]()
     size = 0
     for oid in sorted(by_vm):
@@ -42,7 +45,9 @@ def batches(by_vm: Mapping[int, Sighting]) -> Iterator[dict[int, Sighting]]:
 
 
 def residents(call: Call, source: Source) -> list[int]:
-    """Return the VMs that the database has on a host."""
+    """Return the IDs of the VMs that the database has on ``source``, or [] if it is no known
+    host.
+    """
     host = outlines.load(call.reader, source.host_id)
     return host.vms if host else []
 
@@ -61,7 +66,10 @@ def take_in(call: Call, batch: Mapping[int, Sighting], completed: Source | None)
 
 
 def refresh(call: Call, batch: Mapping[int, Sighting]) -> None:
-    """Judge VMs by a further survey, if they still differ. The others may have changed since."""
+    """Judge the VMs in ``batch`` again with the sightings of a repeated survey.
+
+    Only VMs that still differ are judged. The zone itself may have changed the others since.
+    """
     with Draft(call) as draft:
         judge = Judge(draft)
         for oid, sighting in batch.items():
@@ -71,7 +79,10 @@ def refresh(call: Call, batch: Mapping[int, Sighting]) -> None:
 
 
 def places_to_watch(call: Call, oid: int) -> set[str]:
-    """Name the sources that have something of a differing VM, or that should have."""
+    """Return the names of the sources where the differing VM ``oid`` was seen, or is expected.
+
+    The set is empty if the VM does not differ.
+    """
     difference = differences.load(call.reader, oid)
     vm = call.peek(Vm, oid)
     if difference is None:
@@ -83,7 +94,10 @@ def places_to_watch(call: Call, oid: int) -> set[str]:
 
 
 def hold_again(call: Call, oids: Iterable[int]) -> None:
-    """Hold the addresses of differing VMs in networks and ranges that were created since."""
+    """Recompute which addresses, ports and images are reserved for the differing VMs ``oids``.
+
+    This reserves their addresses in networks and ranges that were created after they were judged.
+    """
     with Draft(call) as draft:
         for oid in oids:
             difference = differences.load(call.reader, oid)
@@ -98,7 +112,10 @@ def unsettled(call: Call) -> list[int]:
 
 
 def conclude(call: Call, oids: Iterable[int]) -> None:
-    """Judge VMs by the answers of all hosts together, unless one is awaited."""
+    """Judge the VMs ``oids`` by the answers of all sources, which also finds VMs that are gone.
+
+    Nothing happens while the zone still waits for a source.
+    """
     statuses = {source.status for source in comparison.sources(call.reader)}
     if Status.AWAITED not in statuses:
         with Draft(call) as draft:
@@ -108,7 +125,10 @@ def conclude(call: Call, oids: Iterable[int]) -> None:
 
 
 def close(call: Call) -> None:
-    """End the comparison, unless a source is awaited. First ``conclude`` all ``unsettled`` VMs."""
+    """Mark the comparison as finished, unless the zone still waits for a source.
+
+    The caller must first have called ``conclude`` for all VMs that ``unsettled`` returns.
+    """
     if not comparison.awaited(call.reader):
         with Draft(call) as draft:
             comparison.OPEN.put(draft, "", None)

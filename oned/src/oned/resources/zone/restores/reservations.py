@@ -168,7 +168,10 @@ def change(
 def _set_address(
     draft: Draft, network_id: int, range_id: int, index: int, *, is_held: bool
 ) -> None:
-    """Hold a free address, or free a held one. A leased one is held when its lease ends."""
+    """Put a free address on hold if ``is_held``. Otherwise free the address if it is on hold.
+
+    A leased address is left alone here: it is put on hold when its lease ends.
+    """
     if draft.call.peek(Network, network_id) is None:
         return
     if address_range := draft.edit(Network, network_id).find_range(range_id):

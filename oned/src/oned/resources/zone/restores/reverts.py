@@ -106,7 +106,11 @@ def read(reader: Reader) -> ColdStart:
 
 
 def note_account(call: Call, account: str) -> None:
-    """Record the ServiceAccount of a zone that has kept running."""
+    """Store ``account``, the UID of the pods' Kubernetes ServiceAccount, without checking it.
+
+    This is for a zone that has kept running. Another UID after a cold start is evidence of a
+    restore.
+    """
     _store(call, replace(read(call.reader), account=account))
 
 
@@ -138,9 +142,11 @@ def note_slice(call: Call, text: str) -> None:
 
 
 def note_hosts(call: Call, outputs: Mapping[str, str], term: int) -> None:
-    """Store any evidence in the hosts' outputs of ``SCRIPT``, and stop waiting for other hosts.
+    """Check the hosts' marks, store any evidence of a loss, and end the zone's wait for hosts.
 
-    A deposed leader also meets terms above its ``term``, but cannot commit this change.
+    ``outputs`` has the output of ``SCRIPT`` by host. Hosts that did not answer stay listed, to be
+    asked later. A Raft term above this leader's ``term`` is evidence too. A deposed leader would
+    also see such a term, but cannot commit this change.
     """
     start = read(call.reader)
     evidence = start.evidence
@@ -170,7 +176,12 @@ def _find_loss(start: ColdStart, output: str, term: int) -> str:
 
 
 def begin_history(call: Call, future: Future) -> None:
-    """If there is evidence of a loss, begin a new history with a restore's precautions."""
+    """If there is evidence of a loss, begin a new history, and treat the zone as restored.
+
+    An active zone becomes inactive until it has checked that no other copy of it is running. It
+    also holds back pending actions, and starts to compare its database with the hosts. ``future``
+    has what is known of the lost changes.
+    """
     if not read(call.reader).evidence:
         return
     draft = Draft(call)

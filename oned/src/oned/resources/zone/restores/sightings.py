@@ -49,12 +49,15 @@ class Sighting(Struct, omit_defaults=True):
         return not (self.directories or self.domain)
 
     def is_on(self, place: Placement) -> bool:
-        """Whether this is the host of a placement, which may have been renamed or added again."""
+        """Return True if this sighting is from the host of ``place``.
+
+        Either the ID or the name must match, because the host may have been renamed or added again.
+        """
         has_id = self.source.host_id == place.host_id
         return not place.is_stored and (has_id or self.source.name == place.hostname)
 
     def directory_of(self, place: Placement) -> Directory | None:
-        """Return the directory of a placement, if it is here."""
+        """Return this sighting's directory that belongs to the placement ``place``, or None."""
         if not (place.is_stored or self.source.is_shared or self.is_on(place)):
             return None
         ending = place.directory or f"/{place.ds_id}/{place.vm}"
@@ -64,9 +67,11 @@ class Sighting(Struct, omit_defaults=True):
         return None
 
     def opened(self, oid: int, cipher: AttributeCipher | None) -> tuple[Sighting, VmRecord | None]:
-        """Decrypt the records of VM ``oid``. Return a copy without them, and the newest or None.
+        """Decrypt the records of VM ``oid`` in this sighting's directories.
 
-        The copy notes whether a record was found, or why one was unreadable.
+        Returns:
+            A copy of the sighting without the encrypted records, and the newest record or None. The
+            copy notes whether a record was found, or why one was unreadable.
         """
         records = []
         unreadable = ""
@@ -104,7 +109,10 @@ class Sighting(Struct, omit_defaults=True):
         return own, foreign
 
     def replacing(self, former: Iterable[Sighting]) -> tuple[Sighting, ...]:
-        """Return the sightings of a VM, with this one in place of its source's former one."""
+        """Return ``former`` with this sighting in place of the one from the same source.
+
+        An empty sighting only removes that one. The result is sorted by the source's name.
+        """
         kept = [old for old in former if old.source.name != self.source.name]
         return tuple(
             sorted(kept if self.is_empty else [*kept, self], key=lambda seen: seen.source.name)
@@ -117,7 +125,10 @@ def is_detached(directory: Directory) -> bool:
 
 
 def add_page(by_vm: dict[int, Sighting], source: Source, page: Page) -> None:
-    """Add the directories and domains of a page to the sightings of their VMs."""
+    """Add the directories and guests in one ``page`` of a source's answer to ``by_vm``, by VM ID.
+
+    The directories of deployed VMs are ignored if the source is only a storage host.
+    """
     for directory in page["directories"]:
         # A storage host may be a hypervisor under another name, which reports its VMs itself.
         if source.hypervisor or source.is_shared or not _parent(directory).isdecimal():
