@@ -41,7 +41,7 @@ def are_recorded(reader: Reader) -> bool:
 
 
 def new_stamp(call: Call, *_arguments: object) -> str:
-    """Return 16 random hexadecimal digits, which are the same throughout one call.
+    """Return 16 random hexadecimal digits, for a stamp, a serial or a revocation's ID.
 
     They are a hash of the random value ``call.fresh``, which must not be revealed because it may
     also become a token.

@@ -53,7 +53,11 @@ def are_used(call: Call, oid: int) -> bool:
 
 
 def add(draft: Draft, app: App, zone_id: int, purpose: str, origin_time: int = 0) -> None:
-    """Store a job for zone ``zone_id``, replacing the app's former one, and lock the app."""
+    """Store a job for zone ``zone_id``, replacing the app's former one, and lock the app.
+
+    ``purpose`` says what to do with the file, such as ``PUBLISH`` or ``REMOVE``. ``origin_time`` is
+    the registration time of the image to publish, by which the zone recognizes that image.
+    """
     draft.update(app).state = AppState.LOCKED
     draft.put(JOBS, Job(app.oid, zone_id, draft.call.fresh[-16:], purpose, origin_time))
 
@@ -104,9 +108,10 @@ def next_to_follow(call: Call) -> int | None:
 
 
 def next_report(call: Call) -> Progress | None:
-    """Return a finished job's result to pass to ``REPORT``, or None. Only for read calls.
+    """Return the result of one finished job, to be reported to the master, or None.
 
-    Except in a slave, a job whose zone has left the federation is returned as failed.
+    Use this only in a read call. Unless this zone is a slave, a job whose zone has left the
+    federation is returned as failed.
     """
     for oid, *texts in call.reader.rows(_ENDED, ()):
         return Progress(int(oid or 0), *map(str, texts))
@@ -118,9 +123,10 @@ def next_report(call: Call) -> Progress | None:
 
 
 def follow(call: Call, oid: int) -> None:
-    """Create, replace or delete an app's host order and ``Progress`` row to match its job.
+    """Create, replace or delete app ``oid``'s host order and ``Progress`` row to match its job.
 
-    Idempotent. A job that cannot be started gets its outcome immediately.
+    Idempotent. A job that cannot be started gets its outcome immediately. Does nothing while this
+    zone copies a snapshot of the master's tables.
     """
     if _is_copying(call):
         return
@@ -143,10 +149,11 @@ def follow(call: Call, oid: int) -> None:
 
 
 def _order(draft: Draft, job: Job, former: Progress | None) -> bool:
-    """Store the host order that carries out ``job``. Return False if there is no file to delete.
+    """Order a host to carry out ``job``, replacing the app's previous order, and return True.
 
-    The app's row is not changed. Refuses to publish an image that has changed since the app was
-    created.
+    Returns False if the job is a deletion and there is no file. ``former`` is the progress of the
+    app's previous job, if any. The app's row is not changed. Refuses to publish an image that has
+    changed since the app was created.
     """
     call = draft.call
     app = call.load(App, job.oid)

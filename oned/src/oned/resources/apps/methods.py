@@ -129,7 +129,12 @@ def _prepare(call: Call, given: TemplateArgument, market_id: int) -> str:
 
 
 def _checked(call: Call, given: TemplateArgument, market: Marketplace) -> tuple[App, Template]:
-    """Authorize and build a new app. Return it with its source VM template, which may be empty."""
+    """Check the caller's rights to create an app in ``market``, and build the app from ``given``.
+
+    Returns:
+        The unsaved app, and the content of the VM template that FROM_TEMPLATE names (empty without
+        that attribute).
+    """
     call.authorize(create(App.KIND), needs(Right.USE, market, Marketplace.KIND))
     app = _new(call, given, market)
     return app, _check_author(call, app)
@@ -189,7 +194,10 @@ def _check_author(call: Call, app: App) -> Template:
 
 
 def _from_template(call: Call, new: Template, market: Marketplace) -> App:
-    """Validate a template, name and quota, and return the unsaved app, which keeps ``new``."""
+    """Return an unsaved app in ``market`` whose template is ``new``, from which NAME is removed.
+
+    Refuses invalid attributes, a name that is taken, a full marketplace and an exceeded quota.
+    """
     checks.accept(attributes.APP, new)
     verbs.check_free_name(call, APPS, new.get("NAME"))
     if not new.get("ORIGIN_ID"):

@@ -1,4 +1,7 @@
-"""The API methods of backup jobs, ``one.backupjob.*``. A job backs up a list of VMs."""
+"""The API methods of backup jobs, ``one.backupjob.*``. A job backs up a list of VMs.
+
+A *draft* collects the writes of one transaction.
+"""
 
 from __future__ import annotations
 
@@ -59,7 +62,7 @@ def _follow_template(draft: Draft, job: BackupJob) -> None:
 
 
 def _cascade(draft: Draft, job: BackupJob) -> None:
-    """Detach the VMs of a job that is being deleted, and delete its scheduled actions."""
+    """Detach the VMs of a job that is being deleted, and delete the job's scheduled actions."""
     members.leave(draft, job, job.vms)
     schedules.delete(draft, job, *job.sched_actions)
 

@@ -64,7 +64,10 @@ def register(registry: Registry) -> None:
 
 
 def _back_up(call: Call, oid: int, datastore_id: int, reset: bool) -> int:
-    """Start a backup of VM ``oid``, and return ``oid``. ``reset`` begins a new chain."""
+    """Start a backup of VM ``oid``, and return ``oid``.
+
+    With ``reset``, a VM in incremental mode gets a new full backup instead of another increment.
+    """
     with Draft(call) as draft:
         vm = draft.update(call.load_authorized(Vm, oid, lifecycle.right(call, "backup")))
         backup_queue.request(draft, vm, datastore_id, reset=reset)

@@ -32,7 +32,10 @@ def assemble(backups: Iterable[Stored]) -> list[list[Stored]]:
 
 
 def _rank(backup: Stored) -> tuple[int, bool, int, str]:
-    """Return the sort key by which the ends of chains are chosen: the highest is tried first."""
+    """Return a backup's sort key: its increment number, whether it is a merge, date and label.
+
+    The backup with the highest key is the first candidate for the end of a chain.
+    """
     return backup.increment.id, bool(backup.merged_by), backup.increment.date, backup.label
 
 
@@ -43,6 +46,9 @@ def _ending_in(
 
     A merge replaces the increment with its number. It is preferred even if that increment still
     exists, because the former leader may have ordered its deletion.
+
+    ``unused`` holds the backups that are in no chain yet, by label. ``merges`` holds the merges, by
+    the label of the backup that triggered each.
     """
     chain = [last]
     merged = dict[int, Stored]()

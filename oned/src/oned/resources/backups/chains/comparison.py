@@ -65,9 +65,10 @@ def record(
     labels: Mapping[str, str],
     later: Sequence[Stored],
 ) -> None:
-    """Store how a directory differs from the zone's images, and fail those that lack files.
+    """Store, for each VM, how the backups in a directory differ from the zone's images.
 
-    If anything changes, the counter of VM IDs is raised too, so that no new VM gets these backups.
+    Images that differ stay held, and those that lack files go to ERROR. If anything changes, the
+    counter of VM IDs is raised too, so that no new VM gets the ID that these backups belong to.
 
     Args:
         call: the leader's call.
@@ -153,7 +154,11 @@ def _has_files(image: Image) -> bool:
 
 
 def _is_of(backup: Stored, oid: int, vm: Vm | None) -> bool:
-    """Whether a backup is of this VM, and not of an earlier zone's VM with the same ID."""
+    """Return True if a backup that no image lists was taken of VM ``oid``.
+
+    ``vm`` is that VM, if it exists. Its creation time must match too, since an ID may have been
+    reused.
+    """
     origin = backup.origin
     return origin is not None and origin.vm == oid and (vm is None or vm.stime == origin.created)
 
@@ -163,8 +168,8 @@ def _compare(
 ) -> Iterator[Change]:
     """Yield the changes that make one VM's images match its backups in the datastore.
 
-    Existing images come first, then the images to add, oldest first. See ``record`` for ``labels``
-    and ``later``.
+    Existing images come first, then the images to add, oldest first. ``labels`` maps the source of
+    each backup in the directory to its label. ``later`` holds the VM's backups that no image lists.
     """
     remaining = [backup for image in images for backup in _remaining(image, labels)]
     emptied = {image.oid for image in images} - {backup.image for backup in remaining}

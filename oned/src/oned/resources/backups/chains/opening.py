@@ -2,6 +2,8 @@
 
 After the zone is restored, the *survey* compares its backup images with the real files. Until then
 the backups are *held*: nothing extends, merges or deletes them.
+
+An *order* is a stored action that the leader sends to a host after the commit.
 """
 
 from __future__ import annotations
@@ -41,10 +43,12 @@ def begin(draft: Draft) -> None:
 
 
 def give_up(draft: Draft, datastore: int) -> None:
-    """Stop waiting for a datastore. Its backups stay held until it answers.
+    """Record that the restored zone no longer waits for the survey of ``datastore``.
+
+    The datastore's backups stay held until its survey succeeds.
 
     Raises:
-        Failure: the zone does not wait for it.
+        Failure: no survey of this datastore is pending.
     """
     survey = unverified.load(draft.call.reader, datastore)
     if survey is None:
@@ -53,9 +57,11 @@ def give_up(draft: Draft, datastore: int) -> None:
 
 
 def _requeue_running(draft: Draft) -> None:
-    """Queue running backups again, and withdraw their orders. The survey finds what they stored.
+    """Cancel all running backups, delete their orders, and unlock their images.
 
-    Their next steps would discard or merge files on which later increments may depend.
+    A backup is queued again unless its image's order is already past storing the data. Their next
+    steps would discard or merge files on which later increments may depend. The survey finds what
+    they have stored.
     """
     for backup in queue.BACKUPS.find(draft.call.reader):
         if not backup.is_waiting:

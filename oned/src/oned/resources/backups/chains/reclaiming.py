@@ -30,7 +30,7 @@ _CHAIN = ("INCREMENTAL_BACKUP_ID", "LAST_INCREMENT_ID", "LAST_BACKUP_ID", "LAST_
 
 
 def preview(call: Call, difference: ChainDifference) -> list[str]:
-    """Say what ``reclaim`` would do, in a line for each backup image."""
+    """Return one line for each image in ``difference``: what differs, and how it would be fixed."""
     lines = []
     for change in difference.changes:
         if change.image == NO_OID and change.origin:
@@ -78,10 +78,11 @@ def reclaim(draft: Draft, difference: ChainDifference) -> None:
 
 
 def relink(draft: Draft, vm: Vm) -> None:
-    """Replace the backup images, chain and job in ``vm`` by those in this zone's database.
+    """Set the backup images, chain and backup job in ``vm.backups`` from this zone's database.
 
-    This is for a VM that was recovered from the record beside its disks. The record's checkpoint
-    may be ahead of the zone's chain, and an increment from there would lack the changes in between.
+    ``vm`` was recovered from the copy of its metadata that is stored beside its disks. That copy's
+    checkpoint may be ahead of the zone's chain, and an increment from there would lack the changes
+    in between. If ``vm`` has no chain, it gets none.
     """
     reader = draft.call.reader
     if former := Vm.load(reader, vm.oid):
@@ -124,7 +125,10 @@ def _add(draft: Draft, difference: ChainDifference, origin: Origin, date: int) -
 
 
 def _update(draft: Draft, image: Image, change: Change) -> None:
-    """Give an image the increments, size and attributes of ``change``, and make it ready."""
+    """Give an image the increments, size and attributes of ``change``, and make it ready.
+
+    The change in size is applied to the owner's quota usage.
+    """
     if change.origin:
         image.backup_disk_ids = set(change.origin.disk_ids)
         for name, value in change.origin.template.items():

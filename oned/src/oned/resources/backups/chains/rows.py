@@ -49,6 +49,7 @@ class ChainDifference(msgspec.Struct, frozen=True):
 
     @property
     def reasons(self) -> list[str]:
+        """A description of what differs, for each affected backup image."""
         return [change.reason for change in self.changes]
 
     @property

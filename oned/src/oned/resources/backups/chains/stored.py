@@ -1,4 +1,8 @@
-"""Parses a datastore's metadata of a backup that is missing from the zone's database."""
+"""Parses a datastore's metadata of a backup that is missing from the zone's database.
+
+A backup's *source* is its ID in the datastore, and its *label* the unique name that the zone gave
+it.
+"""
 
 from __future__ import annotations
 
@@ -64,9 +68,10 @@ class Stored(NamedTuple):
 
     @property
     def merged_by(self) -> str:
-        """The label of the backup that caused this one to be merged from older ones, or "".
+        """The label of the newer backup that triggered this merge; "" if this is no merge.
 
-        Such merges enforce KEEP_LAST.
+        A merge is a full backup that combines the oldest increments, when a new one exceeds
+        KEEP_LAST.
         """
         match = LABEL.fullmatch(self.label)
         return self.label.removesuffix(MERGED) if match and match[1] else ""
