@@ -117,10 +117,10 @@ class SecondFactors:
         return True
 
     async def _use(self, viewer: Viewer, code: str) -> Verdict:
-        """Have the leader check a code and record the attempt, and return the verdict.
+        """Have the leader check a code and mark it as used in this zone, and return the verdict.
 
-        A recovery code is then consumed with ``one.user.spendcode``. So is a right TOTP code in a
-        federation, where an unavailable master is tolerated.
+        A recovery code is then consumed in all zones. So is a right TOTP code in a federation,
+        where an unavailable master is tolerated.
         """
         services = self._services
         verdict = Verdict(await viewer.write("one.user.checkcode", code))

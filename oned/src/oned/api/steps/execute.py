@@ -64,7 +64,7 @@ class Execution:
     async def _write_once(self, request: Request, arguments: list[Any], caller: Caller) -> bytes:
         """Run a write with ``request.receipt`` as its idempotency key, and return the response.
 
-        If a call with this key has already succeeded, its stored answer is returned instead.
+        If a call with this key has already made its change, its stored answer is returned instead.
         """
         method = receipts.once(request.method, request.receipt)
         check_session = partial(self._authentication.check_session, request)
@@ -83,6 +83,7 @@ class Execution:
         is_recorded = False
 
         def reveal() -> None:
+            """Record in the audit trail, at most once, that this read reveals secrets."""
             nonlocal is_recorded
             if not is_recorded:
                 is_recorded = True

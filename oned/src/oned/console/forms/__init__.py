@@ -1,8 +1,14 @@
-"""What the console's buttons do. Each is a ``Form``, declared in any module of this package.
+"""The console's forms: the dialogs behind its buttons. Start reading at ``base``.
 
-A form names its fields, with the types that the API declares, and turns their values into a call.
-It has no rules of its own: the call's real handler decides, first in a dry run.
+Each is a subclass of ``Form``, declared in any module of this package. A form lists its *fields*,
+with the types that the API declares, and turns the user's answers into an API call. The call's real
+handler validates it, first in a *dry run* that commits nothing. Before the submit, the dialog shows
+*notes*, which inform, and a *warning*, which the user must accept.
 
-base      the interface of a form; ``fields`` has its parts
-dry_runs  runs a call without committing it, for its refusal, warnings and use of quotas
+- ``base`` is the interface of a form, and ``fields`` has its fields.
+- ``dry_runs`` runs a call without committing it, for its refusal, warnings and use of quotas.
+- ``common``, ``owners`` and ``sharing`` have forms for several kinds of objects.
+- ``dependencies``, ``flushes`` and ``subnets`` support the forms for sharing, hosts and networks.
+- The ``vm_*`` modules are about VMs, and each other module has the forms for the objects in its
+  name.
 """

@@ -1,4 +1,4 @@
-"""Users and groups: SSH keys, passwords, quotas, and the calculation of their cost."""
+"""Console forms for users and groups: accounts, SSH keys, passwords, quotas and cost."""
 
 from __future__ import annotations
 
@@ -40,11 +40,15 @@ class SshKey(Form):
     TITLE = "Set SSH key"
 
     def fields(self) -> Iterator[Field]:
-        now = self.viewer.document("one.user.info", self.id).findtext(f"TEMPLATE/{_KEY}") or ""
+        """Ask for the user's public SSH keys, prefilled with the current ones."""
+        current_keys = (
+            self.viewer.document("one.user.info", self.id).findtext(f"TEMPLATE/{_KEY}") or ""
+        )
         hint = "One on each line, as in ~/.ssh/id_ed25519.pub. VMs that exist keep the old ones."
-        yield Field(_KEY, "Public keys", ssh_keys.Keys(), now, hint, control="lines")
+        yield Field(_KEY, "Public keys", ssh_keys.Keys(), current_keys, hint, control="lines")
 
     def call(self) -> ApiCall:
+        """Build the call that replaces SSH_PUBLIC_KEY in the user's template."""
         template = Template()
         template.set(_KEY, self.values[_KEY])
         return ApiCall("one.user.update", self.id, template.to_text(), APPEND)
@@ -54,10 +58,12 @@ class _WithPassword(Form):
     REHEARSES = False
 
     def password_fields(self, label: str) -> Iterator[Field]:
+        """Yield the fields for a new password and its confirmation."""
         yield Field("PASSWORD", label, is_required=True, control="password")
         yield Field("REPEATED", "Repeat it", is_required=True, control="password")
 
     def password(self) -> str:
+        """Return the new password. Raise ``Refused`` if its confirmation differs."""
         if self.values["PASSWORD"] != self.values["REPEATED"]:
             raise Refused("REPEATED", "The two passwords differ")
         return self.values["PASSWORD"]
@@ -68,6 +74,10 @@ class Password(_WithPassword):
     TITLE = "Change password"
 
     def fields(self) -> Iterator[Field]:
+        """Ask for a new password, and for the current one if users change their own.
+
+        Raises ``Failure`` if the user's authentication driver is not ``core``.
+        """
         driver = self.viewer.document("one.user.info", self.id).findtext("AUTH_DRIVER")
         if driver != CORE_DRIVER:
             raise action_error(f"This user logs in through {driver}, so the password is not here")
@@ -76,6 +86,11 @@ class Password(_WithPassword):
         yield from self.password_fields("New password")
 
     def call(self) -> ApiCall:
+        """Verify the current password, if one was entered, and build the ``one.user.passwd`` call.
+
+        Raises ``Refused`` if it is wrong, which counts as a failed login, or if the new ones
+        differ.
+        """
         password = self.password()
         if current := self.values.get("CURRENT"):
             try:
@@ -87,6 +102,7 @@ class Password(_WithPassword):
         return ApiCall("one.user.passwd", self.id, password)
 
     def notes(self) -> list[str]:
+        """Return notes that logins will end, and where oneadmin's password must change too."""
         is_own = self.id == self.viewer.uid
         notes = ["Log in again afterwards." if is_own else "This ends the user's console logins."]
         if self.id == ONEADMIN:
@@ -102,6 +118,7 @@ class NewUser(_WithPassword):
     TITLE = "Add user"
 
     def fields(self) -> Iterator[Field]:
+        """Ask for the new user's name, password and group."""
         yield replace(name_field(), supplies=("username",))
         yield from self.password_fields("Password")
         caller = self.viewer.caller
@@ -119,6 +136,7 @@ class NewUser(_WithPassword):
         )
 
     def call(self) -> ApiCall:
+        """Build the call that creates a user with password authentication."""
         name = self.values["NAME"]
         groups = (self.number("GROUP"),)
         return ApiCall("one.user.allocate", name, self.password(), CORE_DRIVER, groups)
@@ -129,6 +147,7 @@ class EnableUser(Form):
     TITLE = "Enable"
 
     def call(self) -> ApiCall:
+        """Build the call that enables the user, or disables them in ``DisableUser``."""
         return ApiCall("one.user.enable", self.id, self.NAME == EnableUser.NAME)
 
 
@@ -146,16 +165,20 @@ class DeleteUser(Form):
     TITLE = "Delete"
 
     async def load(self) -> None:
+        """Load the objects that the user owns, for the warning.
+
+        Raises ``Failure`` without the ADMIN right, or for the account of Sunstone and OneFlow.
+        """
         user = self.viewer.call().load_authorized(User, self.id, Right.ADMIN)
         if user.name == services.NAME:
             raise action_error(f"Sunstone and OneFlow log in as {user.name}, so keep this user")
         self._objects = await belongings(self.viewer, self.id)
 
     def warning(self) -> str:
+        """Return the deletion warning, which counts any objects that the user still owns."""
         left = f" They own {counted(self._objects)}. Choose Transfer ownership first."
-        return "This deletes the user for good, and stops what they have scheduled." + left * bool(
-            self._objects
-        )
+        warning = "This deletes the user for good, and stops what they have scheduled."
+        return warning + left if self._objects else warning
 
     def call(self) -> ApiCall:
         return ApiCall("one.user.delete", self.id)
@@ -166,13 +189,18 @@ class NewGroup(Form):
     TITLE = "Add group"
 
     def fields(self) -> Iterator[Field]:
+        """Ask for the group's name."""
         yield name_field()
 
     def call(self) -> ApiCall:
+        """Build the call that creates the group, with its default ACL rule and views."""
         return ApiCall("one.group.allocate", self.values["NAME"], True)
 
     async def follow_up(self, answer: int, send: Send) -> list[str]:
-        """Add the rule and the views if a leader or master of an older release left them out."""
+        """Add the ACL rule and Sunstone views of the new group ``answer``, if it has no template.
+
+        A leader or master of an older release leaves them out. Returns no notes.
+        """
         await catch_up(self.viewer.api)
         call = self.viewer.call()
         rule = creation_rule(answer)
@@ -186,11 +214,12 @@ class NewGroup(Form):
 
 
 class _OfMember(Form):
-    """``id`` is the group, and ``item`` the user."""
+    """Base of the forms about a group's member: ``id`` is the group, and ``item`` the user."""
 
     METHOD: ClassVar[str]
 
     def call(self) -> ApiCall:
+        """Build a call of the subclass's ``METHOD`` with the group's and the user's ID."""
         return ApiCall(self.METHOD, self.id, self.item)
 
 
@@ -213,6 +242,7 @@ class RemoveMember(_OfMember):
     WARNING = "The user loses access to what is shared with this group."
 
     def call(self) -> ApiCall:
+        """Build the call that removes the user ``item`` from the group ``id``."""
         return ApiCall("one.user.delgroup", self.item, self.id)
 
 
@@ -221,17 +251,20 @@ class BackupRights(Form):
     TITLE = "Set backup rights"
 
     def _named(self) -> list[str]:
+        """Return the operations in the group's VM_MANAGE_OPERATIONS, in lower case."""
         group = self.viewer.document("one.group.info", self.id)
         return group.findtext(f"TEMPLATE/{_MANAGED}", "").lower().replace(",", " ").split()
 
     def fields(self) -> Iterator[Field]:
+        """Ask whether the group's members may back up and restore their VMs."""
         label = "Members may back up and restore their VMs"
         default = types.BOOLEAN.format(set(_BACKUPS) <= set(self._named()))
         hint = "For those whose primary group this is. Otherwise oned.conf decides."
         yield Field("ALLOWED", label, types.BOOLEAN, default, hint)
 
     def call(self) -> ApiCall:
-        names = [it for it in self._named() if it not in _BACKUPS]
+        """Build the call that adds or removes backup and restore in VM_MANAGE_OPERATIONS."""
+        names = [operation for operation in self._named() if operation not in _BACKUPS]
         template = Template()
         if self.flag("ALLOWED"):
             names += _BACKUPS
@@ -241,12 +274,13 @@ class BackupRights(Form):
 
 @dataclass(frozen=True)
 class _Limit(types.Type[str]):
-    """A limit of the API, with a word instead of its number for no limit."""
+    """The type of a quota limit: an amount, or the word "unlimited"."""
 
     amount: types.Type[Any]
     example: str
 
     def parse(self, text: str) -> str:
+        """Convert an amount or "unlimited" into the API's quota limit, or raise ``BadValue``."""
         if text.lower() == _UNLIMITED:
             return quotas.UNLIMITED
         if (limit := self.amount.read(text, None)) is None:
@@ -255,7 +289,10 @@ class _Limit(types.Type[str]):
 
 
 class _Quota(Form):
-    """The API replaces an item as a whole, so the form has all its limits."""
+    """Sets a user's or group's quota for VMs, for one datastore, or for one network.
+
+    The API replaces all limits of such a quota together, so the form has them all.
+    """
 
     NOUN: ClassVar[str]
     SECTION: ClassVar[quotas.Section]
@@ -263,6 +300,9 @@ class _Quota(Form):
     TITLE = "Set quota"
 
     def fields(self) -> Iterator[Field]:
+        """Ask for the datastore or network, if any, and for each limit, prefilled with its
+        value.
+        """
         holder = self.viewer.document(f"one.{self.NOUN}.info", self.id)
         section = self.SECTION
         key = ""
@@ -272,9 +312,9 @@ class _Quota(Form):
             key = self.typed.get("ID", place.preset)
             yield place
         items = holder.iterfind(f"{section.element}/{section.item}")
-        now = next((it for it in items if (it.findtext(section.key) or "") == key), None)
-        for name in sorted(section.limits, key=lambda it: (*_BASIC, it).index(it)):
-            limit = "" if now is None else now.findtext(name, "")
+        current = next((item for item in items if (item.findtext(section.key) or "") == key), None)
+        for name in sorted(section.limits, key=lambda metric: (*_BASIC, metric).index(metric)):
+            limit = "" if current is None else current.findtext(name, "")
             label = wording.quota_name(section.item, "", name)
             amount = section.limits[name]
             yield Field(
@@ -287,12 +327,14 @@ class _Quota(Form):
             )
 
     def call(self) -> ApiCall:
+        """Build the call that sets all the quota's limits. An empty field means the default."""
         template = Template()
         unset = dict.fromkeys(self.SECTION.limits, quotas.USE_DEFAULT)
         template.add(self.SECTION.item, Vector(unset | self.given(*self.asked)))
         return ApiCall(f"one.{self.NOUN}.quota", self.id, template.to_text())
 
     def notes(self) -> list[str]:
+        """Return a note on how to enter the default limit, or no limit."""
         return [f"An empty field takes the zone's default. For no limit, type “{_UNLIMITED}”."]
 
 
@@ -309,19 +351,23 @@ class Calculate(Form):
     TITLE = "Calculate"
 
     def fields(self) -> Iterator[Field]:
+        """Ask for one of the recent months, marking those whose cost was calculated before."""
         today = time.gmtime(self.viewer.services.now())
         done = showback.months(self.viewer.call())
         last = 12 * today.tm_year + today.tm_mon - 1
         options = [
             Option(
-                str(it), f"{it // 12}-{it % 12 + 1:02}", "calculated before" if it in done else ""
+                str(index),
+                f"{index // 12}-{index % 12 + 1:02}",
+                "calculated before" if index in done else "",
             )
-            for it in range(last, last - _MONTHS_OFFERED, -1)
+            for index in range(last, last - _MONTHS_OFFERED, -1)
         ]
         hint = "Calculating a month again applies today's default prices to it."
         month = Field("MONTH", "Month", types.Integer(), hint=hint, is_required=True)
         yield replace(month, options=options, supplies=("start_month", "end_month"))
 
     def call(self) -> ApiCall:
+        """Build the call that calculates the VMs' cost (showback) for the chosen month."""
         year, month = divmod(self.number("MONTH"), 12)
         return ApiCall("one.vmpool.calculateshowback", *(month + 1, year) * 2)

@@ -1,4 +1,7 @@
-"""The interface of a form."""
+"""The base class of the console's forms: dialogs that turn a user's answers into an API call.
+
+A *stored* field is prefilled with a current value of the object that the form edits.
+"""
 
 from __future__ import annotations
 
@@ -29,25 +32,27 @@ Send: TypeAlias = Callable[[ApiCall], Awaitable[int]]
 
 
 class Form:
-    """One thing that a user can do. Its methods raise ``Failure`` to say why it cannot be done.
+    """One action that a user can take. Its methods raise ``Failure`` to say why it is impossible.
 
     Args:
         viewer: the user.
         oid: the object to act on, or -1.
-        item: a part of it, such as a disk, or -1.
+        item: a part of the object, such as a disk, or -1.
         typed: the answers so far, as they were typed.
         seen: for each stored field among them, the value that it had when the user began to type.
 
     Attributes:
-        NAME: by which pages ask for it.
-        TITLE: of its dialog and submit button.
-        WARNING: what the user is asked to accept first, if it stops or destroys anything.
-        REHEARSES: whether any server can decide its call in a dry run, and cheaply.
-        EDITS: whether the defaults of its fields are what the object ``oid`` has now. See
+        NAME: the name by which pages request the form.
+        TITLE: the label of its dialog and submit button.
+        WARNING: the text that the user must accept first, if the action stops or destroys anything.
+        REHEARSES: whether the preview includes a dry run. Any server must be able to run that
+            cheaply.
+        EDITS: whether the defaults of its fields are the current values of the object ``oid``. See
             ``stored``. Turn it off if they are proposals that vary, such as a time or a host.
         ID_OF: the kind of object that ``oid`` is, for the audit trail, unless NAME begins with it.
-        VECTOR: the vector, such as DISK, whose items its fields are named after.
-        page: shows the result, if ``follow_up`` knows a better one than that of the first call.
+        VECTOR: the vector attribute, such as DISK, whose items its fields are named after.
+        page: the page to show afterwards. ``follow_up`` sets it if the default for the first call
+            does not fit.
     """
 
     NAME: ClassVar[str]
@@ -60,6 +65,7 @@ class Form:
     page = ""
 
     def __init_subclass__(cls) -> None:
+        """Register a subclass in ``FORMS`` if it defines a ``NAME``, which must be unique."""
         if "NAME" in vars(cls):
             former = FORMS.setdefault(cls.NAME, cls)
             assert former is cls, f"{former.__name__} has the name {cls.NAME} too"
@@ -79,10 +85,13 @@ class Form:
         self._seen = seen or {}
 
     async def load(self) -> None:
-        """Read what ``fields`` needs, if that takes pauses."""
+        """Hook for asynchronous reads, which runs before ``fields``. Does nothing by default."""
 
     def fields(self) -> Iterable[Field]:
-        """Return the questions. They may depend on ``typed``."""
+        """Return the form's fields, by default none.
+
+        They may depend on the answers in ``typed``.
+        """
         return ()
 
     def call(self) -> ApiCall:
@@ -90,10 +99,14 @@ class Form:
         raise NotImplementedError
 
     async def follow_up(self, answer: int, send: Send) -> list[str]:  # noqa: ARG002
-        """Make further calls, and return notes on them. A failover may repeat these calls."""
+        """Hook for further calls with ``send``, after the main call has returned the ID ``answer``.
+
+        Returns notes for the user, by default none. A failover may repeat these calls.
+        """
         return []
 
     def warning(self) -> str:
+        """Return the text that the user must accept before submitting, or "" if there is none."""
         return self.WARNING
 
     def notes(self) -> list[str]:
@@ -106,6 +119,7 @@ class Form:
 
     @cached_property
     def asked(self) -> dict[str, Field]:
+        """The form's fields by name, computed once."""
         return {field.name: field for field in self.fields()}
 
     @cached_property
@@ -115,41 +129,48 @@ class Form:
         One that the user has not touched keeps the value that the object has at the submit.
         """
         edits = self.EDITS and self.id >= 0
-        return {name: it for name, it in self.asked.items() if edits and it.shows_value}
+        return {name: field for name, field in self.asked.items() if edits and field.shows_value}
 
     @cached_property
     def changed(self) -> list[str]:
         """The names of the stored fields to which the user has given another value."""
         return [
             name
-            for name, it in self.stored.items()
+            for name, field in self.stored.items()
             if name in self.typed
-            and not it.is_same(self.typed[name], it.default)
-            and not it.is_same(self.typed[name], self._seen.get(name, it.default))
+            and not field.is_same(self.typed[name], field.default)
+            and not field.is_same(self.typed[name], self._seen.get(name, field.default))
         ]
 
     @cached_property
     def values(self) -> dict[str, str]:
-        """The answers as the API takes them; empty for a field that was left empty."""
+        """The validated answers by field name, in the API's format; "" for an empty field.
+
+        Raises ``Refused`` if an answer is invalid.
+        """
         kept = self.stored.keys() - self.changed
         return {
-            name: it.kept() if name in kept else it.read(self.typed.get(name, it.preset))
-            for name, it in self.asked.items()
+            name: field.kept() if name in kept else field.read(self.typed.get(name, field.preset))
+            for name, field in self.asked.items()
         }
 
     def check_current(self) -> None:
-        """Refuse to overwrite a value that the user has not seen."""
+        """Raise ``Refused`` if a value that the user edited has changed since they saw it."""
         for name in self.changed:
             field = self.stored[name]
             if not field.is_same(self._seen.get(name, field.default), field.default):
                 raise Refused(name, "This was changed while the form was open")
 
     def note_refusal(self, failure: Failure) -> None:
+        """Record the form's failure in the audit trail, if it is an authorization failure."""
         name = f"{self.ID_OF}-{self.NAME}" if self.ID_OF else self.NAME
         self.viewer.note_refusal(name, self.id, failure)
 
     def explain(self, failure: Failure) -> Refused:
-        """Find a failure's field. There is none if the fields themselves could not be read."""
+        """Convert a failure into a ``Refused`` that names the field that caused it, if known.
+
+        No field is named if the fields themselves could not be read.
+        """
         return explain(failure, vars(self).get("asked", {}).values(), self.VECTOR)
 
     def number(self, name: str) -> int:
@@ -160,14 +181,15 @@ class Form:
             raise Refused(name, f"{self.asked[name].label} must be an ID") from None
 
     def flag(self, name: str) -> bool:
+        """Return a yes/no answer; False if it is empty or was not asked for."""
         return types.BOOLEAN.read(self.values.get(name, ""), default=False)
 
     def given(self, *names: str) -> dict[str, str]:
-        """Return those of these answers that are not empty."""
+        """Return the non-empty answers to the named fields, by name."""
         return {name: self.values[name] for name in names if self.values.get(name)}
 
     def template(self, *names: str) -> Template:
-        """Return ``given`` as attributes."""
+        """Return a template with an attribute for each named field whose answer is not empty."""
         template = Template()
         for name, value in self.given(*names).items():
             template.add(name, value)

@@ -1,4 +1,4 @@
-"""Renaming and deleting, which work alike for many kinds of objects."""
+"""The console forms for renaming and deleting, which work alike for many kinds of objects."""
 
 from __future__ import annotations
 
@@ -21,16 +21,27 @@ def name_field(default: str = "") -> Field:
 
 
 def free_name(viewer: Viewer, kind: Kind, name: str) -> str:
-    """Return the name, with a number if the user has an object of that name already."""
+    """Return the first of ``name``, ``name-2``, ... that no such object of the user has.
+
+    Returns "" if the first ``_NAMES_TRIED`` are all taken.
+    """
     reader = viewer.services.database.reader
-    names = (f"{name}-{it}" if it > 1 else name for it in range(1, _NAMES_TRIED + 1))
-    return next((it for it in names if objects.named(reader, kind, it, viewer.uid) is None), "")
+    names = (f"{name}-{number}" if number > 1 else name for number in range(1, _NAMES_TRIED + 1))
+    return next(
+        (
+            candidate
+            for candidate in names
+            if objects.named(reader, kind, candidate, viewer.uid) is None
+        ),
+        "",
+    )
 
 
 class _OfObject(Form):
     NOUN: ClassVar[str]
 
     def shown(self) -> etree._Element:
+        """Return the XML of the form's object, as the user may see it."""
         if self.NOUN == "secgroup":
             return self.viewer.security_group(self.id)
         if self.NOUN == "vn":
@@ -42,6 +53,7 @@ class _Rename(_OfObject):
     TITLE = "Rename"
 
     def fields(self) -> Iterator[Field]:
+        """Ask for the new name, prefilled with the current one."""
         yield name_field(self.shown().findtext("NAME", ""))
 
     def call(self) -> ApiCall:

@@ -1,4 +1,8 @@
-"""Adding a datastore, and saying where one keeps its content."""
+"""Console forms that add a datastore, or change its storage.
+
+A *storage* is one choice of where the content is kept, such as NFS or LVM. It implies the drivers:
+DS_MAD manages images, and TM_MAD the disks of VMs.
+"""
 
 from __future__ import annotations
 
@@ -36,22 +40,32 @@ class _Storage:
     note: str = ""
 
     def without_images(self) -> _Storage:
+        """Return a copy for a system datastore, with TM_MAD as its only driver."""
         return replace(self, drivers={"TM_MAD": self.drivers["TM_MAD"]})
 
 
 def _prompted(backend: backends.Backend) -> _Storage:
+    """Build the storage choice for a backend, with a field for each of the backend's prompts."""
     fields = [
-        Field(it.name, it.label, default=it.default, hint=it.hint, is_required=bool(it.default))
-        for it in backend.prompts
+        Field(
+            prompt.name,
+            prompt.label,
+            default=prompt.default,
+            hint=prompt.hint,
+            is_required=bool(prompt.default),
+        )
+        for prompt in backend.prompts
     ]
     return _Storage(backend.title, {"DS_MAD": backend.ds_mad, "TM_MAD": backend.tm_mads[0]}, fields)
 
 
 def _secret(name: str, label: str, hint: str = "") -> Field:
+    """Build a required password field."""
     return Field(name, label, hint=hint, is_required=True, control="password")
 
 
 def _server(host: str, user: str) -> tuple[Field, Field]:
+    """Build the fields for a backup server and its SSH user, given their attribute names."""
     hint = "The zone and all hosts must be able to log in there by SSH."
     return (
         Field(host, "Backup server", repositories.PLACES[host], hint=hint, is_required=True),
@@ -130,7 +144,11 @@ class _WithStorage(Form):
     storage: _Storage
 
     def storage_field(self, kind: Type, default: str = "") -> Field:
-        """Also sets ``storage``. The field is named after the type, whose options it has."""
+        """Return the field that selects a storage, and set ``self.storage`` to the current choice.
+
+        The field is named after the datastore type ``kind``, because its options depend on the
+        type.
+        """
         storages = _STORAGES[kind]
         options = [Option(name, it.label) for name, it in storages.items()]
         words = types.Choice(*storages)
@@ -139,11 +157,13 @@ class _WithStorage(Form):
         return replace(field, supplies=("DS_MAD", "TM_MAD"))
 
     def with_drivers(self, template: Template) -> Template:
+        """Set the chosen storage's driver attributes in ``template``, and return it."""
         for name, value in self.storage.drivers.items():
             template.set(name, value)
         return template
 
     def notes(self) -> list[str]:
+        """Return the chosen storage's setup note, if it has one."""
         return [self.storage.note] if self.storage.note else []
 
 
@@ -152,6 +172,7 @@ class NewDatastore(_WithStorage):
     TITLE = "Add datastore"
 
     def fields(self) -> Iterator[Field]:
+        """Ask for name, content type, storage with its settings, and cluster. Sets ``storage``."""
         yield name_field()
         options = [Option(kind.name, label) for kind, label in _PURPOSES.items()]
         words = types.Choice(*Type.__members__)
@@ -163,53 +184,72 @@ class NewDatastore(_WithStorage):
         yield cluster_field(self)
 
     def call(self) -> ApiCall:
+        """Build the call that creates the datastore with the chosen storage's drivers."""
         template = self.template("NAME", "TYPE", *[it.name for it in self.storage.fields])
         text = self.with_drivers(template).to_text()
         return ApiCall("one.datastore.allocate", text, self.number("CLUSTER"))
 
 
 class SetStorage(_WithStorage):
-    """Asks for secrets only if the storage changes: a new password would not open old backups."""
+    """Changes a datastore's storage or its settings.
+
+    It asks for secrets only if the storage changes: a new password would not open old backups.
+    """
 
     NAME = "datastore-storage"
     TITLE = "Set storage"
 
     @cached_property
     def _found(self) -> Datastore:
+        """The datastore. Raises ``Failure`` unless the user may manage it."""
         return self.viewer.call().load_authorized(Datastore, self.id, Right.MANAGE)
 
     @cached_property
     def _present(self) -> str:
-        found = self._found
+        """The name of the storage that matches the datastore's drivers, or "" if none does."""
+        datastore = self._found
         drivers = {
-            "DS_MAD": found.ds_mad,
-            "TM_MAD": _SYNONYMS.get(found.tm_mad, found.tm_mad),
-            "RESTIC_BACKEND": "S3" if buckets.is_s3(found) else "SFTP",
+            "DS_MAD": datastore.ds_mad,
+            "TM_MAD": _SYNONYMS.get(datastore.tm_mad, datastore.tm_mad),
+            "RESTIC_BACKEND": "S3" if buckets.is_s3(datastore) else "SFTP",
         }
-        storages = _STORAGES[Type(found.type)].items()
-        return next((name for name, it in storages if it.drivers.items() <= drivers.items()), "")
+        storages = _STORAGES[Type(datastore.type)].items()
+        return next(
+            (name for name, storage in storages if storage.drivers.items() <= drivers.items()), ""
+        )
 
     @property
     def _former(self) -> _Storage:
+        """The storage that the datastore has before this change."""
         return _STORAGES[Type(self._found.type)][self._present]
 
     @property
     def _is_replaced(self) -> bool:
+        """Whether the user has chosen a different storage than the current one."""
         return self.storage is not self._former
 
     def fields(self) -> Iterator[Field]:
-        found = self._found
+        """Ask for the storage and its settings, and set ``storage``.
+
+        Raises ``Refused`` if the datastore has drivers that this form does not offer.
+        """
+        datastore = self._found
         if not self._present:
             raise Refused("", "Its drivers can be changed only with onedatastore update")
-        yield self.storage_field(Type(found.type), self._present)
+        yield self.storage_field(Type(datastore.type), self._present)
         for field in self.storage.fields:
             if field.control != "password":
-                default = found.template.get(field.name) or field.default
+                default = datastore.template.get(field.name) or field.default
                 yield replace(field, default=default, is_proposal=self._is_replaced)
             elif self._is_replaced:
                 yield field
 
     def call(self) -> ApiCall:
+        """Build the call that updates the changed settings.
+
+        For a different storage, it also sets the drivers and clears the former settings, except
+        secrets.
+        """
         changed = Template()
         # A storage host that is left over would still get the work of a shared mount.
         for field in self._former.fields if self._is_replaced else ():

@@ -1,4 +1,7 @@
-"""Finds the objects that a user must be allowed to use, in order to use a template or a network."""
+"""Finds the objects that a user must be allowed to use, in order to use a template or a network.
+
+A *reference* is a model class, paired with the attributes that give an object's ID or name.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +27,7 @@ from oned.template import Template
 from oned.transactions.fair_scheduling import pause
 
 REFERENCES_MAX = 64
-"""Share looks at this many of an object's references to others."""
+"""The most references to other objects that the Share form checks."""
 
 _Reference = tuple[type[PoolObject], Mapping[str, str]]
 _KEYS: dict[type[PoolObject], tuple[str, str]] = {
@@ -44,11 +47,17 @@ class Dependencies(NamedTuple):
 
 
 def noun(found: type[PoolObject] | PoolObject) -> str:
+    """Return the word by which the console calls an object's kind, such as "image"."""
     return wording.noun(found.KIND.word)
 
 
 async def of(call: Call, shared: PoolObject) -> Dependencies:
-    found: dict[tuple[type[PoolObject], int], PoolObject] = {}
+    """Return the objects that ``shared`` needs, directly or indirectly, and any problems.
+
+    A problem is reported for an object that is missing, forbidden to the caller, or named without
+    its owner, and if there are more than ``REFERENCES_MAX`` references.
+    """
+    needed: dict[tuple[type[PoolObject], int], PoolObject] = {}
     problems: list[str] = []
     waiting = list(islice(_references(call, shared), REFERENCES_MAX + 1))
     for count, (model, items) in enumerate(waiting):
@@ -62,19 +71,20 @@ async def of(call: Call, shared: PoolObject) -> Dependencies:
                 oid = references.find_id(call, model.KIND, items, shared.uid)
             else:
                 oid = int(items[by_id])
-            each = call.load_authorized(model, oid, Right.USE, lock=False)
+            dependency = call.load_authorized(model, oid, Right.USE, lock=False)
         except Failure:
             problems.append(f"One of its {noun(model)}s does not exist, or you may not use it.")
             continue
-        if not any(items.get(it) for it in (by_id, f"{by_name}_UID", f"{by_name}_UNAME")):
+        if not any(items.get(key) for key in (by_id, f"{by_name}_UID", f"{by_name}_UNAME")):
             problems.append(
-                f"It names the {noun(model)} {each.name} without an owner, so each user needs their"
-                f' own of that name. Edit it, and add {by_name}_UNAME = "{each.uname}".'
+                f"It names the {noun(model)} {dependency.name} without an owner, so each user"
+                f" needs their own of that name. Edit it, and add"
+                f' {by_name}_UNAME = "{dependency.uname}".'
             )
-        if (model, oid) not in found:
-            found[model, oid] = each
-            waiting += islice(_references(call, each), REFERENCES_MAX)
-    return Dependencies(list(found.values()), list(dict.fromkeys(problems)))
+        if (model, oid) not in needed:
+            needed[model, oid] = dependency
+            waiting += islice(_references(call, dependency), REFERENCES_MAX)
+    return Dependencies(list(needed.values()), list(dict.fromkeys(problems)))
 
 
 def own_groups(call: Call, found: PoolObject) -> set[int]:
@@ -84,32 +94,41 @@ def own_groups(call: Call, found: PoolObject) -> set[int]:
 
 
 def _references(call: Call, found: PoolObject) -> Iterator[_Reference]:
+    """Yield a network's or VM template's direct references. Other objects have none."""
     if isinstance(found, Network):  # A NIC does not get a group that was deleted.
-        parts: list[checks.Values] = [found.template, *(it.attributes for it in found.ranges)]
+        parts: list[checks.Values] = [
+            found.template,
+            *(address_range.attributes for address_range in found.ranges),
+        ]
         ids = sorted({oid for part in parts for oid in filtering.group_ids(part)})
-        yield from _groups(it for it in ids[:REFERENCES_MAX] if call.peek(SecurityGroup, it))
+        yield from _groups(
+            group_id for group_id in ids[:REFERENCES_MAX] if call.peek(SecurityGroup, group_id)
+        )
     elif isinstance(found, VmTemplate):
         yield from _of_template(found.template)
 
 
 def _of_template(template: Template) -> Iterator[_Reference]:
-    yield from ((Image, it) for it in template.vectors("DISK") if _names(it, Image))
+    """Yield a VM template's references to images, networks, security groups and VM groups."""
+    yield from ((Image, disk) for disk in template.vectors("DISK") if _names(disk, Image))
     with suppress(Failure):  # Create VM explains a malformed reference.
-        yield from ((Image, it) for it in file_images.named_in(template))
+        yield from ((Image, file) for file in file_images.named_in(template))
     for name in ("NIC", "NIC_ALIAS", "PCI", "NIC_DEFAULT"):
         for nic in template.vectors(name):
             if _names(nic, Network):
                 yield Network, nic
             yield from _groups(sorted(filtering.group_ids(nic)))
-    for given in template.vectors("VMGROUP"):
-        if _names(named := {**given, "VMGROUP": given.get("VMGROUP_NAME", "")}, VmGroup):
+    for vm_group in template.vectors("VMGROUP"):
+        if _names(named := {**vm_group, "VMGROUP": vm_group.get("VMGROUP_NAME", "")}, VmGroup):
             yield VmGroup, named
 
 
 def _names(vector: Mapping[str, str], model: type[PoolObject]) -> bool:
+    """Return True if the vector refers to an object of this model, by ID or by name."""
     by_id, by_name = _KEYS[model]
-    return any(vector.get(it) for it in (by_id, by_name))
+    return any(vector.get(key) for key in (by_id, by_name))
 
 
 def _groups(ids: Iterable[int]) -> Iterator[_Reference]:
+    """Return a reference for each security group ID."""
     return ((SecurityGroup, {"ID": str(oid)}) for oid in ids)

@@ -29,7 +29,7 @@ _ALWAYS_SHOWN = ("VMS", "CPU", "MEMORY", "SYSTEM_DISK_SIZE")
 
 @dataclass
 class Verdict:
-    """What would happen now. Without a failure, the real call may still be refused."""
+    """The result of a dry run. Even without a failure, the real call may still be refused."""
 
     failure: Failure | None = None
     warnings: Sequence[str] = ()
@@ -42,10 +42,15 @@ class _NeedsHost(Exception):
 
 class _WithoutHosts(Current):
     def ask(self, _target: Target, _query: Query) -> Result:
+        """Raise ``_NeedsHost`` to end the dry run, instead of querying a host."""
         raise _NeedsHost
 
 
 async def decide(viewer: Viewer, wanted: ApiCall) -> Verdict:
+    """Dry-run a call as the viewer, and return its failure, warnings and quota charges.
+
+    A handler that needs an answer from a host is stopped there, and counts as not failed.
+    """
     services = viewer.services
     method = viewer.api.registry.get(wanted.method)
     arguments = method.bind(wanted.parameters)
@@ -53,6 +58,7 @@ async def decide(viewer: Viewer, wanted: ApiCall) -> Verdict:
         arguments[position] = await templates.parse_long(arguments[position])
 
     async def attempt(call: Call) -> Verdict:
+        """Run the zone's checks and the handler once, and return the outcome as a verdict."""
         call.reader = _WithoutHosts(services)
         call.charges = []
         failure = None
@@ -75,7 +81,11 @@ async def decide(viewer: Viewer, wanted: ApiCall) -> Verdict:
 
 
 def quota_use(viewer: Viewer, charges: Sequence[Charge]) -> list[Json]:
-    """Describe what the charges add, each against the quota that has the least room for it."""
+    """Return a row for each quota metric that the charges affect: use, increase and limit.
+
+    Of the user's and the group's quota, the row shows the one with less room. Quotas that the
+    viewer may not see are left out.
+    """
     totals: dict[tuple[quotas.Holder, str, int], quotas.Usage] = {}
     for uid, gid, usage in charges:
         for owner in ((quotas.USERS, "user", uid), (quotas.GROUPS, "group", gid)):
@@ -91,12 +101,21 @@ def quota_use(viewer: Viewer, charges: Sequence[Charge]) -> list[Json]:
 
 
 def _room(row: Json) -> float:
+    """Return a quota row's limit minus its use, or infinity if it has no limit."""
     return float("inf" if row["limit"] is None else row["limit"] - row["used"])
 
 
 def _rows(
     viewer: Viewer, holder: quotas.Holder, word: str, oid: int, usage: quotas.Usage
 ) -> Iterator[Json]:
+    """Yield the use, increase and limit of each metric that ``usage`` charges to one owner.
+
+    ``word`` is "user" or "group", and ``oid`` the owner's ID. oneadmin has no rows, and unlimited
+    metrics have one only if they are in ``_ALWAYS_SHOWN``.
+
+    Raises:
+        Failure: the viewer may not see this owner.
+    """
     if oid <= ONEADMIN:
         return
     viewer.read(f"one.{word}.info", oid)

@@ -23,13 +23,13 @@ LISTED = 2**20
 """How many characters of a pool's newest objects are read for the options of a field."""
 
 EVERYTHING = "*"
-"""What a field supplies that holds a whole template."""
+"""In ``Field.supplies``: the field holds an entire template, and so supplies any attribute."""
 
 _VERBATIM = ("password", "lines")
 
 
 class Refused(Failure):
-    """A refusal in everyday words, about the field of this name, or about none."""
+    """A failure worded for users, shown at the named ``field``, or for the form if that is ""."""
 
     def __init__(self, field: str, text: str) -> None:
         super().__init__(Code.RPC_API, text)
@@ -58,7 +58,7 @@ class Field:
         supplies: other attributes, vectors or parameters that its answer becomes. A failure that
             names one is shown at this field.
         section: the heading under which it appears.
-        is_proposal: its default is no value of the object, though the form ``EDITS`` that.
+        is_proposal: its default is only a suggestion, not a current value of the edited object.
     """
 
     name: str
@@ -75,6 +75,7 @@ class Field:
 
     @property
     def choices(self) -> Sequence[Option] | None:
+        """The explicit ``options``, or else the words of a ``Choice`` type; None for free input."""
         if self.options is None and isinstance(self.kind, types.Choice):
             return [Option(word, word) for word in self.kind.words]
         return self.options
@@ -88,7 +89,7 @@ class Field:
 
     @property
     def shows_value(self) -> bool:
-        """Whether its control can show the user a value that an object has."""
+        """Whether the control displays ``default`` as a current value of the edited object."""
         is_visible = self.control not in {"hidden", "password", "file"}
         return is_visible and not self.is_proposal and self.preset == self.default
 
@@ -100,7 +101,11 @@ class Field:
             return False
 
     def kept(self) -> str:
-        """Read the default. A stored value that the type refuses must not block other changes."""
+        """Return the default in the API's format, for a field that the user has not changed.
+
+        An invalid default is returned as it is, so that a bad stored value does not block other
+        changes. Only an empty one can raise ``Refused``.
+        """
         try:
             return self.read(self.default)
         except Refused:
@@ -124,7 +129,7 @@ class Field:
             raise Refused(self.name, error.reason) from None
 
     def describe(self) -> Json:
-        """Return what the page needs to draw it."""
+        """Return the JSON from which the page draws the field."""
         kind = self.kind
         shown: Json = {
             "name": self.name,
@@ -134,7 +139,7 @@ class Field:
             "is_required": self.is_required,
             "section": self.section,
             "control": self.control or self._control(),
-            "options": [each._asdict() for each in self.choices or ()],
+            "options": [option._asdict() for option in self.choices or ()],
         }
         if isinstance(kind, types.Size):
             shown["unit"] = kind.unit
@@ -145,9 +150,11 @@ class Field:
 
     @property
     def _is_partial(self) -> bool:
+        """Whether the options are only part of a long list, so that other IDs may be typed."""
         return isinstance(self.options, PartialOptions)
 
     def _control(self) -> str:
+        """Return the name of the input control that suits the field's options or type."""
         if self.choices is not None:
             return "suggest" if self._is_partial else "select"
         match self.kind:
@@ -163,13 +170,13 @@ class Field:
 
 def declared(schema: Schema, *path: str) -> types.Type[Any]:
     """Return the type of an attribute, or of an item such as ``"DISK", "SIZE"``."""
-    found: types.Type[Any] | Schema = schema
+    declaration: types.Type[Any] | Schema = schema
     for name in path:
-        assert isinstance(found, Schema), path
-        field = found.fields[name]
-        found = field.each if isinstance(field, Repeated) else field
-    assert isinstance(found, types.Type), path
-    return found
+        assert isinstance(declaration, Schema), path
+        field = declaration.fields[name]
+        declaration = field.each if isinstance(field, Repeated) else field
+    assert isinstance(declaration, types.Type), path
+    return declaration
 
 
 def options_of(
@@ -180,26 +187,31 @@ def options_of(
     detail: Callable[[etree._Element], str] = lambda _object: "",
     is_stored: bool = False,
 ) -> list[Option]:
-    """List the objects that a pool's method shows the user, by name. Their values are IDs.
+    """Return an option for each object that a list method shows the user, sorted by name.
 
-    ``is_stored`` skips what the method joins to the stored XML, where that is costly.
+    The values are IDs. Of a long list only the newest objects are returned, as ``PartialOptions``.
+    ``keep`` filters the objects' XML, and ``detail`` gives an option's secondary text.
+    ``is_stored`` skips costly data that the method joins to the stored XML.
     """
     listing: Listing = viewer.read(method, *(parameters or (ALL, FROM_START, TO_END)))
     if is_stored:
         listing = Listing(listing.chosen)
     newest = replace(listing, chosen=listing.chosen._replace(order="DESC"))
-    found, is_whole = listings.first_rows(viewer.services.database.reader, newest, LISTED)
+    rows, is_complete = listings.first_rows(viewer.services.database.reader, newest, LISTED)
     options = [
-        Option(each.findtext("ID", ""), each.findtext("NAME", ""), detail(each))
-        for each in parse(f"<POOL>{listing.show(found)}</POOL>")
-        if each.tag == listing.chosen.kind.root and keep(each)
+        Option(element.findtext("ID", ""), element.findtext("NAME", ""), detail(element))
+        for element in parse(f"<POOL>{listing.show(rows)}</POOL>")
+        if element.tag == listing.chosen.kind.root and keep(element)
     ]
-    options.sort(key=lambda each: each.label.casefold())
-    return options if is_whole else PartialOptions(options)
+    options.sort(key=lambda option: option.label.casefold())
+    return options if is_complete else PartialOptions(options)
 
 
 def explain(failure: Failure, fields: Collection[Field] = (), vector: str = "") -> Refused:
-    """Find the field that a failure is about. ``vector`` is the form's ``VECTOR``."""
+    """Convert a failure into a ``Refused`` that names the field that caused it, if any.
+
+    ``vector`` is the vector attribute, such as DISK, whose items the fields are named after.
+    """
     if isinstance(failure, Refused):
         name = failure.field
     else:
@@ -208,11 +220,18 @@ def explain(failure: Failure, fields: Collection[Field] = (), vector: str = "") 
 
 
 def _supplier(attribute: str, fields: Collection[Field], own_vector: str) -> str:
+    """Return the name of the field that provides an attribute such as ``DISK/SIZE``, or "".
+
+    A field that lists it in ``supplies`` is preferred. A field's own name matches only top-level
+    attributes, and items of ``own_vector``.
+    """
     if attribute in {"", subjects.OWN}:
         return ""
     vector, _, item = attribute.rpartition("/")
-    found = [it for it in fields if {attribute, vector, EVERYTHING} & set(it.supplies)]
-    found.sort(key=lambda it: attribute not in it.supplies)
+    candidates = [
+        field for field in fields if {attribute, vector, EVERYTHING} & set(field.supplies)
+    ]
+    candidates.sort(key=lambda field: attribute not in field.supplies)
     if vector.partition("[")[0] in {"", own_vector}:
-        found += [it for it in fields if it.name == item.upper()]
-    return found[0].name if found else ""
+        candidates += [field for field in fields if field.name == item.upper()]
+    return candidates[0].name if candidates else ""

@@ -1,4 +1,4 @@
-"""Foresees which VMs of a host the scheduler cannot move."""
+"""Predicts which VMs the scheduler cannot move when their host is flushed (emptied)."""
 
 from __future__ import annotations
 
@@ -23,10 +23,13 @@ _SHOWN = 5
 
 
 async def obstacles(viewer: Viewer, host_id: int) -> dict[int, str]:
-    """Return why each VM would stay. Those that move take room from the ones after them."""
+    """Simulate moving a host's VMs, and return the reason, by VM ID, for each that would stay.
+
+    VMs that can move use up capacity for those after them. At most ``EXAMINED_MAX`` are examined.
+    """
     call = viewer.call()
     offers = Offers()
-    found = {}
+    reasons = {}
     for store in Datastore.load_all(call.reader, stored_ids(call, Datastore.KIND)):
         offers.put_datastore(store.oid, store)
     for oid in stored_ids(call, Host.KIND):
@@ -36,12 +39,17 @@ async def obstacles(viewer: Viewer, host_id: int) -> dict[int, str]:
         try:
             await _rehearse(viewer, oid, offers)
         except Failure as failure:
-            found[oid] = failure.reason
+            reasons[oid] = failure.reason
         await pause()
-    return found
+    return reasons
 
 
 async def _rehearse(viewer: Viewer, oid: int, offers: Offers) -> None:
+    """Simulate rescheduling a VM, and reserve its capacity on the chosen host in ``offers``.
+
+    Raises:
+        Failure: the VM cannot move.
+    """
     await _decide(viewer, ApiCall("one.vm.action", "resched", oid))
     screening = rescheduling.screen(viewer.call(), oid, offers)
     for _ in screening.slices:
@@ -57,16 +65,18 @@ async def _rehearse(viewer: Viewer, oid: int, offers: Offers) -> None:
 
 
 async def _decide(viewer: Viewer, wanted: ApiCall) -> None:
+    """Dry-run a call, and raise its ``Failure`` if it would be refused."""
     if failure := (await dry_runs.decide(viewer, wanted)).failure:
         raise failure
 
 
 def notes(viewer: Viewer, staying: dict[int, str]) -> list[str]:
+    """Return a sentence with the reason for the first few VMs that stay, and count the rest."""
     names = Names(viewer)
-    found = [
+    sentences = [
         f"{names.of('vm', oid) or 'A VM that you may not see'} cannot move."
         f" {wording.sentence(messages.plain(reason))}"
         for oid, reason in sorted(staying.items())[:_SHOWN]
     ]
-    more = len(staying) - len(found)
-    return found + [f"{more} more cannot move."] * bool(more)
+    more = len(staying) - len(sentences)
+    return [*sentences, f"{more} more cannot move."] if more else sentences

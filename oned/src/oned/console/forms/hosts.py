@@ -1,4 +1,4 @@
-"""Adding hosts and taking them out of service; moving the zone's leadership."""
+"""Console forms that add hosts, take them out of service, and move the zone's leadership."""
 
 from __future__ import annotations
 
@@ -20,6 +20,7 @@ class NewHost(Form):
     TITLE = "Add host"
 
     def fields(self) -> Iterator[Field]:
+        """Ask for the host's name, hypervisor and cluster."""
         hint = "A name or address at which the machine has libvirt and accepts the zone's SSH key."
         yield Field("NAME", "Name", hint=hint, is_required=True)
         hint = "qemu works without hardware virtualization, and dummy only simulates a host."
@@ -29,13 +30,17 @@ class NewHost(Form):
         yield cluster_field(self)
 
     def call(self) -> ApiCall:
+        """Build the call that adds the host, with one driver for both monitoring and VMs."""
         name = self.values["NAME"]
         driver = self.values["DRIVER"]
         return ApiCall("one.host.allocate", name, driver, driver, self.number("CLUSTER"))
 
 
 def cluster_field(form: Form) -> Field:
-    """Without an answer, the API takes the default cluster, which needs no right on it."""
+    """Build the field that selects a cluster, which only administrators must fill in.
+
+    Without an answer, the API uses the default cluster, which needs no right on that cluster.
+    """
     options = options_of(form.viewer, "one.clusterpool.info")
     is_admin = form.viewer.caller.is_admin
     return Field(
@@ -53,6 +58,7 @@ class Enable(Form):
     TITLE = "Enable"
 
     def call(self) -> ApiCall:
+        """Build the call that enables the host."""
         return ApiCall("one.host.status", self.id, _ENABLE)
 
 
@@ -61,6 +67,7 @@ class Disable(Form):
     TITLE = "Disable"
 
     def call(self) -> ApiCall:
+        """Build the call that disables the host."""
         return ApiCall("one.host.status", self.id, _DISABLE)
 
 
@@ -69,6 +76,7 @@ class Check(Form):
     TITLE = "Check"
 
     def call(self) -> ApiCall:
+        """Build the ``one.host.check`` call for the host."""
         return ApiCall("one.host.check", self.id)
 
 
@@ -78,13 +86,17 @@ class Flush(Disable):
     WARNING = "This disables the host, and lets the scheduler move its VMs to other hosts."
 
     async def forecast(self, call: ApiCall) -> list[str]:  # noqa: ARG002
+        """Return notes on the VMs that the scheduler could not move off the host."""
         return flushes.notes(self.viewer, await flushes.obstacles(self.viewer, self.id))
 
     async def follow_up(self, answer: int, send: Send) -> list[str]:
-        """A VM that cannot move yet is marked too: it leaves once it can."""
+        """Mark each VM of the host ``answer`` for rescheduling. Return notes on those that stay.
+
+        A VM that cannot move yet is marked too, so that it leaves once it can.
+        """
         staying = await self.viewer.charged(flushes.obstacles(self.viewer, answer))
-        for found in self.viewer.document("one.host.info", answer).findall("VMS/ID"):
-            oid = int(found.text or 0)
+        for vm_id in self.viewer.document("one.host.info", answer).findall("VMS/ID"):
+            oid = int(vm_id.text or 0)
             try:
                 await send(ApiCall("one.vm.action", "resched", oid))
             except Failure as failure:
@@ -103,6 +115,7 @@ class Fenced(Form):
     )
 
     def call(self) -> ApiCall:
+        """Build the call that confirms that the host is powered off."""
         return ApiCall("one.host.fenced", self.id)
 
 
@@ -113,14 +126,16 @@ class Transfer(Form):
     ID_OF = "server"
 
     def call(self) -> ApiCall:
+        """Build the call that transfers leadership to the server ``id``."""
         return ApiCall("one.zone.transferleader", self.viewer.services.zone_id, self.id)
 
     def notes(self) -> list[str]:
+        """Return notes on the pause of writes, and on any impairments of the new leader."""
         notes = ["Changes pause for a moment while the leadership moves."]
         zone = self.viewer.document("one.zone.fitness", self.viewer.services.zone_id)
         for server in zone.iterfind(f"SERVER_POOL/SERVER[ID='{self.id}'][STATE='impaired']"):
             name = server.findtext("NAME")
-            notes += [f"{name} {it.text}." for it in server.iterfind("IMPAIRMENT/DETAIL")]
+            notes += [f"{name} {detail.text}." for detail in server.iterfind("IMPAIRMENT/DETAIL")]
             if zone.findtext("AUTO_TRANSFER") == "1" and not server.findtext("DESPITE"):
                 notes.append("It will hand over again if another server is fitter.")
         return notes
@@ -133,7 +148,9 @@ class Release(Form):
     ID_OF = "server"
 
     def call(self) -> ApiCall:
+        """Build the call that unpins the leader, so that automatic transfers apply again."""
         return ApiCall("one.zone.releaseleader", self.viewer.services.zone_id)
 
     def notes(self) -> list[str]:
+        """Return a note that an impaired leader will hand over once it is released."""
         return ["The server is no longer kept. If it is impaired, it hands over to a fitter one."]

@@ -1,4 +1,4 @@
-"""New images (empty, or from a file or a URL), changes to one, and templates from backups."""
+"""Console forms that create images, set their persistence, and restore backups as templates."""
 
 from __future__ import annotations
 
@@ -29,23 +29,24 @@ _URL = types.Pattern(r"https?://\S+", "an address that begins with http:// or ht
 
 
 def _free(store: etree._Element) -> str:
+    """Describe a datastore's free space, such as "10 GB free"; "" if it is not measured."""
     is_measured = store.findtext("TOTAL_MB") != "0"
     return f"{wording.size(int(store.findtext('FREE_MB') or 0))} free" if is_measured else ""
 
 
 def datastore_field(viewer: Viewer, *, for_files: bool = False) -> Field:
-    """Ask for an image or file datastore. The default is one that has reported its space."""
+    """Build the field that selects an image or file datastore, by default a measured one."""
     wanted = str(int(datastores.Type.FILE_DS if for_files else datastores.Type.IMAGE_DS))
     options = options_of(
         viewer,
         "one.datastorepool.info",
-        keep=lambda it: it.findtext("TYPE") == wanted,
+        keep=lambda store: store.findtext("TYPE") == wanted,
         detail=_free,
     )
     return Field(
         "FILE_DATASTORE" if for_files else "DATASTORE_ID",
         "File datastore" if for_files else "Datastore",
-        default=next((it.value for it in options if it.detail), ""),
+        default=next((option.value for option in options if option.detail), ""),
         is_required=True,
         options=options,
         supplies=("datastore_id",),
@@ -54,23 +55,26 @@ def datastore_field(viewer: Viewer, *, for_files: bool = False) -> Field:
 
 class _NewImage(Form):
     def fields(self) -> Iterator[Field]:
+        """Ask for the image's name and type, and for a datastore that suits the type."""
         yield name_field()
         yield Field("TYPE", "Type", is_required=True, options=_TYPES)
         yield datastore_field(self.viewer, for_files=self.typed.get("TYPE") in _FILES)
 
     def call(self) -> ApiCall:
+        """Build the call that creates the image, with the other answers as its attributes."""
         names = [name for name in self.asked if "DATASTORE" not in name]
         datastore = max(self.number("DATASTORE_ID"), self.number("FILE_DATASTORE"))
         return ApiCall("one.image.allocate", self.template(*names).to_text(), datastore)
 
 
 class Upload(_NewImage):
-    """The page describes the file, and sends it to ``/console/upload/ID`` afterwards."""
+    """Creates an image for an upload. The page then sends the file to ``/console/upload/ID``."""
 
     NAME = "image-upload"
     TITLE = "Upload"
 
     def fields(self) -> Iterator[Field]:
+        """Ask for name, type and datastore, with hidden fields that describe the file."""
         yield from super().fields()
         yield Field(
             "PATH", "The file's name", is_required=True, control="hidden", supplies=("SIZE",)
@@ -80,6 +84,7 @@ class Upload(_NewImage):
         yield Field("SHA256", "The file's checksum", _SHA256, "0" * 64, control="hidden")
 
     def notes(self) -> list[str]:
+        """Return a note to keep the tab open, with the upload's idle timeout."""
         minutes = uploads.IDLE_SECONDS // 60
         return [f"Keep this tab open. An upload is given up after {minutes} minutes without data."]
 
@@ -89,6 +94,7 @@ class Download(_NewImage):
     TITLE = "Download"
 
     def fields(self) -> Iterator[Field]:
+        """Ask for the URL, the image's name, type and datastore, and an optional checksum."""
         hint = "The datastore's host downloads it, and converts it if needed."
         yield Field("PATH", "URL", _URL, hint=hint, is_required=True, supplies=("SIZE",))
         yield from super().fields()
@@ -100,6 +106,9 @@ class Empty(_NewImage):
     TITLE = "Add empty image"
 
     def fields(self) -> Iterator[Field]:
+        """Ask for an empty image's name, size, type, datastore, format, file system,
+        persistence.
+        """
         yield name_field()
         yield Field("SIZE", "Size", attributes.SIZE, "10240", is_required=True)
         kinds = [it for it in _TYPES if it.value in {"OS", "DATABLOCK"}]
@@ -112,6 +121,7 @@ class Empty(_NewImage):
 
 
 def _persistence(default: str) -> Field:
+    """Build the checkbox that makes an image persistent."""
     hint = "One VM at a time may use it, and what that VM writes stays in the image."
     return Field("PERSISTENT", "Persistent", types.BOOLEAN, default, hint)
 
@@ -121,30 +131,35 @@ class Persistence(Form):
     TITLE = "Set persistence"
 
     def fields(self) -> Iterator[Field]:
+        """Ask whether the image is persistent, prefilled with its current setting."""
         is_on = self.viewer.document("one.image.info", self.id).findtext("PERSISTENT") == "1"
         yield _persistence(types.BOOLEAN.format(is_on))
 
     def call(self) -> ApiCall:
+        """Build the call that makes the image persistent or non-persistent."""
         return ApiCall("one.image.persistent", self.id, self.flag("PERSISTENT"))
 
 
 class Restore(Form):
-    """``item`` is an increment, or -1 for the last."""
+    """Restores a backup as images and a template. ``item`` is an increment, or -1 for the last."""
 
     NAME = "image-restore"
     TITLE = "Restore as template"
     EDITS = False
 
     def fields(self) -> Iterator[Field]:
+        """Ask for a name, a datastore, and whether to use new network addresses."""
         yield name_field()
         yield datastore_field(self.viewer)
         hint = "Needed while the VM that was backed up still has its own."
         yield Field("NO_IP", "Use new addresses", types.BOOLEAN, "YES", hint)
 
     def call(self) -> ApiCall:
+        """Build the call that restores the backup's increment ``item`` as images and a template."""
         options = self.template("NAME", "NO_IP")
         options.set("INCREMENT_ID", str(self.item))
         return ApiCall("one.image.restore", self.id, self.number("DATASTORE_ID"), options.to_text())
 
     def notes(self) -> list[str]:
+        """Return a note that no existing VM changes."""
         return ["This creates images and a template for a new VM. No existing VM changes."]

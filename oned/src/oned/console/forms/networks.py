@@ -1,4 +1,4 @@
-"""Virtual networks and their address ranges."""
+"""Console forms for virtual networks and their address ranges."""
 
 from __future__ import annotations
 
@@ -47,6 +47,7 @@ _DRIVERS = {
 
 
 def _gateway_note(gateway: Address) -> str:
+    """Return the note that the gateway lies inside the range, so that a VM could lease it."""
     return (
         f"The gateway {gateway} is among these addresses. Virtual routers may take it. A VM gets it"
         " only if it asks for it, or if no other is free. Hold the address to rule that out."
@@ -54,10 +55,12 @@ def _gateway_note(gateway: Address) -> str:
 
 
 def _leased_note(viewer: Viewer, network: Network, gateway: Address) -> str:
-    """Say who has a gateway's address already; empty if it is free."""
+    """Return a note on who has leased or holds the gateway's address; "" if nobody does."""
     wanted = {"IP" if isinstance(gateway, IPv4Address) else "IP6": str(gateway)}
-    for each, index in ranges.matching(network.ranges, wanted):
-        if (holder := StoredLeases(viewer.call(), network.oid, each).holder(index)) is None:
+    for address_range, index in ranges.matching(network.ranges, wanted):
+        if (
+            holder := StoredLeases(viewer.call(), network.oid, address_range).holder(index)
+        ) is None:
             continue
         kind, oid = holders.split(holder)
         if holder == holders.HELD:
@@ -74,29 +77,41 @@ def _leased_note(viewer: Viewer, network: Network, gateway: Address) -> str:
 
 
 class _WithRange(Form):
-    """Asks for a prefix, or for a first address and a count; and for what guests are told."""
+    """Base of the forms that define an address range, with the guests' mask and gateway.
+
+    The user enters a prefix, or a first address and a count.
+    """
 
     VECTOR = "AR"
     EDITS = False
 
     def inherited(self, _name: str) -> str:
-        """Return the network's value of an attribute, which applies if its field stays empty."""
+        """Return the network's value of an attribute, which applies if its field stays empty.
+
+        This default implementation returns "", as a new network has no values yet.
+        """
         return ""
 
     @property
     def _is_ip6(self) -> bool:
+        """Whether the entered address looks like IPv6."""
         return ":" in self.typed.get("IP", "")
 
     @property
     def _has_prefix(self) -> bool:
+        """Whether the address was entered in CIDR notation."""
         return "/" in self.typed.get("IP", "")
 
     @property
     def _gateway_name(self) -> str:
+        """The gateway's attribute for the entered IP version: GATEWAY or GATEWAY6."""
         return "GATEWAY6" if self._is_ip6 else "GATEWAY"
 
     def range_fields(self, section: str = "") -> Iterator[Field]:
+        """Yield the fields for a range's start, size, mask or prefix length, and gateway."""
+
         def field(name: str, label: str, kind: types.Type[Any], empty: str = "") -> Field:
+            """Build a field in this section. ``empty`` says what leaving it empty means."""
             return Field(name, label, kind, hint=empty and f"Empty: {empty}.", section=section)
 
         first = replace(field("IP", "Prefix or first address", _START), is_required=True)
@@ -116,11 +131,15 @@ class _WithRange(Form):
 
     @cached_property
     def _gateway(self) -> Address | None:
+        """The entered gateway, or else the network's, or None."""
         return types.IP.read(self.values["GATEWAY"] or self.inherited(self._gateway_name), None)
 
     @cached_property
     def _span(self) -> Span | None:
-        """The range, once the user has entered enough of it."""
+        """The entered range, or None while its start or size is missing.
+
+        Raises ``Refused`` if the addresses, mask and gateway do not fit together.
+        """
         if not self.values["IP"]:
             return None
         start, length = _START.parse(self.values["IP"])
@@ -140,6 +159,7 @@ class _WithRange(Form):
         return span if span.size else None
 
     def notes(self) -> list[str]:
+        """Return notes on the addresses that a prefix yields, and on problems with the gateway."""
         if (span := self._span) is None:
             return []
         notes = []
@@ -156,6 +176,7 @@ class _WithRange(Form):
         return notes
 
     def range(self) -> dict[str, str]:
+        """Return the items of the range's AR vector: type, start, and size and prefix if known."""
         kind, key = ("IP6_STATIC", "IP6") if self._is_ip6 else ("IP4", "IP")
         if (span := self._span) is None:
             return {"TYPE": kind, key: self.values["IP"]}
@@ -165,13 +186,17 @@ class _WithRange(Form):
         return items
 
     def settings(self) -> dict[str, str]:
-        """Return what the guests of this range are told, unless the network says the same."""
-        found = {self._gateway_name: self.values["GATEWAY"]}
+        """Return the range's gateway, mask and network address, unless empty or inherited."""
+        attributes = {self._gateway_name: self.values["GATEWAY"]}
         if self._span and (subnet := self._span.subnet) and not self._is_ip6:
-            found |= {_MASK: str(subnet.netmask)}
+            attributes |= {_MASK: str(subnet.netmask)}
             if self._has_prefix or self.inherited(_ADDRESS):
-                found |= {_ADDRESS: str(subnet.network_address)}
-        return {name: it for name, it in found.items() if it and it != self.inherited(name)}
+                attributes |= {_ADDRESS: str(subnet.network_address)}
+        return {
+            name: value
+            for name, value in attributes.items()
+            if value and value != self.inherited(name)
+        }
 
 
 class NewNetwork(_WithRange):
@@ -179,6 +204,7 @@ class NewNetwork(_WithRange):
     TITLE = "Add network"
 
     def fields(self) -> Iterator[Field]:
+        """Ask for the name, driver settings, cluster, users, first range and DNS servers."""
         yield name_field()
         names = {**_DRIVERS, **{it: it for it in drivers.DRIVERS if it not in _DRIVERS}}
         options = [Option(name, label, name) for name, label in names.items()]
@@ -198,6 +224,11 @@ class NewNetwork(_WithRange):
         yield replace(_DNS, section="Addresses")
 
     def call(self) -> ApiCall:
+        """Build the call that creates the network with its first range.
+
+        An empty VLAN ID is assigned automatically, and choosing a group restricts access to that
+        group.
+        """
         template = self.template("NAME", "VN_MAD", "BRIDGE", "PHYDEV", *drivers.IDS, "DNS")
         for name, value in self.settings().items():
             template.set(name, value)
@@ -213,6 +244,7 @@ class NewNetwork(_WithRange):
 
 
 def _group_field(viewer: Viewer) -> Field:
+    """Build the field that restricts a new network to one group, or leaves access to VDCs."""
     groups = options_of(viewer, "one.grouppool.info")
     options = type(groups)(Option(it.value, f"Only the group {it.label}") for it in groups)
     options.insert(0, Option("", "The groups whose VDC includes it"))
@@ -226,18 +258,20 @@ class EditNetwork(Form):
 
     @cached_property
     def network(self) -> Network:
+        """The edited network. Raises ``Failure`` unless the user may use it."""
         return self.viewer.call().load_authorized(Network, self.id, Right.USE, lock=False)
 
     def fields(self) -> Iterator[Field]:
+        """Ask for mask, gateways and DNS, and for traffic filtering if the driver supports it."""
         network = self.viewer.network(self.id)
-        now = Template()
+        current = Template()
         for name in (*_OF_GUESTS, "DNS", _GROUPS):
-            now.set(name, network.findtext(f"TEMPLATE/{name}") or "")
+            current.set(name, network.findtext(f"TEMPLATE/{name}") or "")
         has_ip6 = any(it.ip6 is not None or it.has_slaac for it in self.network.ranges)
         for name, label in _OF_GUESTS.items():
-            if name != "GATEWAY6" or has_ip6 or now.get(name):
-                yield Field(name, label, declared(NETWORK, name), now.get(name))
-        yield replace(_DNS, default=now.get("DNS"))
+            if name != "GATEWAY6" or has_ip6 or current.get(name):
+                yield Field(name, label, declared(NETWORK, name), current.get(name))
+        yield replace(_DNS, default=current.get("DNS"))
         driver = summaries.driver(network)
         if filtering.is_on_switch(driver) and self.viewer.caller.is_admin:
             yield Field(
@@ -248,7 +282,7 @@ class EditNetwork(Form):
                 hint="Also for running VMs. Hosts need a sudo rule for ovs-ofctl.",
             )
         if filtering.is_filtered(driver):
-            chosen = now.get(_GROUPS).replace(",", " ").split()
+            chosen = current.get(_GROUPS).replace(",", " ").split()
             options = options_of(self.viewer, "one.secgrouppool.info", is_stored=True)
             known = {it.value for it in options}
             options += [Option(it, f"Security group {it}") for it in chosen if it not in known]
@@ -258,22 +292,38 @@ class EditNetwork(Form):
             )
 
     def _spans(self, name: str) -> list[Span]:
-        """The IPv4 ranges that do not override this attribute, with the mask they would have."""
+        """Return the IPv4 ranges that inherit the attribute ``name``, with their mask after the
+        edit.
+        """
         spans = []
-        for each in self.network.ranges:
-            if each.ip is not None and not each.attributes.get(name):
-                is_own = each.attributes.get(_MASK) or _MASK not in self.changed
-                mask = self.network.attribute(each.id, _MASK) if is_own else self.values[_MASK]
-                spans.append(Span(first := IPv4Address(each.ip), each.size, subnet_of(first, mask)))
+        for address_range in self.network.ranges:
+            if address_range.ip is not None and not address_range.attributes.get(name):
+                is_own = address_range.attributes.get(_MASK) or _MASK not in self.changed
+                mask = (
+                    self.network.attribute(address_range.id, _MASK)
+                    if is_own
+                    else self.values[_MASK]
+                )
+                spans.append(
+                    Span(
+                        first := IPv4Address(address_range.ip),
+                        address_range.size,
+                        subnet_of(first, mask),
+                    )
+                )
         return spans
 
     @cached_property
     def _gateway(self) -> Address | None:
-        """The gateway, if the user has changed it or the mask."""
+        """The IPv4 gateway if the user has changed it or the mask, and otherwise None."""
         is_affected = _MASK in self.changed or "GATEWAY" in self.changed
         return types.IP.read(self.values["GATEWAY"], None) if is_affected else None
 
     def _check_together(self) -> None:
+        """Raise ``Refused`` if a new mask does not fit a range, or no range reaches the gateway.
+
+        Nothing is checked unless the mask or the gateway was changed.
+        """
         for span in self._spans(_MASK) if _MASK in self.changed else ():
             span.check(_MASK, _MASK)
         if (gateway := self._gateway) and (spans := self._spans("GATEWAY")):
@@ -282,13 +332,19 @@ class EditNetwork(Form):
                 raise Refused(name, spans[0].unreachable(gateway))
 
     def notes(self) -> list[str]:
+        """Return notes on a changed gateway that is unreachable, leased or inside a range."""
         gateway6 = (
             types.IP.read(self.values["GATEWAY6"], None) if "GATEWAY6" in self.changed else None
         )
         leased = _leased_note(self.viewer, self.network, gateway6) if gateway6 else ""
-        return [it for it in (*self._ip4_notes(), leased) if it]
+        return [note for note in (*self._ip4_notes(), leased) if note]
 
     def _ip4_notes(self) -> list[str]:
+        """Return notes on an IPv4 gateway that is unreachable, leased or inside a range.
+
+        There are none unless the gateway or the mask was changed. Raises ``Refused`` if they are
+        inconsistent.
+        """
         if (gateway := self._gateway) is None:
             return []
         self._check_together()
@@ -299,6 +355,10 @@ class EditNetwork(Form):
         return notes + [_gateway_note(gateway) for it in spans if gateway in it][:1]
 
     def call(self) -> ApiCall:
+        """Validate mask and gateway, and build the call that updates the changed attributes.
+
+        A new mask also updates NETWORK_ADDRESS, if the network has one.
+        """
         self._check_together()
         changed = Template()
         for name in self.changed:
@@ -315,21 +375,26 @@ class AddRange(_WithRange):
 
     @cached_property
     def _shown(self) -> etree._Element:
+        """The network's XML without leases, as the user may see it."""
         return self.viewer.network(self.id)
 
     def inherited(self, name: str) -> str:
+        """Return the network's value of an attribute in canonical form, or "" if it has none."""
         return declared(NETWORK, name).canonical(self._shown.findtext(f"TEMPLATE/{name}") or "")
 
     def fields(self) -> Iterator[Field]:
+        """Ask for the new range's start, size, mask and gateway."""
         return self.range_fields()
 
     def notes(self) -> list[str]:
+        """Return the notes on the range, and on an entered gateway that is already leased."""
         gateway = self._gateway if self.values["GATEWAY"] else None
         network = self.viewer.call().load_authorized(Network, self.id, Right.USE, lock=False)
         leased = _leased_note(self.viewer, network, gateway) if gateway else ""
-        return [it for it in (*super().notes(), leased) if it]
+        return [note for note in (*super().notes(), leased) if note]
 
     def call(self) -> ApiCall:
+        """Build the call that adds the range, with the settings that differ from the network's."""
         template = Template()
         template.add("AR", Vector(self.range() | self.settings()))
         return ApiCall("one.vn.add_ar", self.id, template.to_text())
@@ -341,6 +406,7 @@ class RemoveRange(Form):
     WARNING = "No VM gets an address from this range any more."
 
     def call(self) -> ApiCall:
+        """Build the call that removes the address range ``item``."""
         return ApiCall("one.vn.rm_ar", self.id, self.item)
 
 
@@ -351,10 +417,12 @@ class HoldAddress(Form):
     METHOD = "one.vn.hold"
 
     def fields(self) -> Iterator[Field]:
+        """Ask for the address that no VM is to get."""
         hint = "No VM gets it until you release it."
         yield Field("IP", "Address", types.IP, hint=hint, is_required=True)
 
     def call(self) -> ApiCall:
+        """Build the call that puts the address on hold, or releases it in ``ReleaseAddress``."""
         template = Template()
         template.add("LEASES", Vector({"IP": self.values["IP"]}))
         return ApiCall(self.METHOD, self.id, template.to_text())
@@ -367,4 +435,5 @@ class ReleaseAddress(HoldAddress):
     WARNING = "A VM may get this address."
 
     def fields(self) -> Iterator[Field]:
+        """Yield a hidden field, in which the page passes the address to release."""
         yield Field("IP", "Address", types.IP, is_required=True, control="hidden")

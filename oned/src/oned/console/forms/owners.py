@@ -35,30 +35,46 @@ _KEPT = {
 
 
 def _users(form: Form, keep: Callable[[etree._Element], object] = lambda _it: True) -> list[Option]:
+    """Return options for the visible users that pass ``keep``, without the service account."""
     return options_of(
         form.viewer,
         "one.userpool.info",
-        keep=lambda it: it.findtext("NAME") != services.NAME and keep(it),
-        detail=lambda it: it.findtext("GNAME", ""),
+        keep=lambda user: user.findtext("NAME") != services.NAME and keep(user),
+        detail=lambda user: user.findtext("GNAME", ""),
         is_stored=True,
     )
 
 
 def _groups(form: Form) -> list[Option]:
+    """Return options for the groups that the user may see."""
     return options_of(form.viewer, "one.grouppool.info", is_stored=True)
 
 
 def _with(options: list[Option], oid: int, name: str) -> list[Option]:
-    """Offer the present value even if it is deleted, or hidden from the user."""
+    """Insert an option for ``oid`` at the front of ``options`` if it is missing; return the list.
+
+    This offers the current value even if it is deleted, or hidden from the user.
+    """
     if all(it.value != str(oid) for it in options):
         options.insert(0, Option(str(oid), name))
     return options
 
 
 class _NewOwner(Form):
-    """Proposes the new owner's primary group, unless they are in the objects' groups already."""
+    """Base of the forms that ask for a new owner and group."""
 
     def owner_fields(self, uid: int, name: str, gids: Collection[int], now: str) -> Iterator[Field]:
+        """Yield the fields for the new owner and the new group.
+
+        The new owner's primary group is proposed, unless they are already in all of the objects'
+        groups.
+
+        Args:
+            uid: the current owner's ID.
+            name: the current owner's name.
+            gids: the objects' current groups.
+            now: the label of the option that keeps the groups.
+        """
         users = _with(_users(self), uid, name)
         owner = Field("OWNER", "Owner", default=str(uid), is_required=True, options=users)
         yield replace(owner, supplies=("user_id",))
@@ -66,9 +82,11 @@ class _NewOwner(Form):
         groups = _groups(self)
         with suppress(Failure, ValueError):
             chosen = int(owner.read(self.typed.get("OWNER", owner.preset)))
-            heir = self.viewer.call().load_authorized(User, chosen, Right.USE)
-            if not heir.groups >= set(gids) and any(it.value == str(heir.gid) for it in groups):
-                default = str(heir.gid)
+            new_owner = self.viewer.call().load_authorized(User, chosen, Right.USE)
+            if not new_owner.groups >= set(gids) and any(
+                it.value == str(new_owner.gid) for it in groups
+            ):
+                default = str(new_owner.gid)
         groups.insert(0, Option(_AS_IT_IS, now, "unchanged"))
         yield Field(
             "GROUP",
@@ -82,7 +100,10 @@ class _NewOwner(Form):
         )
 
     def heir(self, uid: int) -> tuple[int, int]:
-        """Return the new user and group, as ``chown`` takes them."""
+        """Return the chosen user and group IDs for ``chown``, with ``NO_OID`` for "unchanged".
+
+        ``uid`` is the current owner.
+        """
         gid = NO_OID if self.values["GROUP"] == _AS_IT_IS else self.number("GROUP")
         return NO_OID if self.number("OWNER") == uid else self.number("OWNER"), gid
 
@@ -93,26 +114,30 @@ class _ChangeOwner(_NewOwner):
 
     @cached_property
     def _found(self) -> PoolObject:
+        """The object to change. Raises ``Failure`` unless the user may manage it."""
         call = self.viewer.call()
-        found: PoolObject = call.load_authorized(
+        target: PoolObject = call.load_authorized(
             self.RESOURCE.model, self.id, Right.MANAGE, lock=False
         )
-        return found
+        return target
 
     def fields(self) -> Iterator[Field]:
-        found = self._found
-        return self.owner_fields(found.uid, found.uname, [found.gid], found.gname)
+        """Ask for the object's new owner and group."""
+        target = self._found
+        return self.owner_fields(target.uid, target.uname, [target.gid], target.gname)
 
     def call(self) -> ApiCall:
         return ApiCall(f"one.{self.RESOURCE.noun}.chown", self.id, *self.heir(self._found.uid))
 
     def notes(self) -> list[str]:
+        """Return notes on related objects that keep their owner, and on the new group's access."""
         uid, gid = self.heir(self._found.uid)
         is_shared = gid not in (NO_OID, self._found.gid) and self._found.permissions.group(
             Right.USE
         )
         notes = [_KEPT.get(self.RESOURCE.noun)] if uid != NO_OID else []
-        notes += ["It is shared with its group, so the new group can use it."] * is_shared
+        if is_shared:
+            notes.append("It is shared with its group, so the new group can use it.")
         return list(filter(None, notes))
 
 
@@ -126,12 +151,18 @@ class _OfUser(Form):
     objects: Sequence[handover.Owned]
 
     async def load(self) -> None:
+        """Set ``user`` and the ``objects`` that they own.
+
+        Raise ``Failure`` without MANAGE rights.
+        """
         self.user = self.viewer.call().load_authorized(User, self.id, Right.MANAGE)
         self.objects = await belongings(self.viewer, self.id)
 
     def other_zones(self) -> list[str]:
+        """Return a note that objects in other zones do not change; none outside a federation."""
         is_federated = self.viewer.services.membership.epoch is not None
-        return ["Objects in other zones do not change. Transfer them in each zone."] * is_federated
+        note = "Objects in other zones do not change. Transfer them in each zone."
+        return [note] if is_federated else []
 
 
 class TransferOwnership(_OfUser, _NewOwner):
@@ -139,6 +170,7 @@ class TransferOwnership(_OfUser, _NewOwner):
     TITLE = "Transfer ownership"
 
     def fields(self) -> Iterator[Field]:
+        """Ask for the new owner and group. Raise ``Failure`` if the user owns nothing."""
         if not self.objects:
             raise action_error(f"The user {self.user.name} owns nothing in this zone")
         gids = {it.gid for it in self.objects}
@@ -146,15 +178,17 @@ class TransferOwnership(_OfUser, _NewOwner):
 
     @cached_property
     def _changing(self) -> tuple[Sequence[handover.Owned], Sequence[handover.Owned]]:
-        """All objects that would change, and those that one call takes."""
+        """All objects that the transfer would change, and the first batch, which fits one call."""
         objects = handover.changing(self.objects, self.id, *self.heir(self.id))
         return objects, handover.first_part(objects)
 
     def call(self) -> ApiCall:
+        """Build the call that transfers the user's objects, or their first batch if too many."""
         objects, part = self._changing
         return ApiCall("one.user.handover", self.id, *self.heir(self.id), len(part) < len(objects))
 
     def warning(self) -> str:
+        """Return a warning if one call cannot transfer all objects, and otherwise ""."""
         objects, part = self._changing
         if len(part) == len(objects):
             return ""
@@ -164,11 +198,14 @@ class TransferOwnership(_OfUser, _NewOwner):
         )
 
     def notes(self) -> list[str]:
+        """Return notes on the objects that will be transferred, or ask for a different choice."""
         objects, _ = self._changing
         if not objects:
             return [f"Choose another owner or group for {counted(self.objects)}."]
         notes = [f"This transfers {counted(objects)}. VMs keep running."]
-        return notes + [_SHARING] * (self.values["GROUP"] != _AS_IT_IS) + self.other_zones()
+        if self.values["GROUP"] != _AS_IT_IS:
+            notes.append(_SHARING)
+        return notes + self.other_zones()
 
 
 class Move(_OfUser):
@@ -177,9 +214,13 @@ class Move(_OfUser):
 
     @cached_property
     def _in_group(self) -> list[handover.Owned]:
+        """The user's objects that belong to their current primary group."""
         return [it for it in self.objects if it.gid == self.user.gid]
 
     def fields(self) -> Iterator[Field]:
+        """Ask for the new primary group and, where supported, what happens to the user's
+        objects.
+        """
         user = self.user
         viewer = self.viewer
         yield Field(
@@ -202,10 +243,14 @@ class Move(_OfUser):
         yield Field("OBJECTS", "Their objects", hint=hint, is_required=True, options=options)
         if self.typed.get("OBJECTS") == _COLLEAGUE:
             members = set(viewer.call().load(Group, user.gid).users) - {self.id}
-            others = _users(self, lambda it: int(it.findtext("ID", "")) in members)
+            others = _users(self, lambda element: int(element.findtext("ID", "")) in members)
             yield Field("OWNER", "Owner", is_required=True, options=others, supplies=("user_id",))
 
     def call(self) -> ApiCall:
+        """Build ``one.user.chgrp``, or ``one.user.move`` if the objects move or change owner too.
+
+        Raises ``Refused`` if objects would go to another member while the group stays the same.
+        """
         if self.values.get("OBJECTS", _STAY) == _STAY:
             return ApiCall("one.user.chgrp", self.id, self.number("GROUP"))
         if self.values["OBJECTS"] == _COLLEAGUE and self.number("GROUP") == self.user.gid:
@@ -213,10 +258,12 @@ class Move(_OfUser):
         return ApiCall("one.user.move", self.id, self.number("GROUP"), self.number("OWNER"))
 
     def warning(self) -> str:
+        """Return a warning if the move makes the user an administrator, and otherwise ""."""
         is_promoted = self.number("GROUP") == ONEADMIN and ONEADMIN not in self.user.groups
         return "The members of oneadmin may do everything." if is_promoted else ""
 
     def notes(self) -> list[str]:
+        """Return notes on how the move affects the user's memberships, objects and quotas."""
         user = self.user
         gid = self.number("GROUP")
         notes = []

@@ -1,4 +1,4 @@
-"""Security groups and their rules. The API replaces all rules at once."""
+"""Console forms for security groups and their rules. The API replaces all rules together."""
 
 from __future__ import annotations
 
@@ -37,6 +37,7 @@ class _Addresses(types.Type[dict[str, str]]):
     """An address, a prefix or a range, as the IP and SIZE of a rule."""
 
     def parse(self, text: str) -> dict[str, str]:
+        """Convert an address, prefix or range into a rule's IP and SIZE, or raise ``BadValue``."""
         start, dash, end = types.bare(text).partition("-")
         try:
             first = ip_network(start.strip())
@@ -50,6 +51,7 @@ class _Addresses(types.Type[dict[str, str]]):
         return {"IP": str(first[0]), "SIZE": str(size)}
 
     def format(self, value: dict[str, str]) -> str:
+        """Render a rule's IP and SIZE as an address, prefix or range."""
         return rule_addresses(Vector(value))
 
 
@@ -58,11 +60,13 @@ class NewGroup(Form):
     TITLE = "Add security group"
 
     def fields(self) -> Iterator[Field]:
+        """Ask for a name, a description, and a preset of open ports."""
         yield name_field()
         yield Field("DESCRIPTION", "Description")
         yield Field("PORTS", "Allow", options=_OPEN_PORTS, supplies=("RULE[0]/RANGE",))
 
     def call(self) -> ApiCall:
+        """Build the call that creates the group. A preset opens its TCP ports and all outbound."""
         group = self.template("NAME", "DESCRIPTION")
         if ports := self.values["PORTS"]:
             group.add("RULE", Vector({"RULE_TYPE": "INBOUND", "PROTOCOL": "TCP", "RANGE": ports}))
@@ -74,33 +78,44 @@ class NewSshGroup(NewGroup):
     NAME = "secgroup-create-ssh"
 
     def fields(self) -> Iterator[Field]:
+        """Return the fields of a new group, prefilled with a free name and the SSH preset."""
         proposed = {"NAME": free_name(self.viewer, SecurityGroup.KIND, "ssh-only"), "PORTS": "22"}
         return (replace(it, default=proposed.get(it.name, "")) for it in super().fields())
 
 
 class _OfRule(Form):
-    """``item`` is the ``rule_id``, or -1 for a new rule."""
+    """Base of the forms about one rule. ``item`` is its ``rule_id``, or -1 for a new rule."""
 
     @cached_property
     def _group(self) -> Template:
+        """The security group's current template, including its rules."""
         return template_of(self.viewer.security_group(self.id))
 
     @cached_property
     def rule(self) -> Vector:
-        found = (it for it in self._group.vectors("RULE") if rule_id(it) == self.item)
-        if (rule := next(found, Vector() if self.item < 0 else None)) is None:
+        """The rule ``item``, or an empty one if it is new. Raises ``Failure`` if it is gone."""
+        matches = (
+            candidate
+            for candidate in self._group.vectors("RULE")
+            if rule_id(candidate) == self.item
+        )
+        if (rule := next(matches, Vector() if self.item < 0 else None)) is None:
             raise action_error("This rule has been changed or deleted meanwhile")
         return rule
 
     def replaced_by(self, *new: Vector) -> ApiCall:
+        """Build the call that replaces this rule with ``new``, or appends them if the rule is new.
+
+        Without arguments, the call deletes the rule.
+        """
         group = self._group.copy()
         old = self.rule
-        found = group.vectors("RULE")
-        at = found.index(old) if self.item >= 0 else len(found)
-        found[at : at + 1] = new
+        all_rules = group.vectors("RULE")
+        index = all_rules.index(old) if self.item >= 0 else len(all_rules)
+        all_rules[index : index + 1] = new
         group.remove("RULE")
-        for each in found:
-            group.add("RULE", each)
+        for rule in all_rules:
+            group.add("RULE", rule)
         return ApiCall("one.secgroup.update", self.id, group.to_text(), _REPLACE)
 
 
@@ -110,34 +125,40 @@ class Rule(_OfRule):
     VECTOR = "RULE"
 
     def fields(self) -> Iterator[Field]:
-        now = self.rule
+        """Ask for the rule's direction, protocol, ports or ICMP type, addresses and network."""
+        current = self.rule
         for name, label, kind in (
             ("RULE_TYPE", "Direction", rules.DIRECTION),
             ("PROTOCOL", "Protocol", rules.PROTOCOL),
         ):
             options = [Option(it, _LABELS.get(it, it)) for it in kind.words]
-            default = kind.canonical(now.get(name, ""))
+            default = kind.canonical(current.get(name, ""))
             yield Field(name, label, kind, default, is_required=True, options=options)
-        protocol = self.typed.get("PROTOCOL", now.get("PROTOCOL", "TCP"))
+        protocol = self.typed.get("PROTOCOL", current.get("PROTOCOL", "TCP"))
         protocol = rules.PROTOCOL.canonical(protocol)
         if protocol in {"TCP", "UDP"}:
             hint = "Such as 22,8000:8080. Empty: all ports."
-            yield Field("RANGE", "Ports", default=now.get("RANGE", ""), hint=hint)
+            yield Field("RANGE", "Ports", default=current.get("RANGE", ""), hint=hint)
         elif protocol in {"ICMP", "ICMPV6"}:
             name = f"{protocol}_TYPE"
-            yield Field(name, "ICMP type", rules.ICMP_TYPE, now.get(name, ""), "Empty: all types.")
+            yield Field(
+                name, "ICMP type", rules.ICMP_TYPE, current.get(name, ""), "Empty: all types."
+            )
         hint = "The other side, such as 192.0.2.0/24. Empty: any address, or those of the network."
         yield Field(
-            "IP", "Addresses", _Addresses(), rule_addresses(now), hint, supplies=("RULE/SIZE",)
+            "IP", "Addresses", _Addresses(), rule_addresses(current), hint, supplies=("RULE/SIZE",)
         )
-        network = types.bare(now.get("NETWORK_ID", ""))
+        network = types.bare(current.get("NETWORK_ID", ""))
         options = options_of(self.viewer, "one.vnpool.info")
         if network and network not in {it.value for it in options}:
             options.append(Option(network, f"Network {network}"))
         yield Field("NETWORK_ID", "Network", default=network, options=options)
 
     def call(self) -> ApiCall:
-        labels = {key: it for key, it in self.rule.items() if key not in {*_ASKED, "IP", "SIZE"}}
+        """Build the call that saves the rule, keeping its items that the form does not cover."""
+        labels = {
+            key: value for key, value in self.rule.items() if key not in {*_ASKED, "IP", "SIZE"}
+        }
         addresses = _Addresses().read(self.values["IP"], {})
         return self.replaced_by(Vector(labels | self.given(*_ASKED) | addresses))
 

@@ -1,4 +1,4 @@
-"""Resets a user's second factor, and requires one of a group's members."""
+"""Console forms that reset a user's second factor, or make one mandatory for a group."""
 
 from __future__ import annotations
 
@@ -20,6 +20,7 @@ class Reset(Form):
     )
 
     def call(self) -> ApiCall:
+        """Build the call that removes the user's second factor."""
         return ApiCall("one.user.resetfactor", self.id)
 
 
@@ -28,8 +29,11 @@ class Requirement(Form):
     TITLE = "Set login rule"
 
     def fields(self) -> Iterator[Field]:
-        now = self.viewer.document("one.group.info", self.id).findtext(f"TEMPLATE/{REQUIRED}", "")
-        default = types.BOOLEAN.format(types.BOOLEAN.read(now, default=False))
+        """Ask whether the group's members need a second factor, prefilled with the setting."""
+        current = self.viewer.document("one.group.info", self.id).findtext(
+            f"TEMPLATE/{REQUIRED}", ""
+        )
+        default = types.BOOLEAN.format(types.BOOLEAN.read(current, default=False))
         hint = (
             "Members without one set it up at their next login. The API then refuses their"
             " passwords and their present tokens: they create new tokens in the console."
@@ -37,5 +41,6 @@ class Requirement(Form):
         yield Field(REQUIRED, "Members need a second factor", types.BOOLEAN, default, hint)
 
     def call(self) -> ApiCall:
+        """Build the call that turns the group's second-factor requirement on or off."""
         value = types.BOOLEAN.format(self.flag(REQUIRED))
         return ApiCall("one.group.update", self.id, f"{REQUIRED} = {value}", APPEND)

@@ -1,4 +1,9 @@
-"""Shares an object together with what it depends on, and says who can then use it."""
+"""The Share form, which shares an object together with its dependencies.
+
+A *dependency* is an object that users also need access to, such as a template's image. A *selector*
+is an ACL rule's number for one user, one group or everybody. A *closed* (private) network cannot be
+used through rules for its cluster, such as those of VDCs.
+"""
 
 from __future__ import annotations
 
@@ -42,16 +47,21 @@ _NOUNS: dict[type[PoolObject], str] = {
 def chmod(
     model: type[PoolObject], oid: int, *, group: bool | None = None, others: bool | None = None
 ) -> ApiCall:
-    """Grant or revoke USE; None keeps it. Revoking includes MANAGE, which could grant USE again."""
+    """Build the call that grants or revokes USE for the group and for others; None keeps it.
+
+    Revoking also removes MANAGE, with which USE could be granted again.
+    """
     bits = {None: (KEEP, KEEP, KEEP), True: (1, KEEP, KEEP), False: (0, 0, KEEP)}
     return ApiCall(f"one.{_NOUNS[model]}.chmod", oid, *bits[None], *bits[group], *bits[others])
 
 
 def _key(found: PoolObject) -> str:
+    """Return the key that identifies an object within the form, such as "image-7"."""
     return f"{_NOUNS[type(found)]}-{found.oid}"
 
 
 def _called(found: PoolObject) -> str:
+    """Return an object's kind and name for a sentence, such as "image ubuntu"."""
     return f"{dependencies.noun(found)} {found.name}"
 
 
@@ -66,37 +76,43 @@ class _Share(Form):
 
     @cached_property
     def _found(self) -> PoolObject:
+        """The object to share. Raises ``Failure`` unless the user may manage it."""
         return self.viewer.call().load_authorized(self.MODEL, self.id, Right.MANAGE, lock=False)
 
     @cached_property
     def _can_close(self) -> bool:
-        is_whole = isinstance(self._found, Network) and not self._found.is_reservation
-        return is_whole and self.viewer.call().has(CLOSED.level)
+        """Whether the object is a network but no reservation, and the zone supports closing it."""
+        is_plain_network = isinstance(self._found, Network) and not self._found.is_reservation
+        return is_plain_network and self.viewer.call().has(CLOSED.level)
 
     def _ruled(self, *, is_private: bool) -> set[int]:
-        """Return who may use the object through rules alone, without its permissions."""
+        """Return the selectors that ACL rules alone would admit, given ``is_private``."""
         unshared = Access(group=False, everybody=False, is_private=is_private)
         return set(audience.of(self.viewer.call(), self._found, unshared))
 
     @cached_property
     def _groups(self) -> set[int]:
+        """The selectors of all groups except oneadmin."""
         return audience.all_groups(self.viewer.call())
 
     def _is_usable(self, needed: PoolObject, by: set[int]) -> bool:
+        """Return True if all the selectors in ``by`` may already use the dependency ``needed``."""
         users = self._audiences[_key(needed)]
         if ALL in by and isinstance(needed, Network) and not needed.is_private:
             by = self._groups  # The default VDC takes in future groups too.
         return ALL in users or by - {GROUP | ONEADMIN} <= users.keys()
 
     async def load(self) -> None:
+        """Find and remember the object's dependencies, and who may use each of them."""
         self._needs = await dependencies.of(self.viewer.call(), self._found)
         self._audiences = {}
-        for each in self._needs.objects:  # Each takes a pass over all rules.
-            self._audiences[_key(each)] = audience.of(self.viewer.call(), each)
+        for dependency in self._needs.objects:  # Each takes a pass over all rules.
+            self._audiences[_key(dependency)] = audience.of(self.viewer.call(), dependency)
             await pause()
 
     @cached_property
     def _present(self) -> str:
+        """The choice that describes the current sharing: NOBODY, OWN_GROUP, VDCS or EVERYBODY."""
         now = Access.of(self._found)
         if now.everybody:
             return EVERYBODY
@@ -106,15 +122,16 @@ class _Share(Form):
         return OWN_GROUP if now.group else NOBODY
 
     def fields(self) -> Iterator[Field]:
-        found = self._found
-        is_ruled = self._ruled(is_private=self._can_close or found.is_private)
+        """Ask who may use the object, and which of its dependencies to share too."""
+        target = self._found
+        is_ruled = self._ruled(is_private=self._can_close or target.is_private)
         options = [
             Option(NOBODY, "Only those whom a rule allows" if is_ruled else "Nobody else"),
-            Option(OWN_GROUP, f"The group {found.gname}"),
+            Option(OWN_GROUP, f"The group {target.gname}"),
             *([Option(VDCS, "The groups whose VDC includes it")] if self._can_close else []),
             Option(EVERYBODY, "Everybody"),
         ]
-        kind = types.Choice(*(it.value for it in options))
+        kind = types.Choice(*(option.value for option in options))
         yield Field(
             "USERS", "Who may use it", kind, self._present, is_required=True, options=options
         )
@@ -125,17 +142,24 @@ class _Share(Form):
                 "Also share what it needs",
                 default=",".join(self._usual()) if is_opened or self._present == NOBODY else "",
                 hint="These are shared with the same users, in addition to their present ones.",
-                options=[Option(key, it.name, _detail(it)) for key, it in offered.items()],
+                options=[
+                    Option(key, dependency.name, _detail(dependency))
+                    for key, dependency in offered.items()
+                ],
                 control="several",
                 is_proposal=True,
             )
 
     def _usual(self) -> Iterator[str]:
-        """Sharing a network or a persistent image lets others change more than their own copy."""
+        """Yield the keys of the dependencies that are ticked by default.
+
+        These are non-persistent images, and security groups that the object names itself. Sharing a
+        network or a persistent image would let others change more than their own copy.
+        """
         groups = dependencies.own_groups(self.viewer.call(), self._found)
-        for key, it in self._offered.items():
-            is_copied = isinstance(it, Image) and not it.persistent
-            if is_copied or (isinstance(it, SecurityGroup) and it.oid in groups):
+        for key, dependency in self._offered.items():
+            is_copied = isinstance(dependency, Image) and not dependency.persistent
+            if is_copied or (isinstance(dependency, SecurityGroup) and dependency.oid in groups):
                 yield key
 
     @cached_property
@@ -143,13 +167,15 @@ class _Share(Form):
         """The dependencies that the user may share, and that not everybody can use yet."""
         call = self.viewer.call()
         return {
-            _key(it): it
-            for it in self._needs.objects
-            if not self._is_usable(it, {ALL}) and call.may(access.needs(Right.MANAGE, it, it.KIND))
+            _key(dependency): dependency
+            for dependency in self._needs.objects
+            if not self._is_usable(dependency, {ALL})
+            and call.may(access.needs(Right.MANAGE, dependency, dependency.KIND))
         }
 
     @cached_property
     def _wanted(self) -> Access:
+        """The access settings that the object will have with the user's choice."""
         now = Access.of(self._found)
         choice = self.values["USERS"]
         if "USERS" not in self.changed:
@@ -165,48 +191,67 @@ class _Share(Form):
         choice = self.values["USERS"]
         chosen = {NOBODY: set(), OWN_GROUP: {GROUP | self._found.gid}, EVERYBODY: {ALL}}
         wanted = chosen[choice] if choice in chosen else self._ruled(is_private=False)
-        return [it for it in self._needs.objects if not self._is_usable(it, wanted)]
+        return [
+            dependency
+            for dependency in self._needs.objects
+            if not self._is_usable(dependency, wanted)
+        ]
 
     def _can_share(self, needed: PoolObject) -> bool:
-        """Permissions can name only an object's own group."""
+        """Return True if the user can share this dependency with the chosen users.
+
+        For a group, the dependency must belong to that group, since permissions can name no other.
+        """
         is_for_group = self.values["USERS"] == OWN_GROUP
         return _key(needed) in self._offered and (needed.gid == self._found.gid or not is_for_group)
 
     @cached_property
     def _added(self) -> list[PoolObject]:
+        """The dependencies that will be shared too: ticked, still needed, and shareable."""
         ticked = self.values.get("ALSO", "").split(",")
-        return [it for it in self._lacking if _key(it) in ticked and self._can_share(it)]
+        return [
+            dependency
+            for dependency in self._lacking
+            if _key(dependency) in ticked and self._can_share(dependency)
+        ]
 
     def _obstacles(self) -> Iterator[str]:
-        for each in self._lacking:
-            if each in self._added:
+        """Yield a note for each dependency that will stay unusable, and for bad references."""
+        for dependency in self._lacking:
+            if dependency in self._added:
                 continue
-            if self._can_share(each):
+            if self._can_share(dependency):
                 advice = "Share that too"
-            elif _key(each) in self._offered:
+            elif _key(dependency) in self._offered:
                 advice = f"Give that to the group {self._found.gname}, or share it with everybody"
             else:
                 advice = "Ask its owner to share it"
-            yield f"It needs the {_called(each)}, which not all of them may use. {advice}."
+            yield f"It needs the {_called(dependency)}, which not all of them may use. {advice}."
         if self.values["USERS"] != NOBODY:
             yield from self._needs.problems
 
     def _still_shared(self) -> Iterator[str]:
-        """Name the user's images that stay open to more users than the object will be."""
+        """Yield a note for each image dependency that stays shared more widely than the object.
+
+        Only images that the user may manage are named.
+        """
         call = self.viewer.call()
         wanted = self._wanted
-        for it in () if wanted.everybody else self._needs.objects:
-            now = Access.of(it)
+        for dependency in () if wanted.everybody else self._needs.objects:
+            now = Access.of(dependency)
             is_wider = now.everybody or (now.group and not wanted.group)
-            is_own = isinstance(it, Image) and call.may(access.needs(Right.MANAGE, it, it.KIND))
+            is_own = isinstance(dependency, Image) and call.may(
+                access.needs(Right.MANAGE, dependency, dependency.KIND)
+            )
             if is_wider and is_own:
-                users = "everybody" if now.everybody else f"the group {it.gname}"
+                users = "everybody" if now.everybody else f"the group {dependency.gname}"
                 yield (
-                    f"The {_called(it)} and its data stay shared with {users}."
+                    f"The {_called(dependency)} and its data stay shared with {users}."
                     " To change that, choose Share on the image's page."
                 )
 
     def notes(self) -> list[str]:
+        """Return notes on who can use the object afterwards, and on its dependencies."""
         phrases = audience.describe(self.viewer.call(), self._found, self._wanted)
         always = f"its owner {self._found.uname} and the zone's administrators"
         users = f"It can be used by {'; '.join(phrases)}."
@@ -218,6 +263,7 @@ class _Share(Form):
         return [*notes, *self._still_shared(), *self._obstacles()]
 
     def call(self) -> ApiCall:
+        """Build the ``chmod`` call for the object itself. ``follow_up`` makes the other changes."""
         now = Access.of(self._found)
         wanted = self._wanted
         group = None if wanted.group == now.group else wanted.group
@@ -225,6 +271,10 @@ class _Share(Form):
         return chmod(self.MODEL, self.id, group=group, others=others)
 
     async def follow_up(self, answer: int, send: Send) -> list[str]:
+        """Close or open the network if needed, and share the ticked dependencies.
+
+        Returns notes on the dependencies that remain unusable.
+        """
         if not hasattr(self, "_needs"):  # A repeated submit that found its receipt has not loaded.
             await self.load()
         notes = list(self._obstacles())
@@ -232,12 +282,15 @@ class _Share(Form):
         if self._can_close and self._wanted.is_private != self._found.is_private:
             text = f"{EXPLICIT_ACCESS} = {types.BOOLEAN.format(self._wanted.is_private)}"
             await send(ApiCall("one.vn.update", answer, text, APPEND))
-        for each in self._added:
-            await send(chmod(type(each), each.oid, group=True, others=not is_for_group or None))
+        for dependency in self._added:
+            await send(
+                chmod(type(dependency), dependency.oid, group=True, others=not is_for_group or None)
+            )
         return notes
 
 
 def _detail(found: PoolObject) -> str:
+    """Return a dependency's secondary text: its kind, or a caution for a persistent image."""
     is_written = isinstance(found, Image) and found.persistent
     return (
         "persistent image: their VM would write to it" if is_written else dependencies.noun(found)

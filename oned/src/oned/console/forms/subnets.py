@@ -1,6 +1,7 @@
-"""Checks a range of addresses together with its mask and gateway.
+"""Validates a range of addresses together with its mask and gateway.
 
-The API takes any combination, since some routed setups need an odd one. In a form it is a typo.
+The API accepts any combination, since some routed setups need an unusual one. In a form, an
+inconsistent one is treated as a typo.
 """
 
 from __future__ import annotations
@@ -15,13 +16,17 @@ Address = IPv4Address | IPv6Address
 Subnet = IPv4Network | IPv6Network
 
 IP6_SIZE_MAX = 2**32
-"""Of a range that follows from a prefix. No more addresses of a range are leased."""
+"""The largest range that is derived from a prefix. No range leases more addresses."""
 
 
 class Start(types.Type[tuple[Address, int | None]]):
     """An address, and a prefix length if one follows it."""
 
     def parse(self, text: str) -> tuple[Address, int | None]:
+        """Parse ``ADDRESS[/LENGTH]`` into the address and the length or None.
+
+        Raise ``BadValue``.
+        """
         address, slash, length = types.bare(text).partition("/")
         try:
             first = types.IP.parse(address)
@@ -30,11 +35,12 @@ class Start(types.Type[tuple[Address, int | None]]):
             raise types.BadValue("like 192.0.2.0/24, 192.0.2.100 or 2001:db8::/64") from None
 
     def format(self, value: tuple[Address, int | None]) -> str:
+        """Render an address, followed by its prefix length if it has one."""
         return str(value[0]) if value[1] is None else f"{value[0]}/{value[1]}"
 
 
 def subnet_of(address: Address, mask: str) -> Subnet | None:
-    """``mask`` is a network mask or a prefix length. None if it is empty or does not suit."""
+    """Return the address's subnet for a mask or prefix length; None if that is empty or invalid."""
     try:
         return ip_network(f"{address}/{mask}", strict=False)
     except ValueError:
@@ -42,7 +48,10 @@ def subnet_of(address: Address, mask: str) -> Subnet | None:
 
 
 def _hosts(subnet: Subnet) -> range:
-    """The addresses that a guest can have: not the subnet's own, nor its broadcast address."""
+    """Return a subnet's usable addresses as integers, without network and broadcast address.
+
+    IPv6 has no broadcast address, and in a subnet of one or two addresses all are usable.
+    """
     first = int(subnet.network_address)
     end = int(subnet.broadcast_address) + 1
     if subnet.prefixlen >= subnet.max_prefixlen - 1:
@@ -52,7 +61,7 @@ def _hosts(subnet: Subnet) -> range:
 
 @dataclass(frozen=True)
 class Span:
-    """A range, and the subnet that its guests are told; None if they are told none."""
+    """A range of addresses, with the subnet that its guests are configured for, if any."""
 
     first: Address
     size: int
@@ -60,16 +69,19 @@ class Span:
 
     @classmethod
     def within(cls, subnet: Subnet, start: Address, gateway: Address | None, size: int) -> Span:
-        """Take a subnet's addresses from ``start`` on, without a gateway at either end.
+        """Return ``size`` addresses of a subnet from ``start``, skipping a gateway at the front.
 
-        With a ``size`` below 1, take all.
+        With a ``size`` below 1, the range extends to the subnet's last usable address, without a
+        gateway there, and has at most ``IP6_SIZE_MAX`` addresses.
         """
         hosts = _hosts(subnet)
         first = max(int(start), hosts.start)
         end = hosts.stop
         if gateway and gateway.version == subnet.version and end - first > 1:
-            first = first + (int(gateway) == first)
-            end = end - (int(gateway) == end - 1)
+            if int(gateway) == first:
+                first += 1
+            if int(gateway) == end - 1:
+                end -= 1
         size = size if size > 0 else min(max(end - first, 1), IP6_SIZE_MAX)
         return cls(type(start)(first), size, subnet)
 
@@ -78,7 +90,10 @@ class Span:
         return is_same and 0 <= int(address) - int(self.first) < self.size
 
     def check(self, first_field: str, size_field: str) -> None:
-        """Refuse addresses that a guest in the subnet cannot have."""
+        """Raise ``Refused`` if the range starts or ends outside its subnet's usable addresses.
+
+        The error names the form field ``first_field`` or ``size_field``, respectively.
+        """
         if self.subnet is None:
             return
         hosts = _hosts(self.subnet)
@@ -90,7 +105,10 @@ class Span:
             raise Refused(size_field, text)
 
     def reaches(self, gateway: Address) -> bool:
-        """Whether guests can send to it directly, as far as their subnet is known."""
+        """Return True if guests in the range can reach ``gateway`` directly.
+
+        Without a known subnet, only the IP version is compared.
+        """
         if gateway.version != self.first.version:
             return False
         if self.subnet is None or (isinstance(gateway, IPv6Address) and gateway.is_link_local):
@@ -98,5 +116,6 @@ class Span:
         return int(gateway) in _hosts(self.subnet)
 
     def unreachable(self, gateway: Address) -> str:
+        """Return the message that VMs in this range cannot reach the gateway."""
         place = self.subnet or f"an IPv{self.first.version} network"
         return f"VMs in {place} cannot reach the gateway {gateway}"

@@ -1,4 +1,4 @@
-"""VM templates: a new one from a few answers, and any change to one as text."""
+"""Console forms that create a VM template from a few answers, or edit one as text."""
 
 from __future__ import annotations
 
@@ -23,6 +23,7 @@ class NewTemplate(Form):
     TITLE = "Add template"
 
     def fields(self) -> Iterator[Field]:
+        """Ask for the template's name, description, size, image, network and screen."""
         yield name_field()
         yield Field("DESCRIPTION", "Description")
         yield Field("VCPU", "Virtual CPUs", SINGLES["VCPU"], "1", is_required=True)
@@ -30,7 +31,7 @@ class NewTemplate(Form):
         yield Field("MEMORY", "Memory", SINGLES["MEMORY"], "1024", is_required=True)
         viewer = self.viewer
         disks = options_of(
-            viewer, "one.imagepool.info", keep=lambda it: it.findtext("TYPE") in _DISKS
+            viewer, "one.imagepool.info", keep=lambda image: image.findtext("TYPE") in _DISKS
         )
         yield Field("IMAGE_ID", "Image", options=disks, supplies=("DISK",))
         networks = options_of(viewer, "one.vnpool.info")
@@ -38,6 +39,7 @@ class NewTemplate(Form):
         yield Field("GRAPHICS", "Screen (VNC)", types.BOOLEAN, "YES")
 
     def call(self) -> ApiCall:
+        """Build the call that creates the template, with a context for network and SSH keys."""
         template = self.template("NAME", "DESCRIPTION", "VCPU", "MEMORY")
         template.set("CPU", self.values["CPU"] or self.values["VCPU"])
         for name, item in (("DISK", "IMAGE_ID"), ("NIC", "NETWORK_ID")):
@@ -55,6 +57,7 @@ class EditTemplate(Form):
     TITLE = "Save template"
 
     def fields(self) -> Iterator[Field]:
+        """Yield one text area, prefilled with all of the template's attributes."""
         text = template_of(self.viewer.document("one.template.info", self.id)).to_text()
         hint = "VMs that exist do not change."
         yield Field(
@@ -68,4 +71,5 @@ class EditTemplate(Form):
         )
 
     def call(self) -> ApiCall:
+        """Build the call that replaces all of the template's attributes with the entered text."""
         return ApiCall("one.template.update", self.id, self.values["TEXT"], _REPLACE)

@@ -1,4 +1,4 @@
-"""Login tokens for the API, for users whose password is not enough, or who have none."""
+"""Console forms for API login tokens, which users need if a password is not enough or absent."""
 
 from __future__ import annotations
 
@@ -22,13 +22,14 @@ _TOKEN = types.Pattern("[0-9a-f]{64}", "64 hexadecimal digits")
 
 
 class NewToken(Form):
-    """The page makes the token up, so it knows it even if the answer is lost."""
+    """Creates a login token. The page generates it, and so has it even if the answer is lost."""
 
     NAME = "user-token"
     TITLE = "Create token"
     REHEARSES = False
 
     def fields(self) -> Iterator[Field]:
+        """Ask for a lifetime that the user's driver allows. The page fills in the hidden token."""
         longest = TIME_MAX.get(self.viewer.call().load(User, self.viewer.uid).driver)
         options = [
             Option(str(seconds), label)
@@ -39,6 +40,7 @@ class NewToken(Form):
         yield Field("TOKEN", "The token", _TOKEN, is_required=True, control="hidden")
 
     def call(self) -> ApiCall:
+        """Build the call that stores the token. Raise ``Refused`` for an unknown lifetime."""
         if (period := self.number("VALID_PERIOD")) not in _PERIODS:
             raise Refused("VALID_PERIOD", "Choose one of the periods")
         return ApiCall("one.user.login", self.viewer.caller.uname, self.values["TOKEN"], period)
@@ -50,4 +52,5 @@ class DeleteTokens(Form):
     WARNING = "Programs that use one of your tokens can no longer log in."
 
     def call(self) -> ApiCall:
+        """Build the call that deletes all login tokens of the logged-in user."""
         return ApiCall("one.user.login", self.viewer.caller.uname, "", 0)

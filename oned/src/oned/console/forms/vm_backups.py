@@ -1,4 +1,4 @@
-"""Takes and restores a VM's backups."""
+"""Console forms that take, configure and restore a VM's backups."""
 
 from __future__ import annotations
 
@@ -23,27 +23,36 @@ _ALL = "-1"
 
 
 class BackUp(VmForm):
-    """By default, only administrators may start a backup, but owners may schedule one."""
+    """Backs up a VM. By default only administrators may start one, but owners may schedule it."""
 
     NAME = "vm-backup"
     TITLE = "Back up"
     EDITS = False
 
     def fields(self) -> Iterator[Field]:
+        """Ask for the datastore, and whether to restart an existing chain of incremental
+        backups.
+        """
         yield backup_datastore(self.viewer, self.vm.backups.config.get("LAST_DATASTORE_ID", ""))
         if self.vm.backups.chain >= 0:
             yield Field("RESET", "Begin a new chain with a full backup", types.BOOLEAN, "NO")
 
     def notes(self) -> list[str]:
+        """Return notes on which disks are saved, and on whether the backup will be scheduled."""
         saved = settings.selected(self.vm)
         notes = [f"It saves {', '.join(map(disk_name, saved)) or 'no disk'}."]
-        if left := [it for it in settings.eligible(self.vm) if it not in saved]:
+        if left := [disk for disk in settings.eligible(self.vm) if disk not in saved]:
             notes[0] += f" The backup settings leave out {', '.join(map(disk_name, left))}."
         if not self.may("backup"):
             notes.append("It runs as a scheduled action, as soon as the zone has room for it.")
         return notes
 
     def call(self) -> ApiCall:
+        """Build the call that starts a backup, or schedules one for now if the user lacks the
+        right.
+
+        In the latter case, raises ``Failure`` if the VM's state allows no backup.
+        """
         datastore = self.number("DATASTORE_ID")
         reset = self.flag("RESET")
         if self.may("backup"):
@@ -62,7 +71,13 @@ class ChangeSettings(VmForm):
     VECTOR = "BACKUP_CONFIG"
 
     def fields(self) -> Iterator[Field]:
+        """Ask for the backup mode, retention, freezing, and whether to include volatile disks."""
+
         def field(name: str, label: str, default: str, hint: str = "", **labels: str) -> Field:
+            """Build the field for a BACKUP_CONFIG item, prefilled with its value or ``default``.
+
+            ``labels`` gives the display text of its choices.
+            """
             kind = declared(SCHEMA, name)
             words = kind.words if isinstance(kind, types.Choice) else ()
             options = [Option(it, labels.get(it, it)) for it in words] or None
@@ -82,12 +97,13 @@ class ChangeSettings(VmForm):
         yield field("BACKUP_VOLATILE", "Include volatile disks", "NO")
 
     def call(self) -> ApiCall:
+        """Build the call that merges the changed settings into the VM's BACKUP_CONFIG."""
         config = as_vector("BACKUP_CONFIG", self.given(*self.changed))
         return ApiCall("one.vm.updateconf", self.id, config, verbs.APPEND)
 
 
 class Restore(VmForm):
-    """``item`` is the backup's image."""
+    """Overwrites a VM's disks with a backup. ``item`` is the ID of the backup's image."""
 
     NAME = "vm-restore"
     TITLE = "Restore"
@@ -95,17 +111,25 @@ class Restore(VmForm):
 
     @cached_property
     def _image(self) -> Image:
+        """The backup's image. Raises ``Failure`` unless the user may use it."""
         return self.viewer.call().load_authorized(Image, self.item, Right.USE, lock=False)
 
     @cached_property
     def _disks(self) -> dict[str, str]:
+        """The names, by disk ID, of the VM's disks that the backup contains.
+
+        If the backup lists none, the VM's backup settings decide.
+        """
         saved = self._image.backup_disk_ids
         disks = settings.eligible(self.vm) if saved else settings.selected(self.vm)
         return {
-            it["DISK_ID"]: disk_name(it) for it in disks if not saved or int(it["DISK_ID"]) in saved
+            disk["DISK_ID"]: disk_name(disk)
+            for disk in disks
+            if not saved or int(disk["DISK_ID"]) in saved
         }
 
     def fields(self) -> Iterator[Field]:
+        """Ask for the increment and the disks. Raise ``Refused`` if the user may not restore."""
         if not self.may("restore"):
             raise Refused(
                 "",
@@ -115,19 +139,25 @@ class Restore(VmForm):
             )
         if len(chain := self._image.increments) > 1:
             options = [
-                Option(str(it.id), f"{datetime.fromtimestamp(it.date, UTC):%F %T} UTC", f"#{it.id}")
-                for it in reversed(chain)
+                Option(
+                    str(increment.id),
+                    f"{datetime.fromtimestamp(increment.date, UTC):%F %T} UTC",
+                    f"#{increment.id}",
+                )
+                for increment in reversed(chain)
             ]
             yield Field("INCREMENT_ID", "Point in time", is_required=True, options=options)
         disks = [Option(_ALL, "All of the backup"), *map(Option, self._disks, self._disks.values())]
         yield Field("DISK_ID", "Disks", is_required=True, options=disks)
 
     def warning(self) -> str:
+        """Return the warning that names the disks that will be overwritten."""
         chosen = self.values["DISK_ID"]
         names = [name for number, name in self._disks.items() if chosen in {_ALL, number}]
         return f"This overwrites {', '.join(names)}. All changes since the backup are lost."
 
     def call(self) -> ApiCall:
+        """Build the call that restores the chosen disks in place from the chosen increment."""
         increment = self.number("INCREMENT_ID")
         disk = self.number("DISK_ID")
         return ApiCall("one.vm.restore", self.id, self.item, increment, disk)

@@ -1,4 +1,4 @@
-"""What the forms of a VM share."""
+"""The base class and the shared fields of the console's forms about VMs."""
 
 from __future__ import annotations
 
@@ -39,72 +39,83 @@ class VmForm(Form):
         return self.viewer.call().load_authorized(Vm, self.id, Right.USE, lock=False)
 
     def device(self, name: str, *others: str) -> Vector:
-        """Return the disk or NIC ``item``, from the vectors of these names."""
-        for each in (it for kind in (name, *others) for it in self.vm.spec.vectors(kind)):
-            if each.get(f"{name}_ID") == str(self.item):
-                return each
+        """Return the VM's disk or NIC whose ``<name>_ID`` equals ``item``, or raise ``Failure``.
+
+        The vectors called ``name`` are searched, and then those called ``others``.
+        """
+        for device in (vector for kind in (name, *others) for vector in self.vm.spec.vectors(kind)):
+            if device.get(f"{name}_ID") == str(self.item):
+                return device
         raise action_error(f"The VM has no {name.replace('DISK', 'disk')} {self.item}")
 
     def may(self, operation: str) -> bool:
-        """Whether the user has the right for one of VM_*_OPERATIONS, locks aside."""
+        """Return True if the user may run this operation on the VM, ignoring locks.
+
+        VM_*_OPERATIONS determines the right that the operation needs.
+        """
         call = self.viewer.call()
         needed = access.needs(lifecycle.right(call, operation), self.vm, Vm.KIND, lock=False)
         return call.may(needed)
 
 
 def size_field(name: str, default: str, section: str = "") -> Field:
+    """Build the required field for a VM's VCPU, CPU or MEMORY."""
     label, hint = _SIZES[name]
     kind = declared(attributes.VM, name)
     return Field(name, label, kind, default, hint, is_required=True, section=section)
 
 
 def as_vector(name: str, items: Mapping[str, str]) -> str:
-    """Render a template with one vector."""
+    """Return template text with a single vector attribute, ``name = [items]``."""
     template = Template()
     template.add(name, Vector(items))
     return template.to_text()
 
 
 def disk_name(disk: Mapping[str, str]) -> str:
+    """Return a disk's target and image for display, such as "vda (ubuntu)" or "vdb (volatile)"."""
     return f"{disk['TARGET']} ({disk.get('IMAGE') or 'volatile'})"
 
 
 def exclusions(placement: Json) -> str:
-    """Say why the hosts that the user may know of cannot take a VM."""
+    """Return sentences that say why hosts cannot take a VM, from a ``views.vms.placement``."""
     reasons = []
-    for each in placement["excluded"]:
-        first = each["hosts"][0]["name"]
-        others = each["count"] - 1
-        reasons.append(f"{first}{f' and {others} more' if others else ''}: {each['reason']}.")
+    for exclusion in placement["excluded"]:
+        first = exclusion["hosts"][0]["name"]
+        others = exclusion["count"] - 1
+        reasons.append(f"{first}{f' and {others} more' if others else ''}: {exclusion['reason']}.")
     if more := reasons[_REASONS_SHOWN:]:
         reasons[_REASONS_SHOWN:] = [f"Other hosts have {len(more)} other reasons."]
     return " ".join(reasons or [f"{note.rstrip('.')}." for note in placement["notes"]])
 
 
 def network_options(viewer: Viewer) -> list[Option]:
-    """Those with free addresses come first."""
+    """Return options for the networks that the user may see, with the full ones last."""
 
     def room(network: etree._Element) -> str:
+        """Describe a network's first address and its number of free ones, or return "full"."""
         row = summaries.network_row(network)
         free = row["size"] - (row["used"] or 0)
         return "full" if free <= 0 else ", ".join(filter(None, (row["first"], f"{free:.6g} free")))
 
     options = options_of(viewer, "one.vnpool.info", detail=room)
-    options.sort(key=lambda it: it.detail == "full")
+    options.sort(key=lambda option: option.detail == "full")
     return options
 
 
 def image_options(viewer: Viewer, *wanted: images.Type) -> list[Option]:
-    codes = {str(it.value) for it in wanted}
+    """Return options for the visible READY or USED images of these types, with their sizes."""
+    codes = {str(image_type.value) for image_type in wanted}
     return options_of(
         viewer,
         "one.imagepool.info",
-        keep=lambda it: it.findtext("TYPE") in codes and it.findtext("STATE") in _USABLE,
-        detail=lambda it: wording.size(int(it.findtext("SIZE") or 0)),
+        keep=lambda image: image.findtext("TYPE") in codes and image.findtext("STATE") in _USABLE,
+        detail=lambda image: wording.size(int(image.findtext("SIZE") or 0)),
     )
 
 
 def iso_field(viewer: Viewer, supplies: tuple[str, ...] = ()) -> Field:
+    """Build the required field that selects one of the user's usable CD-ROM images."""
     options = image_options(viewer, images.Type.CDROM)
     hint = "" if options else "Upload an ISO first."
     return Field(
@@ -113,11 +124,12 @@ def iso_field(viewer: Viewer, supplies: tuple[str, ...] = ()) -> Field:
 
 
 def backup_datastore(viewer: Viewer, default: str = "") -> Field:
+    """Build the field that selects a backup datastore. An unlisted ``default`` is ignored."""
     code = str(datastores.Type.BACKUP_DS.value)
     options = options_of(
-        viewer, "one.datastorepool.info", keep=lambda it: it.findtext("TYPE") == code
+        viewer, "one.datastorepool.info", keep=lambda store: store.findtext("TYPE") == code
     )
-    if default not in {it.value for it in options}:
+    if default not in {option.value for option in options}:
         default = ""
     return Field(
         "DATASTORE_ID",

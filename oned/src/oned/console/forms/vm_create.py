@@ -1,4 +1,8 @@
-"""Creates a VM from a template. Only what the user changes or the template lacks is sent."""
+"""The console form that creates a VM from a template.
+
+The call sends only the attributes that the user changes or the template lacks, as the ``extra``
+template.
+"""
 
 from __future__ import annotations
 
@@ -52,32 +56,42 @@ class CreateVm(Form):
 
     @cached_property
     def source(self) -> VmTemplate:
-        found = self.viewer.call().load_authorized(VmTemplate, self.id, Right.USE, lock=False)
-        if is_for_routers(found):
+        """The VM template. Raises ``Failure`` if the user may not use it, or it is for routers."""
+        template = self.viewer.call().load_authorized(VmTemplate, self.id, Right.USE, lock=False)
+        if is_for_routers(template):
             raise action_error("This template is for virtual routers, and cannot create a VM")
-        return found
+        return template
 
     @cached_property
     def _document(self) -> etree._Element:
+        """The template's XML, as ``one.template.info`` shows it to the user."""
         return self.viewer.document("one.template.info", self.id)
 
     @cached_property
     def _questions(self) -> dict[str, UserInput]:
+        """The template's USER_INPUTS, by attribute name."""
         return user_inputs(self._document)
 
     @cached_property
     def _own_key(self) -> str:
+        """The SSH_PUBLIC_KEY of the logged-in user's account, or ""."""
         return self.viewer.call().load(User, self.viewer.uid).template.get(_KEY)
 
     @property
     def _graphics(self) -> Vector:
+        """The template's GRAPHICS vector, or an empty one."""
         return self.source.template.vector("GRAPHICS") or Vector()
 
     def _devices(self, name: str) -> list[Vector]:
-        """Empty vectors, which marketplace templates have, are no devices."""
-        return [it for it in self.source.template.vectors(name) if attributes.items(name, it)]
+        """Return the template's DISK or NIC vectors, except empty ones (as in marketplace apps)."""
+        return [
+            vector
+            for vector in self.source.template.vectors(name)
+            if attributes.items(name, vector)
+        ]
 
     def fields(self) -> Iterator[Field]:
+        """Ask for name, size, disks, networks, SSH keys, user inputs and start options."""
         yield Field("NAME", "Name", hint=f"If it is empty: {self.source.name} and the VM's ID")
         yield from self._size_fields()
         yield from self._disk_fields()
@@ -101,6 +115,10 @@ class CreateVm(Form):
         yield Field("HOLD", "Hold it: do not start it yet", types.BOOLEAN, "NO", section="Start")
 
     def _size_fields(self) -> Iterator[Field]:
+        """Yield the VCPU, CPU and MEMORY fields, within the limits of the template's user inputs.
+
+        VCPU is left out if it follows from the template's TOPOLOGY.
+        """
         template = self.source.template
         for name in SIZES:
             stored = declared(attributes.VM, name).canonical(template.get(name))
@@ -111,33 +129,39 @@ class CreateVm(Form):
             yield vm_inputs.limited(field, question) if question else field
 
     def _extended(self, name: str, vectors: list[Vector]) -> list[Vector]:
-        """Add the details of their images or networks."""
+        """Return DISK or NIC vectors with the details of their images or networks added."""
         shown = Template()
-        for each in vectors[: attributes.DISKS_MAX]:
-            shown.add(name, each)
+        for vector in vectors[: attributes.DISKS_MAX]:
+            shown.add(name, vector)
         template_details.extend(self.viewer.call(), shown, self.source.uid)
         return shown.vectors(name)
 
     @cached_property
     def _has_only_isos(self) -> bool:
-        given = self._extended("DISK", self._devices("DISK"))
-        return bool(given) and all(map(disks.is_cdrom, given))
+        """Whether the template has disks, and all of them are CD-ROMs."""
+        vectors = self._extended("DISK", self._devices("DISK"))
+        return bool(vectors) and all(map(disks.is_cdrom, vectors))
 
     def _disk_fields(self) -> Iterator[Field]:
-        given = self._devices("DISK")
+        """Yield a size field for each disk that is neither persistent nor a CD-ROM.
+
+        Also asks for an image if the template has no disk, and offers an empty disk if it has only
+        ISOs.
+        """
+        vectors = self._devices("DISK")
         if self._has_only_isos:
-            yield from vm_new.disk_fields(self.viewer, f"DISK[{len(given)}]", is_required=False)
-        if not given:
+            yield from vm_new.disk_fields(self.viewer, f"DISK[{len(vectors)}]", is_required=False)
+        if not vectors:
             options = image_options(self.viewer, images.Type.OS)
             yield Field(
                 "IMAGE_ID", "Image", options=options, supplies=("DISK/IMAGE_ID",), section="Disk"
             )
-            given = self._chosen_disk(self.typed.get("IMAGE_ID", ""))
-        for number, disk in enumerate(self._extended("DISK", given)):
+            vectors = self._chosen_disk(self.typed.get("IMAGE_ID", ""))
+        for number, disk in enumerate(self._extended("DISK", vectors)):
             if disk.get("PERSISTENT") != "YES" and not disks.is_cdrom(disk):
                 yield Field(
                     f"DISK{number}",
-                    "Disk size" if len(given) == 1 else f"Size of disk {number}",
+                    "Disk size" if len(vectors) == 1 else f"Size of disk {number}",
                     _DISK_SIZE,
                     _DISK_SIZE.canonical(disk.get("SIZE", "")),
                     f"A copy of {disk['IMAGE']}" if "IMAGE" in disk else "",
@@ -147,9 +171,11 @@ class CreateVm(Form):
 
     @staticmethod
     def _chosen_disk(image_id: str) -> list[Vector]:
+        """Return a list with one DISK vector for the image, or [] if the ID is not a number."""
         return [Vector({"IMAGE_ID": image_id})] if image_id.isdecimal() else []
 
     def _network_fields(self) -> Iterator[Field]:
+        """Yield a network selector for each of the template's NICs, or one if it has none."""
         nics = self._devices("NIC")
         networks = network_options(self.viewer)
         for number, nic in enumerate(nics[: attributes.NICS_MAX] or [Vector()]):
@@ -171,22 +197,26 @@ class CreateVm(Form):
             )
 
     def warning(self) -> str:
+        """Return a warning if a network may ignore the chosen security group, and otherwise ""."""
         return vm_new.unfiltered(self, self._extended("NIC", list(self._nics())))
 
     def notes(self) -> list[str]:
+        """Return a note if the VM will have no virtual network."""
         if self.typed.get("NIC0", self.asked["NIC0"].preset) != _NONE:
             return []
         return ["The VM will not be in a virtual network. You can attach one later."]
 
     async def forecast(self, call: ApiCall) -> list[str]:
+        """Dry-run the scheduler, and return a note with the reasons if no host can take the VM."""
         oid, name, _, extra = call.parameters
         with suppress(Failure):  # Only instantiate decides whether it is refused.
-            found = placement(await self.viewer.streamed("one.template.dryrun", oid, name, extra))
-            if found["best"] is None:
-                return [f"No host can take this VM now, so it would wait. {exclusions(found)}"]
+            preview = placement(await self.viewer.streamed("one.template.dryrun", oid, name, extra))
+            if preview["best"] is None:
+                return [f"No host can take this VM now, so it would wait. {exclusions(preview)}"]
         return []
 
     def call(self) -> ApiCall:
+        """Build the ``one.template.instantiate`` call, with the answers as extra attributes."""
         extra = Template()
         for name in SIZES:
             stored = declared(attributes.VM, name).canonical(self.source.template.get(name))
@@ -206,15 +236,17 @@ class CreateVm(Form):
         return ApiCall("one.template.instantiate", self.id, name, hold, extra.to_text())
 
     def _replace(self, extra: Template, name: str, vectors: list[Vector]) -> None:
+        """Add ``vectors`` to ``extra`` to override the template's DISKs or NICs, if they differ."""
         if vectors != self._devices(name):
-            for each in vectors or [Vector()]:  # An empty one removes the template's.
-                extra.add(name, each)
+            for vector in vectors or [Vector()]:  # An empty one removes the template's.
+                extra.add(name, vector)
 
     def _disks(self) -> Iterator[Vector]:
-        given = self._devices("DISK")
-        if not given and self.number("IMAGE_ID") >= 0:
-            given = self._chosen_disk(self.values["IMAGE_ID"])
-        for number, disk in enumerate(given):
+        """Yield the VM's DISK vectors with the entered sizes, and the new empty disk, if any."""
+        vectors = self._devices("DISK")
+        if not vectors and self.number("IMAGE_ID") >= 0:
+            vectors = self._chosen_disk(self.values["IMAGE_ID"])
+        for number, disk in enumerate(vectors):
             size = self.values.get(name := f"DISK{number}")
             is_changed = size and size != self.asked[name].default
             yield Vector({**disk, "SIZE": str(size)}) if is_changed else disk
@@ -222,16 +254,25 @@ class CreateVm(Form):
             yield vm_new.new_disk(self)
 
     def _nics(self) -> Iterator[Vector]:
+        """Yield the VM's NIC vectors with the chosen networks, omitting "No network".
+
+        A NIC with a newly chosen network loses the items that belong to the former one, such as its
+        IP.
+        """
         for number, nic in enumerate(self._devices("NIC") or [Vector()]):
             choice = self.values.get(name := f"NIC{number}", _UNCHANGED)
             if choice == _UNCHANGED:
                 yield nic
             elif choice not in {_NONE, ""}:
-                kept = {key: it for key, it in nic.items() if key not in _OF_FORMER_NETWORK}
+                kept = {key: value for key, value in nic.items() if key not in _OF_FORMER_NETWORK}
                 yield Vector(kept | {"NETWORK_ID": str(self.number(name))})
 
     def _add_context(self, extra: Template) -> None:
-        """Let the guest configure its NICs and keys. A VM cannot get a context later."""
+        """Add CONTEXT and SSH_PUBLIC_KEY to ``extra`` as needed to set up the guest's NICs and
+        keys.
+
+        A VM cannot get a context later.
+        """
         stored = self.source.template.vector("CONTEXT") or Vector()
         context = dict(stored)
         if not (stored and self._devices("NIC")):
@@ -253,6 +294,7 @@ class CreateVm(Form):
 
 
 def _network_of(nic: Mapping[str, str], names: Names) -> str:
+    """Return the name of a NIC's network, or a phrase if it is automatic or hidden; "" if none."""
     if nic.get("NETWORK_MODE", "").lower() == "auto":
         return "chosen by the scheduler"
     if oid := nic.get("NETWORK_ID"):

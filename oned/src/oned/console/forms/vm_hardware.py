@@ -1,4 +1,4 @@
-"""A VM's size, disks and NICs."""
+"""Console forms that change a VM's size, disks, NICs and security groups."""
 
 from __future__ import annotations
 
@@ -36,15 +36,18 @@ class Resize(VmForm):
     TITLE = "Resize"
 
     def fields(self) -> Iterator[Field]:
+        """Ask for vCPUs, CPU share and memory, prefilled with the VM's current values."""
         size = sizing.size_of(self.vm)
         for name, value in zip(SIZES, (size.vcpus, size.cpu, size.memory_mb), strict=True):
             yield size_field(name, str(value))
 
     def call(self) -> ApiCall:
+        """Build the ``one.vm.resize`` call with only the changed values."""
         return ApiCall("one.vm.resize", self.id, self.template(*self.changed).to_text())
 
 
 def _bus(default: str, *options: Option) -> Field:
+    """Build the field that selects a disk's bus (DEV_PREFIX) from "Default" and ``options``."""
     kind = declared(attributes.DISK, "DEV_PREFIX")
     choices = [Option("", "Default"), *options]
     return Field("DEV_PREFIX", "Bus", kind, default, options=choices, supplies=("DISK/TARGET",))
@@ -57,9 +60,11 @@ class AttachDisk(VmForm):
 
     @property
     def _is_new(self) -> bool:
+        """Whether the user has chosen a new, empty disk rather than an image."""
         return self.typed.get("IMAGE_ID", _NEW) == _NEW
 
     def fields(self) -> Iterator[Field]:
+        """Ask for an image, or an empty disk's size, format and file system, and for the bus."""
         options = image_options(self.viewer, images.Type.OS, images.Type.DATABLOCK)
         options.insert(0, Option(_NEW, "A new, empty disk"))
         yield Field("IMAGE_ID", "Content", is_required=True, options=options)
@@ -72,6 +77,7 @@ class AttachDisk(VmForm):
         yield _bus("vd" if self._is_new else "", Option("vd", "VirtIO"), Option("sd", "SCSI"))
 
     def notes(self) -> list[str]:
+        """Return notes on the limits of a volatile disk, if an empty disk is chosen."""
         if not self._is_new:
             return []
         note = "The disk is volatile: it is deleted with the VM, and has no disk snapshots."
@@ -80,6 +86,7 @@ class AttachDisk(VmForm):
         return [note, "For a lasting disk, add an empty image on the Images page, and attach it."]
 
     def call(self) -> ApiCall:
+        """Build the call that attaches the chosen image, or a new volatile disk."""
         content = {"TYPE": "fs"} if self._is_new else {"IMAGE_ID": str(self.number("IMAGE_ID"))}
         disk = content | self.given("SIZE", "FORMAT", "FS", "DEV_PREFIX")
         return ApiCall("one.vm.attach", self.id, as_vector("DISK", disk))
@@ -92,11 +99,13 @@ class AttachIso(VmForm):
     VECTOR = "DISK"
 
     def fields(self) -> Iterator[Field]:
+        """Ask for the ISO and its bus, which defaults to SCSI if the VM is running."""
         yield iso_field(self.viewer)
         is_running = self.vm.lifecycle_state is State.RUNNING  # IDE cannot be plugged in then.
         yield _bus("sd" if is_running else "", Option("sd", "SCSI"))
 
     def notes(self) -> list[str]:
+        """Return a reminder to set the boot order."""
         return ["To boot from it, set the boot order afterwards."]
 
     def call(self) -> ApiCall:
@@ -110,6 +119,7 @@ class ResizeDisk(VmForm):
     EDITS = False
 
     def fields(self) -> Iterator[Field]:
+        """Ask for the new size of the disk ``item``, proposing the next full gigabyte."""
         present = int(self.device("DISK")["SIZE"])
         hint = f"It has {wording.size(present)}, and can only grow."
         hint += " Extend the guest's file system too."
@@ -126,6 +136,7 @@ class DetachDisk(VmForm):
     TITLE = "Detach disk"
 
     def warning(self) -> str:
+        """Return the warning that says whether the disk's data is kept or deleted."""
         disk = self.device("DISK")
         if disks.is_cdrom(disk) or disk.get("PERSISTENT") == "YES":
             return f"The guest loses {disk_name(disk)}, so unmount it first. The image stays."
@@ -140,9 +151,11 @@ class EjectIso(VmForm):
     TITLE = "Eject"
 
     def warning(self) -> str:
+        """Return the warning that the drive is removed too, and that the image is kept."""
         return f"This removes {disk_name(self.device('DISK'))} and its drive. The image is kept."
 
     def call(self) -> ApiCall:
+        """Build the call that detaches the disk ``item``. Raise ``Failure`` if it is not an ISO."""
         if not disks.is_cdrom(disk := self.device("DISK")):  # Another disk may have the ID by now.
             raise action_error(f"{disk_name(disk)} is not an ISO")
         return ApiCall("one.vm.detach", self.id, self.item)
@@ -154,6 +167,7 @@ class AttachNic(VmForm):
     VECTOR = "NIC"
 
     def fields(self) -> Iterator[Field]:
+        """Ask for the network, and for an optional IPv4 address."""
         networks = network_options(self.viewer)
         yield Field("NETWORK_ID", "Network", is_required=True, options=networks)
         hint = "If it is empty, the network chooses one."
@@ -169,6 +183,7 @@ class DetachNic(VmForm):
     TITLE = "Detach NIC"
 
     def warning(self) -> str:
+        """Return the warning that the guest loses the NIC, any aliases, and their addresses."""
         nic = self.device("NIC", "NIC_ALIAS")
         what = "this NIC, its aliases" if nic.get("ALIAS_IDS") else "this interface"
         return f"The guest loses {what} and its connections. Other VMs may get the addresses."
@@ -178,6 +193,7 @@ class DetachNic(VmForm):
 
 
 def _group(options: list[Option]) -> Field:
+    """Build the required field that selects a security group from ``options``."""
     label = "Security group"
     return Field("GROUP_ID", label, is_required=True, options=options, supplies=("secgroup_id",))
 
@@ -187,20 +203,23 @@ class AttachGroup(VmForm):
     TITLE = "Add security group"
 
     def fields(self) -> Iterator[Field]:
+        """Ask for a security group that the NIC ``item`` does not have yet."""
         present = set(map(str, filtering.group_ids(self.device("NIC"))))
         yield _group(
             options_of(
                 self.viewer,
                 "one.secgrouppool.info",
                 is_stored=True,
-                keep=lambda it: it.findtext("ID") not in present,
+                keep=lambda group: group.findtext("ID") not in present,
             )
         )
 
     def notes(self) -> list[str]:
+        """Return a note on how the rules of several security groups combine."""
         return ["Traffic passes if any group of the NIC allows it."]
 
     def call(self) -> ApiCall:
+        """Build the call that adds the chosen security group to the NIC ``item``."""
         return ApiCall("one.vm.attachsg", self.id, self.item, self.number("GROUP_ID"))
 
 
@@ -210,9 +229,11 @@ class DetachGroup(VmForm):
     WARNING = "The NIC no longer follows the rules of this group. That may lock you out."
 
     def fields(self) -> Iterator[Field]:
+        """Ask for one of the NIC's security groups. Raise ``Failure`` if it has none."""
         if not (groups := security_groups(self.viewer, self.device("NIC"))):
             raise action_error("The NIC has no security group")
         yield _group([Option(str(it["id"]), it["name"]) for it in groups])
 
     def call(self) -> ApiCall:
+        """Build the call that removes the chosen security group from the NIC ``item``."""
         return ApiCall("one.vm.detachsg", self.id, self.item, self.number("GROUP_ID"))

@@ -1,4 +1,4 @@
-"""The USER_INPUTS of a VM template, as fields."""
+"""Turns a VM template's USER_INPUTS, the questions that it asks at creation, into form fields."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from oned.template import types
 from oned.template.user_inputs import UserInput
 
 CHOICES_MAX = 4096
-"""Choices that are offered for all of a template's questions. The longest lists are typed."""
+"""The most choices for all of a template's questions. Longer lists become text fields."""
 
 _CONTROLS = {
     "fixed": "fixed",
@@ -31,6 +31,7 @@ class _Answer(types.Type[str]):
     question: UserInput
 
     def parse(self, text: str) -> str:
+        """Return the text unchanged if the question accepts it, or raise ``BadValue``."""
         if self.question.accepts(text):
             return text
         kind = self.question.kind
@@ -45,12 +46,16 @@ class _Answer(types.Type[str]):
 
 
 def _bounds(question: UserInput) -> str:
+    """Return "from A to B" for a range question, and "" for any other."""
     is_range = question.kind.startswith("range")
     return f"from {question.choices.replace('..', ' to ')}" if is_range else ""
 
 
 def field(name: str, question: UserInput, section: str, most: int = CHOICES_MAX) -> Field:
-    """Its name has a blank, so that it is not that of another field."""
+    """Build the field for a user input. A list of over ``most`` choices becomes a text field.
+
+    The field is called "input NAME": the space keeps it from colliding with another field.
+    """
     options = None
     default = question.default
     is_typed = question.kind.startswith("list") and question.choices.count(",") >= most
@@ -81,22 +86,22 @@ def field(name: str, question: UserInput, section: str, most: int = CHOICES_MAX)
 
 
 def limited(size: Field, question: UserInput) -> Field:
-    """Narrow the field for CPU, VCPU or MEMORY to what the template's question allows."""
+    """Return the CPU, VCPU or MEMORY field, narrowed to the values that a user input allows."""
     asked = field(size.name, question._replace(default=question.default or size.default), "")
     size = replace(size, default=asked.default)
     in_mb = isinstance(size.kind, types.Size)
     if asked.options:
-        amounts = [size.kind.read(it.value, 0) if in_mb else 0 for it in asked.options]
+        amounts = [size.kind.read(option.value, 0) if in_mb else 0 for option in asked.options]
         options = [
-            it._replace(label=wording.size(mb)) if mb else it
-            for it, mb in zip(asked.options, amounts, strict=True)
+            option._replace(label=wording.size(mb)) if mb else option
+            for option, mb in zip(asked.options, amounts, strict=True)
         ]
         return replace(size, kind=asked.kind, options=options)
     if question.kind == "fixed":
         return replace(size, control="fixed", hint="In MB" if in_mb else size.hint)
     if not question.kind.startswith("range"):
         return size
-    least, _, most = (size.kind.read(it, 0) for it in question.choices.partition(".."))
+    least, _, most = (size.kind.read(bound, 0) for bound in question.choices.partition(".."))
     if in_mb and least and most:
         hint = f"From {wording.size(least)} to {wording.size(most)}"
         return replace(size, kind=types.Size(least, most), hint=hint)
@@ -104,7 +109,11 @@ def limited(size: Field, question: UserInput) -> Field:
 
 
 def check_unprivileged(viewer: Viewer, template: etree._Element, name: str) -> None:
-    """Refuse an answer by which a user's template would borrow the rights of its caller."""
+    """Raise ``Failure`` if the user input ``name`` sets AS_UID, AS_GID or a restricted attribute.
+
+    The template's author could otherwise borrow the caller's rights. Templates of oneadmin or its
+    group are exempt.
+    """
     if str(ONEADMIN) in {template.findtext("UID"), template.findtext("GID")}:
         return
     if name in {"AS_UID", "AS_GID", *viewer.services.config.restricted_attributes["VM"]}:

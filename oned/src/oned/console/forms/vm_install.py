@@ -1,4 +1,4 @@
-"""Creates a VM without a template, to install a system from an ISO onto a new disk."""
+"""The console form that creates a VM without a template, to install a system from an ISO."""
 
 from __future__ import annotations
 
@@ -16,13 +16,17 @@ _DEVICES = {"virtio": ("vd", "sd", "virtio"), "emulated": ("hd", "hd", "e1000")}
 
 
 class InstallVm(Form):
-    """The empty disk is first in the boot order, so the ISO boots only until there is a system."""
+    """Creates a VM with an empty disk and an ISO.
+
+    The disk is first in the boot order, so the ISO boots only until a system is installed.
+    """
 
     NAME = "vm-install"
     TITLE = "Create VM"
     EDITS = False
 
     def fields(self) -> Iterator[Field]:
+        """Ask for name, ISO, size, disk, network, security group, firmware and device models."""
         yield Field("NAME", "Name", is_required=True)
         yield iso_field(self.viewer, supplies=("DISK[1]",))
         for name in SIZES:
@@ -51,13 +55,16 @@ class InstallVm(Form):
         )
 
     def _nics(self) -> list[dict[str, str]]:
+        """Return a list with one NIC in the chosen network, or [] if none was chosen."""
         is_wanted = self.values["NIC"] not in {"", vm_new.NO_NETWORK.value}
         return [{"NETWORK_ID": str(self.number("NIC"))}] if is_wanted else []
 
     def warning(self) -> str:
+        """Return a warning if the network ignores the chosen security group, and otherwise ""."""
         return vm_new.unfiltered(self, self._nics())
 
     def call(self) -> ApiCall:
+        """Build the ``one.vm.allocate`` call for a VM with the new disk, the ISO and a screen."""
         disk_bus, iso_bus, model = _DEVICES.get(self.values["DEVICES"], _DEVICES["virtio"])
         vm = self.template("NAME", *SIZES)
         vm.add("DISK", Vector({**vm_new.new_disk(self), "DEV_PREFIX": disk_bus}))

@@ -1,4 +1,4 @@
-"""A VM's boot order and screen. A guest gets a change of either when it is next started."""
+"""Console forms for a VM's boot order and screen. Changes apply when the VM is next started."""
 
 from __future__ import annotations
 
@@ -19,6 +19,7 @@ _USUAL = "usual"
 
 class _Change(VmForm):
     def notes(self) -> list[str]:
+        """Return a note that the change needs a power cycle, if the VM is running."""
         if self.vm.lifecycle_state.without_backup is not State.RUNNING:
             return []
         return ["This takes effect when you power the VM off and start it. A reboot is not enough."]
@@ -32,13 +33,16 @@ class BootOrder(_Change):
 
     @cached_property
     def _devices(self) -> dict[str, str]:
+        """The labels of the VM's bootable devices, by their names in OS/BOOT, such as "disk0"."""
         return vm_parts.boot_devices(self.vm)
 
     @cached_property
     def _present(self) -> list[str]:
+        """The VM's current boot order, as device names."""
         return vm_parts.boot_order(self.viewer, self.vm)
 
     def fields(self) -> Iterator[Field]:
+        """Ask for the device to boot from first, or for the default order."""
         options = [Option(*each) for each in self._devices.items()]
         options.append(Option(_USUAL, "Default", "the system disk, then an ISO"))
         yield Field(
@@ -52,6 +56,10 @@ class BootOrder(_Change):
         )
 
     def call(self) -> ApiCall:
+        """Build the call that moves the chosen device to the front, or clears the boot order.
+
+        Raises ``Refused`` if the VM no longer has the device.
+        """
         if (first := self.values["FIRST"]) not in {*self._devices, _USUAL}:
             raise Refused("FIRST", "The VM no longer has this device")
         order = () if first == _USUAL else dict.fromkeys((first, *self._present))
@@ -64,9 +72,11 @@ class AddScreen(_Change):
     TITLE = "Add screen"
 
     def notes(self) -> list[str]:
+        """Return notes if VNC replaces another graphics type, or a power cycle is needed."""
         kind = hardware.section(self.vm, "GRAPHICS").get("TYPE", "VNC").upper()
         replaced = [] if kind == "VNC" else [f"VNC replaces {kind}, which the console cannot show."]
         return [*replaced, *super().notes()]
 
     def call(self) -> ApiCall:
+        """Build the call that sets the VM's graphics type to VNC."""
         return ApiCall("one.vm.updateconf", self.id, as_vector("GRAPHICS", SCREEN), verbs.APPEND)

@@ -1,4 +1,4 @@
-"""What the forms for a new VM share: an empty disk, and the security group of its NICs."""
+"""Shared parts of the forms that create a VM: an empty disk, and the NICs' security group."""
 
 from __future__ import annotations
 
@@ -20,15 +20,16 @@ from oned.template import Vector
 NO_NETWORK = Option("none", "No network")
 SCREEN = Vector({"TYPE": "VNC"})
 TABLET = Vector({"TYPE": "tablet", "BUS": "usb"})
-"""Without it, the guest's pointer drifts away from the browser's."""
+"""A tablet input device, without which the guest's pointer drifts away from the browser's."""
 
 _DISK_MB = "20480"
-_GROUP, _NEW_GROUP = "SECURITY_GROUP", "new"
-"""The page opens the form for a new group when that is chosen."""
+_GROUP = "SECURITY_GROUP"
+_NEW_GROUP = "new"
+"""The option that makes the page open the form for a new security group."""
 
 
 def disk_fields(viewer: Viewer, vector: str, *, is_required: bool) -> Iterator[Field]:
-    """Ask for an empty disk, which will be this ``vector``, such as ``DISK[1]``."""
+    """Yield the size and datastore fields of an empty disk, at a ``vector`` such as ``DISK[1]``."""
     hint = "It becomes a persistent image, which stays when the VM is terminated."
     yield Field(
         "NEW_DISK",
@@ -46,13 +47,17 @@ def disk_fields(viewer: Viewer, vector: str, *, is_required: bool) -> Iterator[F
 
 
 def new_disk(form: Form) -> Vector:
+    """Return the DISK vector for the form's empty disk. Raise ``Refused`` without a datastore."""
     if not form.values["DATASTORE_ID"]:
         raise Refused("DATASTORE_ID", "Choose a datastore for the new disk")
     return Vector({NEW_IMAGE_DS: str(form.number("DATASTORE_ID")), "SIZE": form.values["NEW_DISK"]})
 
 
 def group_field(viewer: Viewer, usual: str) -> Field:
-    """``usual`` labels the answer that leaves the groups as they would be."""
+    """Build the field that selects the NICs' security group.
+
+    ``usual`` labels the default option.
+    """
     options = options_of(viewer, "one.secgrouppool.info", is_stored=True)
     options[:0] = Option("", usual), Option(_NEW_GROUP, "A new group, such as SSH only…")
     return Field(
@@ -62,7 +67,7 @@ def group_field(viewer: Viewer, usual: str) -> Field:
         options=options,
         supplies=tuple(
             f"{nic}/{item}"
-            for nic in ("NIC", *(f"NIC[{it}]" for it in range(attributes.NICS_MAX)))
+            for nic in ("NIC", *(f"NIC[{index}]" for index in range(attributes.NICS_MAX)))
             for item in (filtering.GROUPS, INHERITED)
         ),
         section="Network",
@@ -70,7 +75,10 @@ def group_field(viewer: Viewer, usual: str) -> Field:
 
 
 def with_group(form: Form, nic: Mapping[str, str]) -> Vector:
-    """Give a NIC the chosen group instead of its own and its network's."""
+    """Return a copy of the NIC in which the chosen security group, if any, replaces all others.
+
+    That includes its network's groups. Raises ``Refused`` if "a new group" is still selected.
+    """
     if form.values[_GROUP] == _NEW_GROUP:
         raise Refused(_GROUP, "Add the new group first, or choose another")
     if not form.values[_GROUP]:
@@ -79,7 +87,10 @@ def with_group(form: Form, nic: Mapping[str, str]) -> Vector:
 
 
 def unfiltered(form: Form, nics: Iterable[Mapping[str, str]]) -> str:
-    """Warn if the chosen group may not apply to one of these NICs, which name networks by ID."""
+    """Return a warning if a NIC's network may ignore the chosen security group; otherwise "".
+
+    A NIC without a NETWORK_ID cannot be checked, and gets a general warning.
+    """
     for nic in nics if form.values[_GROUP] else ():
         if not nic.get("NETWORK_ID", "").isdecimal():
             return "The group has no effect if the VM gets a network that does not filter traffic."

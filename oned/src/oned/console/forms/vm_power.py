@@ -1,4 +1,4 @@
-"""The actions of ``one.vm.action``, and the retry of a failed operation."""
+"""Console forms for the actions of ``one.vm.action``, and for retrying a failed operation."""
 
 from __future__ import annotations
 
@@ -36,11 +36,13 @@ class _Action(VmForm):
     ACTION: ClassVar[str]
 
     def notes(self) -> list[str]:
+        """For a termination, return a note that lists the persistent disks, which are kept."""
         disks = self.vm.spec.vectors("DISK") if self.ACTION.startswith("terminate") else ()
         kept = ", ".join(it["IMAGE"] for it in disks if it.get("PERSISTENT") == "YES")
         return [f"Persistent disks stay on the Images page: {kept}."] if kept else []
 
     def call(self) -> ApiCall:
+        """Build the ``one.vm.action`` call for this form's ``ACTION``."""
         return ApiCall("one.vm.action", self.ACTION, self.id)
 
 
@@ -55,4 +57,5 @@ class Retry(Form):
     TITLE = "Retry"
 
     def call(self) -> ApiCall:
+        """Build the ``one.vm.recover`` call that retries the VM's failed operation."""
         return ApiCall("one.vm.recover", self.id, _RETRY)

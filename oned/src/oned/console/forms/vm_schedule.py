@@ -1,4 +1,4 @@
-"""A VM's scheduled actions."""
+"""Console forms that add and delete a VM's scheduled actions."""
 
 from __future__ import annotations
 
@@ -32,15 +32,21 @@ class Schedule(VmForm):
 
     @property
     def _action(self) -> str:
+        """The currently selected action, not yet validated; "poweroff" by default."""
         return self.typed.get("ACTION", _FIRST)
 
     def fields(self) -> Iterator[Field]:
+        """Ask for the action, its datastore or disk if it needs one, its time and its
+        repetition.
+        """
         kind = declared(SCHEMA, "ACTION")
         now = self.viewer.services.now()
         assert isinstance(kind, types.Choice)
-        offered = [it for it in kind.words if "snapshot_id" not in SNAPSHOT_ACTIONS.get(it, ())]
-        options = [Option(it, FORMS[f"vm-{it}"].TITLE) for it in offered]
-        options.sort(key=lambda it: it.label)
+        offered = [
+            action for action in kind.words if "snapshot_id" not in SNAPSHOT_ACTIONS.get(action, ())
+        ]
+        options = [Option(action, FORMS[f"vm-{action}"].TITLE) for action in offered]
+        options.sort(key=lambda option: option.label)
         yield Field("ACTION", "Action", kind, _FIRST, is_required=True, options=options)
         if self._action == BACKUP:
             yield backup_datastore(self.viewer)
@@ -48,25 +54,29 @@ class Schedule(VmForm):
             yield disk_field(self)
         later = str(now - now % _HOUR + 2 * _HOUR)
         yield Field("TIME", "Time", types.Integer(), later, is_required=True, control="time")
-        repeats = [Option(*it) for it in _REPEATS.items()]
+        repeats = [Option(*repeat) for repeat in _REPEATS.items()]
         hint = "Repeats follow UTC, and ignore daylight saving time."
         yield Field("REPEAT", "Repeat", types.Choice(*_REPEATS), hint=hint, options=repeats)
 
     def warning(self) -> str:
+        """Return the chosen action's own warning, adapted to scheduling; "" if it has none."""
         warning = FORMS[f"vm-{self.values['ACTION'] or _FIRST}"].WARNING
         return warning and f"At that time, nobody is asked again. {warning}"
 
     def notes(self) -> list[str]:
+        """Return a note if the chosen time has passed, so that the action runs immediately."""
         has_passed = 0 <= self.number("TIME") <= self.viewer.services.now()
         return ["This time has passed, so the action runs at once."] if has_passed else []
 
     def call(self) -> ApiCall:
+        """Build the call that adds the scheduled action to the VM."""
         action = self.given("ACTION", "TIME") | self._series()
         if arguments := self.values.get("DATASTORE_ID") or self.values.get("DISK_ID"):
             action["ARGS"] = arguments
         return ApiCall("one.vm.schedadd", self.id, as_vector(NAME, action))
 
     def _series(self) -> dict[str, str]:
+        """Return the REPEAT, DAYS and END_TYPE items for the chosen repetition; {} for "Once"."""
         if not self.values["REPEAT"]:
             return {}
         first = datetime.fromtimestamp(self.number("TIME"), UTC)
@@ -85,4 +95,5 @@ class Unschedule(VmForm):
     WARNING = "The action will not run again."
 
     def call(self) -> ApiCall:
+        """Build the call that deletes the scheduled action ``item``."""
         return ApiCall("one.vm.scheddelete", self.id, self.item)

@@ -1,4 +1,4 @@
-"""A VM's name, description, lock and host."""
+"""Console forms that rename, describe, lock and migrate a VM."""
 
 from __future__ import annotations
 
@@ -20,6 +20,7 @@ class Rename(VmForm):
     TITLE = "Rename"
 
     def fields(self) -> Iterator[Field]:
+        """Ask for the new name, prefilled with the current one."""
         yield Field("NAME", "Name", default=self.vm.name, is_required=True)
 
     def call(self) -> ApiCall:
@@ -31,14 +32,16 @@ class Describe(VmForm):
     TITLE = "Edit description"
 
     def fields(self) -> Iterator[Field]:
+        """Ask for the VM's description and labels, prefilled with the current ones."""
         shown = self.viewer.vm(self.id)
         text, labels = (
-            shown.findtext(f"USER_TEMPLATE/{it}", "") for it in ("DESCRIPTION", "LABELS")
+            shown.findtext(f"USER_TEMPLATE/{name}", "") for name in ("DESCRIPTION", "LABELS")
         )
         yield Field("DESCRIPTION", "Description", default=text, control="lines")
         yield Field("LABELS", "Labels", default=labels, hint="Separated by commas")
 
     def call(self) -> ApiCall:
+        """Build the call that updates the description and labels, as far as they were changed."""
         template = Template()
         for name in self.changed:
             template.add(name, self.values[name])
@@ -50,6 +53,7 @@ class Lock(VmForm):
     TITLE = "Lock"
 
     def fields(self) -> Iterator[Field]:
+        """Ask for the lock level, which determines the operations that are blocked."""
         options = [
             Option("2", "All changes, such as power off and terminate"),
             Option("1", "All changes, and any use"),
@@ -79,11 +83,15 @@ class Migrate(VmForm):
     """Why a running VM can only be migrated with a pause."""
 
     async def load(self) -> None:
-        found = placement(await self.viewer.streamed("one.vm.why", self.id))
-        hosts = sorted(found["suitable"], key=lambda it: it["id"] != found["best"])
-        self._hosts = [Option(str(it["id"]), it["name"]) for it in hosts]
+        """Find the hosts that can take the VM, and check in dry runs whether it can move live.
+
+        Sets ``_hosts`` and ``_not_live``. Raises ``Refused`` if there is no such host.
+        """
+        preview = placement(await self.viewer.streamed("one.vm.why", self.id))
+        hosts = sorted(preview["suitable"], key=lambda host: host["id"] != preview["best"])
+        self._hosts = [Option(str(host["id"]), host["name"]) for host in hosts]
         if not hosts:
-            raise Refused("", f"No other host can take this VM. {exclusions(found)}")
+            raise Refused("", f"No other host can take this VM. {exclusions(preview)}")
         if self._runs:
             target = types.Integer().read(self.typed.get("HOST_ID", ""), hosts[0]["id"])
             live = await dry_runs.decide(self.viewer, self._move(target, is_live=True))
@@ -93,9 +101,11 @@ class Migrate(VmForm):
 
     @property
     def _runs(self) -> bool:
+        """Whether the VM is running, possibly with a backup in progress."""
         return self.vm.lifecycle_state.without_backup is State.RUNNING
 
     def fields(self) -> Iterator[Field]:
+        """Ask for the target host and, if the VM is running, whether to migrate it live."""
         hint = "Those that can take it, the scheduler's choice first"
         yield Field("HOST_ID", "Host", hint=hint, is_required=True, options=self._hosts)
         if self._runs:
@@ -104,6 +114,7 @@ class Migrate(VmForm):
             yield Field("LIVE", label, types.BOOLEAN, default, self._not_live)
 
     def warning(self) -> str:
+        """Return a warning if a running guest will be paused, and otherwise ""."""
         is_paused = self._runs and not self.flag("LIVE")
         return "The guest is paused until its memory and disks have moved." if is_paused else ""
 
@@ -111,5 +122,6 @@ class Migrate(VmForm):
         return self._move(self.number("HOST_ID"), is_live=self.flag("LIVE"))
 
     def _move(self, host_id: int, *, is_live: bool) -> ApiCall:
+        """Build the ``one.vm.migrate`` call to a host, with the capacity check enabled."""
         checks_capacity = True
         return ApiCall("one.vm.migrate", self.id, host_id, is_live, checks_capacity)

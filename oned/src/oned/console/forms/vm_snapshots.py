@@ -1,4 +1,7 @@
-"""A VM's system snapshots, which ``item`` names, and the snapshots of its disk ``item``."""
+"""Console forms that take, revert to and delete a VM's system snapshots and disk snapshots.
+
+To revert or delete, ``item`` is the ID of the system snapshot, or of the snapshot's disk.
+"""
 
 from __future__ import annotations
 
@@ -16,12 +19,15 @@ _NAME = Field("NAME", "Name")
 
 
 def disk_field(form: VmForm) -> Field:
-    """Choose a writable disk. Volatile ones, which have no snapshots, come last."""
-    writable = [it for it in form.vm.spec.vectors("DISK") if not disks.is_read_only(it)]
+    """Build the field that selects a writable disk. Raise ``Failure`` if the VM has none.
+
+    Volatile disks, which have no snapshots, come last.
+    """
+    writable = [disk for disk in form.vm.spec.vectors("DISK") if not disks.is_read_only(disk)]
     if not writable:
         raise action_error("The VM has no writable disk")
-    writable.sort(key=lambda it: not disks.has_image(it))
-    options = [Option(it["DISK_ID"], disk_name(it)) for it in writable]
+    writable.sort(key=lambda disk: not disks.has_image(disk))
+    options = [Option(disk["DISK_ID"], disk_name(disk)) for disk in writable]
     return Field(
         "DISK_ID", "Disk", is_required=True, options=options, supplies=("SCHED_ACTION/ARGS",)
     )
@@ -32,9 +38,11 @@ class TakeSystemSnapshot(VmForm):
     TITLE = "Take system snapshot"
 
     def fields(self) -> Iterator[Field]:
+        """Ask for an optional name."""
         yield _NAME
 
     def notes(self) -> list[str]:
+        """Return notes on the guest's pause, and on the operations that the snapshot will block."""
         notes = [
             (
                 "The guest is paused while its memory and disks are saved. As long as the snapshot"
@@ -75,6 +83,7 @@ class TakeDiskSnapshot(VmForm):
     TITLE = "Take disk snapshot"
 
     def fields(self) -> Iterator[Field]:
+        """Ask for the disk, and for an optional name."""
         yield disk_field(self)
         yield _NAME
 
@@ -88,9 +97,11 @@ class _OfDiskSnapshot(VmForm):
     METHOD: ClassVar[str]
 
     def fields(self) -> Iterator[Field]:
+        """Yield a hidden field, in which the page passes the snapshot's ID."""
         yield Field("SNAPSHOT_ID", "Snapshot", control="hidden")
 
     def call(self) -> ApiCall:
+        """Build a call of the subclass's ``METHOD`` with the IDs of the VM, disk and snapshot."""
         return ApiCall(self.METHOD, self.id, self.item, self.number("SNAPSHOT_ID"))
 
 

@@ -1,1 +1,14 @@
-"""What pages show. Each view reads through a ``Viewer``, and returns plain data for JSON."""
+"""The console's *views*: the JSON documents that pages subscribe to. Start reading at ``base``.
+
+Each view reads through a ``Viewer``, and so with the logged-in user's rights. Its *stamp* is a
+cheap value that changes whenever the view must be read again. A *row* is the summary of one object
+in a list, and a list's *groups* are the states or types by which it can be filtered.
+``oned.console.live`` maps names to views.
+
+- ``pools`` declares the lists, ``summaries`` builds their rows, and ``columns`` extracts their
+  search and sort values.
+- ``vms``, ``vm_parts``, ``infrastructure``, ``objects`` and ``account`` show single objects.
+- ``overview`` is the start page, and ``zone`` shows the servers.
+- ``activity`` shows past events, and ``operations`` the work in progress.
+- ``graphs`` shows monitoring data, and ``cost`` the monthly bills.
+"""

@@ -1,4 +1,4 @@
-"""Who the user is and which pages they get; users and groups with their quotas."""
+"""Console views of the logged-in account, and of users and groups with their quotas."""
 
 from __future__ import annotations
 
@@ -39,35 +39,39 @@ _PLACES = {"VM": "cluster", "DATASTORE": "datastore", "NETWORK": "vnet", "IMAGE"
 
 
 def may_see_zone(viewer: Viewer) -> bool:
+    """Return True if the user may call ``one.zone.raftstatus``, and so see the Zone page."""
     with suppress(Failure):
         return bool(viewer.read("one.zone.raftstatus"))
     return False
 
 
 async def belongings(viewer: Viewer, uid: int) -> list[handover.Owned]:
-    """List what a user owns in this zone. Check first that the viewer may manage that user."""
+    """List a user's objects in this zone. The caller must check the viewer's right to see them."""
     return await finish(handover.owned(viewer.call(), uid))
 
 
 def counted(objects: Iterable[handover.Owned]) -> str:
     """Sum up objects, as in "2 VMs and 1 image"."""
     counts = Counter(wording.noun(it.resource.kind.word) for it in objects)
-    *first, last = [f"{n} {noun}{'s' * (n > 1)}" for noun, n in counts.items()] or ["nothing"]
+    phrases = [f"{count} {noun}{'s' if count > 1 else ''}" for noun, count in counts.items()]
+    *first, last = phrases or ["nothing"]
     return f"{', '.join(first)} and {last}" if first else last
 
 
 class AccountView(View):
     def stamp(self) -> Hashable:
+        """Return a value that changes with the zone table, which has the zone's name."""
         return self.viewer.versions("zone_pool")
 
     async def read(self) -> Json:
+        """Return the user's name, group and zone, and which pages and create buttons they get."""
         viewer = self.viewer
         caller = self.viewer.caller
         call = viewer.call()
         zone = ""
         with suppress(Failure):
-            found = viewer.document("one.zone.info", viewer.services.zone_id)
-            zone = found.findtext("NAME", "")
+            zone_info = viewer.document("one.zone.info", viewer.services.zone_id)
+            zone = zone_info.findtext("NAME", "")
         return {
             "user": caller.uname,
             "group": caller.gname,
@@ -84,19 +88,24 @@ class AccountView(View):
         }
 
     def _sees(self, pool: str, least: int) -> bool:
+        """Return True if the user is an administrator, or sees ``least`` or more of a pool's
+        objects.
+        """
         viewer = self.viewer
         chosen: Chosen = viewer.read(*POOLS[pool].method).chosen
-        found = viewer.services.database.reader.rows(*chosen._replace(page=f" LIMIT {least}").ids())
-        return viewer.caller.is_admin or len(found) == least
+        rows = viewer.services.database.reader.rows(*chosen._replace(page=f" LIMIT {least}").ids())
+        return viewer.caller.is_admin or len(rows) == least
 
 
 class QuotasView(View):
     """The limits and usage of the user, and of each of their groups that they may see."""
 
     def stamp(self) -> Hashable:
+        """Return a value that changes whenever any quota or its usage does."""
         return self.viewer.versions(*QUOTA_TABLES)
 
     async def read(self) -> Json:
+        """Return the quotas of the user and of their groups, and how many groups are hidden."""
         holders = [self._holder("one.user.info", _SELF)]
         hidden = 0
         for gid in sorted(self.viewer.caller.groups):
@@ -108,9 +117,12 @@ class QuotasView(View):
         return {"holders": holders, "hidden": hidden}
 
     def _holder(self, method: str, oid: int) -> Json:
-        found = self.viewer.document(method, oid)
-        rows = list(_quota_rows(Names(self.viewer), found))
-        return {"kind": str(found.tag).lower(), "name": found.findtext("NAME"), "rows": rows}
+        """Read a user or group with its info ``method``, and return its kind, name and quota
+        rows.
+        """
+        document = self.viewer.document(method, oid)
+        rows = list(_quota_rows(Names(self.viewer), document))
+        return {"kind": str(document.tag).lower(), "name": document.findtext("NAME"), "rows": rows}
 
 
 class UserView(ObjectView):
@@ -120,10 +132,14 @@ class UserView(ObjectView):
     RIGHT = Right.ADMIN
 
     def stamp(self) -> Hashable:
+        """Return a value that changes with accounts and quotas, and with objects if they are
+        shown.
+        """
         owned = _OWNED_TABLES if self.query.id != _SELF else ()
         return self.viewer.versions(*LOGIN_TABLES, *QUOTA_TABLES, *owned)
 
     async def details(self) -> Json:
+        """Return the user's summary, SSH keys, second-factor status, quotas and owned objects."""
         user = self.viewer.document("one.user.info", self.query.id)
         lines = ssh_keys.lines(user.findtext("TEMPLATE/SSH_PUBLIC_KEY") or "")
         keys = [ssh_keys.read(it) or ssh_keys.Key("", "", "") for it in lines[:KEYS_SHOWN]]
@@ -145,12 +161,15 @@ class UserView(ObjectView):
         }
 
     async def _owns(self, call: Call, user: User) -> list[Json] | None:
-        """Sum up the user's objects in each group."""
+        """Return a summary of the user's objects for each group.
+
+        Returns None for the viewer's own page (ID -1), or if the viewer may not manage the user.
+        """
         if self.query.id == _SELF or not call.may(access.needs(Right.MANAGE, user, User.KIND)):
             return None
         by_group = defaultdict(list)
-        for each in await belongings(self.viewer, user.oid):
-            by_group[each.gid].append(each)
+        for owned in await belongings(self.viewer, user.oid):
+            by_group[owned.gid].append(owned)
         names = Names(self.viewer)
         return [
             {"gid": gid, "name": names.of("group", gid), "objects": counted(by_group[gid])}
@@ -164,6 +183,7 @@ class GroupView(ObjectView):
     JOINED = QUOTA_TABLES
 
     async def details(self) -> Json:
+        """Return the group's summary, quotas, administrators and second-factor requirement."""
         group = self.viewer.document("one.group.info", self.query.id)
         call = self.viewer.call()
         stored = call.load(Group, int(group.findtext("ID", "")))
@@ -177,10 +197,15 @@ class GroupView(ObjectView):
 
 
 def _quota_rows(names: Names, holder: etree._Element) -> Iterator[Json]:
+    """Yield the limit and usage of each limited metric in a user's or group's XML.
+
+    Default quotas apply where it has none of its own. The basic VM metrics are included even if
+    unlimited.
+    """
     for section in quotas.SECTIONS:
         path = f"{section.element}/{section.item}"
         own, defaults = (
-            {it.findtext(section.key) or "": it for it in holder.iterfind(prefix + path)}
+            {item.findtext(section.key) or "": item for item in holder.iterfind(prefix + path)}
             for prefix in ("", f"DEFAULT_{holder.tag!s}_QUOTAS/")
         )
         for key in sorted({*own, *defaults, *([""] if section.item == "VM" else [])}):

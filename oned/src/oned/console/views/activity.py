@@ -1,4 +1,4 @@
-"""Who did what, from the audit trail, and which tasks failed, from the logs of VMs."""
+"""Console views of recent events: calls from the audit trail, and errors from the logs of VMs."""
 
 from __future__ import annotations
 
@@ -29,11 +29,11 @@ from oned.transactions.database import ReplicatedDatabase
 from oned.transactions.fair_scheduling import pause
 
 ROWS_MAX = 1000
-"""How far one can page back. A day in the query leads further."""
+"""The most events that paging can reach. Set ``until`` in the query to see older ones."""
 ERRORS_OF_A_VM = 100
 """The newest errors that are read from each log."""
 SOUGHT_MAX = 20
-"""Objects of one name whose records are looked for."""
+"""The most objects of one name whose records are searched for."""
 RECENT_SECONDS = 86400
 RECENT_VMS = 5
 
@@ -58,7 +58,7 @@ _REFUSALS = {
         "A name is taken, a value is not valid, or something that it needs is not available.",
     ),
 }
-"""A record has only the error's code, and most codes have several causes."""
+"""Explanations by error code. They are broad, since a record has only the code."""
 _ALSO_ENDED = ("one.vmpool.info", -2, -1, -1, -2)
 _ERROR_LINE = "<SEVERITY>E<"
 _VM_ID = columns.by_number("ID")
@@ -75,6 +75,7 @@ class _LastLoggedError:
     database: ReplicatedDatabase
 
     def __call__(self, vm: str) -> int:
+        """Return the time of the last error in the log of the VM with this XML, or 0."""
         line = series.LOG.read(self.database.reader, _VM_ID(vm), having=_ERROR_LINE, most=1)
         return _LINE_TIME(line) if line else 0
 
@@ -86,7 +87,7 @@ class ActivityView(View):
     """
 
     STEPS_MAX = 1000
-    """Of ``audit.SEARCHED_RECORDS`` each."""
+    """The most search steps in one read. Each covers ``audit.SEARCHED_RECORDS`` records."""
 
     _basis: Hashable = None
     _seen = 0
@@ -95,7 +96,13 @@ class ActivityView(View):
 
     @cached_property
     def _failed_vms(self) -> Selection:
+        """The visible VMs that have had an error, the most recent error first.
+
+        Terminated VMs are included only under the filter "failed".
+        """
+
         def has_error(_oid: int, time: int) -> bool:
+            """Return True if there is an error time, and it is at most a day in the future."""
             return 0 < time <= self.viewer.services.now() + RECENT_SECONDS
 
         column = self._error_time()
@@ -105,9 +112,11 @@ class ActivityView(View):
         return Selection(self.viewer, self.shared.cache, pool, [(column, has_error)], "-error")
 
     def _error_time(self) -> Column:
+        """Return the function that maps a VM's XML to the time of the last error in its log."""
         return _LastLoggedError(self.viewer.services.database)
 
     def stamp(self) -> Hashable:
+        """Return a value that changes with the audit table, and with the queried VM or any VM."""
         journal = self.shared.journal
         table = Vm.KIND.table
         oid = self.query.id
@@ -115,6 +124,10 @@ class ActivityView(View):
         return self.viewer.versions(RECORDS.name), vms
 
     async def read(self) -> Json:
+        """Return one page of audit records and VM errors, newest first, with paging flags.
+
+        Results are cached in the view for the next read. Raises ``Failure`` for an unknown filter.
+        """
         query = self.query
         viewer = self.viewer
         names = Names(self.viewer)
@@ -131,11 +144,11 @@ class ActivityView(View):
         await self._read_records(subjects, end + 1)
         self._failures = await self._read_failures(names, subjects, end + 1)
         # A failure follows the call that it belongs to, also within the same second.
-        events = [(it["time"], it) for it in self._failures] + self._records
-        events.sort(key=lambda it: it[0], reverse=True)
+        events = [(failure["time"], failure) for failure in self._failures] + self._records
+        events.sort(key=lambda event: event[0], reverse=True)
         shown = [
-            _of_record(names, time, it) if "call" in it else _with_vm(names, it)
-            for time, it in events[query.offset : end]
+            _of_record(names, time, event) if "call" in event else _with_vm(names, event)
+            for time, event in events[query.offset : end]
         ]
         return {
             "rows": shown,
@@ -145,15 +158,21 @@ class ActivityView(View):
         }
 
     async def _subjects(self, names: Names) -> list[tuple[str, int]] | None:
-        """Return the objects that the query names; None for all."""
+        """Return the type and ID of each object that the query's VM or search names; None for
+        all.
+        """
         if self.query.id >= 0:
             return [("vm", self.query.id)]
         if name := self.query.search.strip():
-            found = [(noun, oid) for noun in kinds() for oid in await names.find(noun, name)]
-            return found[:SOUGHT_MAX]
+            subjects = [(noun, oid) for noun in kinds() for oid in await names.find(noun, name)]
+            return subjects[:SOUGHT_MAX]
         return None
 
     async def _read_records(self, subjects: list[tuple[str, int]] | None, most: int) -> None:
+        """Prepend the matching audit records since the last read to ``_records``, keeping ``most``.
+
+        Does nothing under the filter "failed", or if the zone has no audit table yet.
+        """
         query = self.query
         call = self.viewer.call()
         if not (_GROUPS[query.group] and call.has(RECORDS.level)):
@@ -165,23 +184,27 @@ class ActivityView(View):
         if subjects is not None and query.id < 0:
             uid = objects.named(call.reader, users.KIND, query.search.strip())
         last = records.last_id(call.reader)
-        found = list[tuple[int, Json]]()
+        new_records = list[tuple[int, Json]]()
         before = last + 1
         for _ in range(self.STEPS_MAX if subjects != [] or uid is not None else 0):
-            wanted = audit.Search(conditions, subjects, uid, most - len(found))
+            wanted = audit.Search(conditions, subjects, uid, most - len(new_records))
             step, before = audit.newest(self.viewer.call(), wanted, self._seen, before)
-            found += step
-            has_beginning = query.id >= 0 and any(it["call"] in _NEW_VM for _, it in step)
-            if not before or len(found) >= most or has_beginning:
+            new_records += step
+            has_beginning = query.id >= 0 and any(record["call"] in _NEW_VM for _, record in step)
+            if not before or len(new_records) >= most or has_beginning:
                 break
             await pause()
-        self._records = (found + self._records)[:most]
+        self._records = (new_records + self._records)[:most]
         self._seen = last
 
     async def _read_failures(
         self, names: Names, subjects: list[tuple[str, int]] | None, most: int
     ) -> list[Json]:
-        """The newest errors are in the logs of the VMs whose last errors are the newest."""
+        """Return the logged errors of the VMs in ``subjects``, newest first, and cache them by VM.
+
+        If ``subjects`` is None, the VMs with the most recent errors are read. Each VM contributes
+        up to ``most``. The filter "refused" has none.
+        """
         until = self.query.until
         journal = self.shared.journal
         if self.query.group == "refused":
@@ -191,18 +214,21 @@ class ActivityView(View):
             vms = self._failed_vms.ids("", 0, ROWS_MAX if until else most)
         else:
             vms = [oid for noun, oid in subjects if noun == "vm" and names.of(noun, oid)]
-        known = self._errors
+        cached = self._errors
         self._errors = {}
         for oid in vms:
             version = journal.of(Vm.KIND.table, oid)
-            if oid not in known or known[oid][0] != version:
-                known[oid] = version, list(self._logged_errors(oid))[:most]
+            if oid not in cached or cached[oid][0] != version:
+                cached[oid] = version, list(self._logged_errors(oid))[:most]
                 await pause()
-            self._errors[oid] = known[oid]
-        found = [it for _, errors in self._errors.values() for it in errors]
-        return sorted(found, key=lambda it: it["time"], reverse=True)
+            self._errors[oid] = cached[oid]
+        all_errors = [error for _, errors in self._errors.values() for error in errors]
+        return sorted(all_errors, key=lambda error: error["time"], reverse=True)
 
     def _logged_errors(self, oid: int) -> Iterator[Json]:
+        """Yield the recent errors in a VM's log, newest first, before the query's ``until`` if
+        set.
+        """
         reader = self.viewer.services.database.reader
         text = series.LOG.read(reader, oid, having=_ERROR_LINE, most=ERRORS_OF_A_VM)
         for at, entry in reversed(list(enumerate(parse(f"<LOG>{text}</LOG>")))):
@@ -213,36 +239,43 @@ class ActivityView(View):
 
 
 class RecentActivityView(Paced, ActivityView):
-    """For the first page: it searches only the end of the trail, and adds the day's failures."""
+    """The start page's activity: only the end of the audit trail, plus the last day's failures."""
 
     STEPS_MAX = 2
 
     def _error_time(self) -> Column:
-        """Only a failure that the VM still shows needs attention."""
+        """Return the function that maps a VM's XML to the time in its current ERROR attribute.
+
+        Only a failure that the VM still shows needs attention.
+        """
         return columns.vm_error_time
 
     async def read(self) -> Json:
+        """Return the latest events, plus the last error of a few VMs that failed within a day."""
         shown = await super().read()
         names = Names(self.viewer)
         since = self.viewer.services.now() - RECENT_SECONDS
         last: dict[int, Json] = {}
-        for each in self._failures:
-            if each["time"] > since:
-                last.setdefault(each["vm"], each)
-        failures = [_with_vm(names, it) for it in islice(last.values(), RECENT_VMS)]
+        for failure in self._failures:
+            if failure["time"] > since:
+                last.setdefault(failure["vm"], failure)
+        failures = [_with_vm(names, latest) for latest in islice(last.values(), RECENT_VMS)]
         return shown | {"failures": failures}
 
 
 def _object(names: Names, noun: str, oid: int) -> Json:
+    """Return an object's type, display noun, ID and name. The name is None if it is not visible."""
     word = wording.noun(kinds()[noun].word) if noun in kinds() else "ACL rule"
     return {"type": noun, "noun": word, "id": oid, "name": names.of(noun, oid)}
 
 
 def _with_vm(names: Names, failure: Json) -> Json:
+    """Return the event row for a logged error: marked as failed, with its VM as the object."""
     return failure | {"result": "failed", "object": _object(names, "vm", failure["vm"])}
 
 
 def _refusal(method: str, error: str) -> str:
+    """Return a general explanation of an audit record's error code, or "" if there is none."""
     if error == "AUTHORIZATION" and method.endswith(".info"):
         return "The user may not see it."
     if error == "AUTHORIZATION" and method.endswith(".allocate"):
@@ -251,7 +284,11 @@ def _refusal(method: str, error: str) -> str:
 
 
 def _of_record(names: Names, time: int, record: Json) -> Json:
-    """The call's own object is shown, and beside it those that its parameters name."""
+    """Convert an audit record into an event row.
+
+    ``object`` is the object that the call acted on or created, and ``others`` are the visible ones
+    that its parameters name.
+    """
     method = record["call"]
     parameters = record["parameters"]
     listed = list(dict.fromkeys((it["type"], it["id"]) for it in record["objects"]))
@@ -267,7 +304,7 @@ def _of_record(names: Names, time: int, record: Json) -> Json:
         "task": tasks.of_call(method, parameters),
         "object": own and _object(names, *own),
         "noun": wording.noun(kinds()[noun].word) if noun in kinds() else "",
-        "others": [it for each in others if (it := _object(names, *each))["name"]],
+        "others": [it for other in others if (it := _object(names, *other))["name"]],
         "result": "refused" if error else "accepted",
         "reason": _refusal(method, error),
         **{field: record[field] for field in ("user", "via", "service", "address")},

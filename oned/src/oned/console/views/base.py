@@ -1,4 +1,4 @@
-"""The interface of a view, and the reading of XML that views share."""
+"""The base class of *views*, the JSON documents that pages subscribe to, and their XML helpers."""
 
 from __future__ import annotations
 
@@ -76,17 +76,18 @@ class View:
 
 
 class Paced(View):
-    """A view of a whole zone, where something changes all the time. It follows less closely."""
+    """A view of data that changes constantly. It checks for changes only every ``SECONDS``."""
 
     SECONDS = 2
 
     _paced: tuple[int, Hashable] | None = None
 
     def changes(self) -> Hashable:
-        """Return what ``stamp`` does in other views."""
+        """Return a value that changes with the view's data. Override this instead of ``stamp``."""
         return super().stamp()
 
     def stamp(self) -> Hashable:
+        """Return the value of ``changes``, recomputed only once in each period of ``SECONDS``."""
         period = self.viewer.every(self.SECONDS)
         if self._paced is None or self._paced[0] != period:
             self._paced = period, self.changes()
@@ -95,22 +96,26 @@ class Paced(View):
 
 @cache
 def _text_at(path: str) -> Callable[[etree._Element], str]:
-    """Compile one of the views' constant paths. ``findtext`` would interpret it in Python."""
+    """Return a cached function that extracts the first text at an XPath, or "".
+
+    Pass only constant paths. This is faster than ``findtext``, which interprets the path in Python.
+    """
     compiled = etree.XPath(f"string(({path})[1]/text())", smart_strings=False)
     return cast("Callable[..., str]", compiled)
 
 
 def texts(element: etree._Element, **paths: str) -> Json:
-    """Pick texts by their paths; a missing one is empty."""
+    """Return the text at each XPath, under its keyword's name; "" if it is missing."""
     return {name: _text_at(path)(element) for name, path in paths.items()}
 
 
 def numbers(element: etree._Element, **paths: str) -> Json:
-    """Pick numbers by their paths; a missing or malformed one is None."""
+    """Return the number at each XPath, under its keyword's name; None if missing or malformed."""
     return {name: number(_text_at(path)(element)) for name, path in paths.items()}
 
 
 def number(text: str | None) -> int | float | None:
+    """Parse a number, as an int if it has no fraction. Return None if it is missing or invalid."""
     try:
         value = float(text or "")
     except ValueError:
@@ -119,4 +124,5 @@ def number(text: str | None) -> int | float | None:
 
 
 def identity(element: etree._Element) -> Json:
+    """Return an object's ``id``, ``name`` and ``owner`` from its XML."""
     return numbers(element, id="ID") | texts(element, name="NAME", owner="UNAME")

@@ -1,4 +1,7 @@
-"""Picks what lists are searched, filtered and sorted by from stored XML, without parsing it."""
+"""*Columns*: functions that extract a value to search, filter or sort by from an object's XML.
+
+They work on the stored text, without building a tree.
+"""
 
 from __future__ import annotations
 
@@ -26,42 +29,49 @@ _STATES = {it.value: it for it in State}
 
 
 def text_of(path: str, kind: Kind | None = None) -> Column:
-    """The first text at a path."""
+    """Return a column that extracts the first text at ``path``."""
     return BodyPath(kind, path).text
 
 
 def by_text(tag: str) -> Column:
+    """Return a column that gives the natural sort key of the text at ``tag``."""
     pick = text_of(tag)
     return lambda body: sort_key(pick(body))
 
 
 def by_number(path: str, kind: Kind | None = None) -> Column:
+    """Return a column that extracts the non-negative integer at ``path``, or else -1."""
     pick = text_of(path, kind)
     return lambda body: int(text) if (text := pick(body)).isdecimal() else -1
 
 
 def grouped(tag: str, groups: Mapping[int, str], other: str | None) -> Column:
-    """The group that a code stands for."""
+    """Return a column that maps the number at ``tag`` through ``groups``, or else to ``other``."""
     code = by_number(tag)
     return lambda body: groups.get(code(body), other)
 
 
 def searched(body: str) -> str:
-    """Names, addresses and labels, in lower case."""
+    """Return the text that a search looks in: names, addresses and labels, in lower case."""
     return "\n".join(_SEARCHED.texts(body)).lower()
 
 
 def searched_head(body: str) -> str:
-    """Like ``searched``, without the template, which may have secrets."""
+    """Return an object's top-level names, such as its own and its owner's, in lower case.
+
+    This is for searches that must skip the template, which may have secrets.
+    """
     return "\n".join(_OWN_NAMES.texts(body)).lower()
 
 
 def _vm_state(vm: str) -> State:
+    """Return the state that a VM's STATE and LCM_STATE denote."""
     state, lcm_state = _STATE.read(vm)
     return _STATES[state, lcm_state]
 
 
 def vm_state(vm: str) -> str:
+    """Return the display label of a VM's state."""
     return wording.state(_vm_state(vm).name)
 
 
@@ -72,28 +82,32 @@ _ERROR = BodyPath(None, "USER_TEMPLATE/ERROR")
 
 
 def vm_error_time(vm: str) -> int:
+    """Return the Unix time in a VM's ERROR attribute, or 0 if it has none."""
     return messages.time_of(_ERROR.text(vm)) if _ERROR.may_be_in(vm) else 0
 
 
 def vm_host_id(vm: str) -> int:
+    """Return the ID of a VM's host, or -1 if the VM is not on a host."""
     return int(_host_id(vm)) if _vm_state(vm).is_on_host else -1
 
 
 def vm_host(vm: str) -> str | float:
+    """Return the sort key of the name of a VM's host. VMs that are not on a host sort last."""
     return sort_key(_host_name(vm) if _vm_state(vm).is_on_host else "")
 
 
 def vm_images(vm: str) -> tuple[int, ...]:
+    """Return the IDs of the images behind a VM's disks."""
     return tuple(int(oid) for oid in _IMAGE_IDS.texts(vm) if oid.isdecimal())
 
 
 def group_ids(body: str) -> tuple[int, ...]:
-    """An object's group, or all groups of a user."""
-    return tuple(int(it) for it in (_GID.text(body), *_GROUPS.texts(body)) if it.isdecimal())
+    """Return the ID of an object's group, or the IDs of all groups of a user."""
+    return tuple(int(gid) for gid in (_GID.text(body), *_GROUPS.texts(body)) if gid.isdecimal())
 
 
 def vm_address(vm: str) -> bytes:
-    """IPv4 before IPv6, and VMs without an address last."""
+    """Return the sort key of a VM's first address: IPv4, then IPv6, then VMs without one."""
     try:
         address = ip_address(_address(vm))
     except ValueError:

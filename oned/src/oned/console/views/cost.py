@@ -1,4 +1,7 @@
-"""The cost of the VMs that the user may see, by month (showback)."""
+"""The console view of the monthly cost (showback) of the VMs that the user may see.
+
+A month is a number, counted from January of the year 0.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +29,7 @@ _AMOUNTS = {
 
 
 class _Bill(NamedTuple):
-    """The fields are what the list can be sorted by, and its ``row``."""
+    """One VM's cost for a month: its sort keys, and the ``row`` that the page shows."""
 
     name: Any
     owner: Any
@@ -39,12 +42,17 @@ class _Bill(NamedTuple):
 
 
 class CostView(View):
-    """``id`` is a month, counted from January of the year 0; -1 is the latest that has bills."""
+    """The bills of the month ``id``. With -1, that is the latest month that has bills."""
 
     def stamp(self) -> Hashable:
+        """Return a value that changes whenever costs are calculated or imported."""
         return self.viewer.versions(showback.CALCULATED.name, showback.IMPORTED.name)
 
     async def read(self) -> Json:
+        """Return a sorted page of a month's bills, their totals, and the available months.
+
+        Raises ``Failure`` for an unknown sort order.
+        """
         query = self.query
         months = showback.months(self.viewer.call())
         month = query.id if query.id in months else max(months, default=None)
@@ -59,26 +67,30 @@ class CostView(View):
             "until": month and months[month],
             "sums": sums,
             "total": len(bills),
-            "rows": [it.row for it in ordered[query.offset : query.offset + query.limit]],
+            "rows": [bill.row for bill in ordered[query.offset : query.offset + query.limit]],
         }
 
     async def _bills(self, month: int) -> tuple[list[_Bill], Json]:
-        """The API works them out from all records of the month, so they are kept for a while."""
+        """Return a month's bills and their totals, from the shared cache if possible.
+
+        They are cached because the API computes them from all records of the month.
+        """
         viewer = self.viewer
         cache = self.shared.cache
         visible = viewer.caller.is_admin or viewer.versions("vm_pool")
         key = "bills", month, self.stamp(), viewer.rights(), visible, viewer.every(IDLE_SECONDS)
-        if (found := cache.result(key)) is None:
-            cache.remember(key, found := await self._read_bills(month))
-        return found  # type: ignore[no-any-return]
+        if (cached := cache.result(key)) is None:
+            cache.remember(key, cached := await self._read_bills(month))
+        return cached  # type: ignore[no-any-return]
 
     async def _read_bills(self, month: int) -> tuple[list[_Bill], Json]:
+        """Read a month's bills with ``one.vmpool.showback``, and return them with their totals."""
         period = (month % 12 + 1, month // 12) * 2
         bills = []
         sums = dict.fromkeys(_AMOUNTS, Decimal())
         for part in self.viewer.read("one.vmpool.showback", lists.ALL, *period).parts():
             for element in parse(f"<BILLS>{part}</BILLS>"):
-                bill = {each.tag: each.text or "" for each in element}
+                bill = {child.tag: child.text or "" for child in element}
                 amounts = {name: Decimal(bill.get(tag) or 0) for name, tag in _AMOUNTS.items()}
                 sums = {name: sums[name] + amount for name, amount in amounts.items()}
                 shown = {name: float(amount) for name, amount in amounts.items()}

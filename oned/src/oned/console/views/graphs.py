@@ -69,11 +69,15 @@ def thinned(points: Sequence[Point]) -> list[Point]:
 
 class GraphsView(View):
     def stamp(self) -> Hashable:
+        """Return a value that changes with each new monitoring sample of the VM or host."""
         return self.viewer.services.observed.samples.current(
             _GRAPHS[self.query.view][0], self.query.id
         )
 
     async def read(self) -> Json:
+        """Return each series' (time, value) points of the last ``query.seconds``, and the
+        capacity.
+        """
         _, method, wanted = _GRAPHS[self.query.view]
         start = self.viewer.services.now() - self.query.seconds
         recent = [
@@ -85,14 +89,14 @@ class GraphsView(View):
         for name, series in wanted.items():
             points = [
                 (float(time), value)
-                for time, it in recent
-                if (value := number(it.findtext(series.path))) is not None
+                for time, element in recent
+                if (value := number(element.findtext(series.path))) is not None
             ]
             shown[name] = thinned(rates(points) if series.is_counter else points)
         return shown
 
     def _capacity(self) -> Json:
-        """Return the most that can be used, in the units of the samples."""
+        """Return the VM's or host's total CPU, in percent of a core, and its memory in KB."""
         call = self.viewer.call()
         oid = self.query.id
         if self.query.view == "host-graphs":

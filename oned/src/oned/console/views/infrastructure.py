@@ -24,30 +24,35 @@ class HostView(ObjectView):
     RIGHT = Right.ADMIN
 
     async def details(self) -> Json:
+        """Return the host's summary, with its reported warnings, stray VMs and hardware."""
         host = self.viewer.document("one.host.info", self.query.id)
         reported = {name.lower(): f"TEMPLATE/{name}" for name in _REPORTED}
         return summaries.host_row(host) | texts(host, **reported)
 
 
 class NetworkView(ObjectView):
-    """What ``one.vn.info`` shows to the user, without rendering the leases of other pages."""
+    """A network as ``one.vn.info`` shows it to the user, but with only one page of its leases."""
 
     KIND = Network.KIND
     JOINED = ("leases", "shared_leases")
 
     async def details(self) -> Json:
+        """Return the network's summary, settings and ranges, and one page of its leases.
+
+        Raises ``Failure`` if the user may not use it, or the sort order is unknown.
+        """
         query = self.query
         call = self.viewer.call()
-        found = call.load_authorized(Network, query.id, Right.USE, lock=False)
+        stored = call.load_authorized(Network, query.id, Right.USE, lock=False)
         if query.sort.removeprefix("-") not in {"", "address", "mac", "holder"}:
             raise wrong_parameter(f'This list cannot be sorted by "{query.sort}"')
         limit = 0 if query.sort else query.limit
-        text, total = await finish(page_of_leases(call, found, query.offset, limit))
+        text, total = await finish(page_of_leases(call, stored, query.offset, limit))
         network = parse(text)
         leases = network.findall("AR_POOL/AR/LEASES/LEASE")
         if query.sort:
             wanted = slice(query.offset, query.offset + query.limit)
-            text = await finish(sorted_leases(call, found, query.sort, wanted))
+            text = await finish(sorted_leases(call, stored, query.sort, wanted))
             leases = list(parse(f"<LEASES>{text}</LEASES>"))
         rows = [
             texts(lease, mac="MAC")
@@ -63,21 +68,24 @@ class NetworkView(ObjectView):
             **texts(network, gateway="TEMPLATE/GATEWAY", dns="TEMPLATE/DNS"),
             **texts(network, gateway6="TEMPLATE/GATEWAY6", mask="TEMPLATE/NETWORK_MASK"),
             "ranges": [
-                numbers(each, id="AR_ID", used="USED_LEASES")
-                | texts(each, type="TYPE")
+                numbers(address_range, id="AR_ID", used="USED_LEASES")
+                | texts(address_range, type="TYPE")
                 | {
-                    "size": float(each.findtext("SIZE") or 0),
-                    "addresses": summaries.addresses(each),
-                    "first": summaries.address(each) or each.findtext("MAC"),
+                    "size": float(address_range.findtext("SIZE") or 0),
+                    "addresses": summaries.addresses(address_range),
+                    "first": summaries.address(address_range) or address_range.findtext("MAC"),
                 }
-                for each in network.iterfind("AR_POOL/AR")
+                for address_range in network.iterfind("AR_POOL/AR")
             ],
             "total": total,
             "rows": rows,
         }
 
     def _groups(self, named: str) -> list[Json]:
-        """A security group that the user may not see has no name."""
+        """Return the ID and name of each security group in a comma-separated list of IDs.
+
+        The name is None if the user may not see the group.
+        """
         ids = types.ListOf(types.Integer()).read(named, ())
         names = Names(self.viewer)
         return [{"id": oid, "name": names.of("secgroup", oid)} for oid in ids]

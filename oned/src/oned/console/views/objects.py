@@ -25,35 +25,44 @@ from oned.template import Template
 
 
 class ObjectView(View):
-    """Adds ``may_manage``, which says whether to show the buttons that change the object.
-
-    With that right, an object that has ``sharing`` also lists its ``users``.
-    """
+    """Base of the views of the single object ``query.id``. Subclasses implement ``details``."""
 
     KIND: ClassVar[Kind]
     RIGHT: ClassVar[Right] = Right.MANAGE
     JOINED: ClassVar[tuple[str, ...]] = ()
 
     def stamp(self) -> Hashable:
+        """Return a value that changes with the object, and with the tables in ``JOINED``."""
         changed = self.shared.journal.of(self.KIND.table, self.query.id)
         return changed, self.viewer.versions(*self.JOINED)
 
     async def read(self) -> Json:
+        """Return ``details`` plus ``may_manage``, which says whether to show the edit buttons.
+
+        With that right, a shareable object also gets ``users``, which describes who may use it.
+        """
         shown = await self.details()
         call = self.viewer.call()
-        found = call.load(MODELS[self.KIND.type], shown["id"])
-        needed = access.needs(self.RIGHT, found, self.KIND, lock=False)
+        stored = call.load(MODELS[self.KIND.type], shown["id"])
+        needed = access.needs(self.RIGHT, stored, self.KIND, lock=False)
         may_manage = call.may(needed)
         if may_manage and "shared_with" in shown:
-            shown["users"] = audience.describe(call, found) or ["nobody"]
+            shown["users"] = audience.describe(call, stored) or ["nobody"]
         return shown | {"may_manage": may_manage}
 
     async def details(self) -> Json:
+        """Return the object's data, including its ``id``.
+
+        Raise ``Failure`` if it is not visible.
+        """
         raise NotImplementedError
 
 
 def sharing(element: etree._Element) -> Json:
-    """Whom an object's permissions let use it besides the owner, and whether it is locked."""
+    """Return an object's group name, lock level, and whom its permissions grant USE.
+
+    The last is ``shared_with``: "everybody", "group" or "nobody".
+    """
     used = texts(element, everybody="PERMISSIONS/OTHER_U", group="PERMISSIONS/GROUP_U")
     shared = next((name for name, bit in used.items() if bit == "1"), "nobody")
     return texts(element, group_name="GNAME", lock="LOCK/LOCKED") | {"shared_with": shared}
@@ -65,12 +74,13 @@ def template_of(element: etree._Element) -> Template:
 
 
 class ImageView(ObjectView):
-    """Also of a backup."""
+    """The view of one image, which may be a backup."""
 
     KIND = Image.KIND
     JOINED = ("object_references", orders.TABLE)
 
     async def details(self) -> Json:
+        """Return the image's summary, sharing, source, upload state, snapshots and increments."""
         image = self.viewer.document("one.image.info", self.query.id)
         call = self.viewer.call()
         row = summaries.image_row(image)
@@ -82,12 +92,14 @@ class ImageView(ObjectView):
             "error": (error := image.findtext("TEMPLATE/ERROR")) and wording.sentence(error),
             "awaits_upload": bool(uploads.waiting_order(call, call.load(Image, self.query.id))),
             "snapshots": [
-                numbers(it, id="ID", time="DATE", size_mb="SIZE") | texts(it, name="NAME")
-                for it in image.iterfind("SNAPSHOTS/SNAPSHOT")
+                numbers(snapshot, id="ID", time="DATE", size_mb="SIZE")
+                | texts(snapshot, name="NAME")
+                for snapshot in image.iterfind("SNAPSHOTS/SNAPSHOT")
             ],
             "chain": [
-                numbers(it, id="ID", time="DATE", size_mb="SIZE") | texts(it, type="TYPE")
-                for it in image.iterfind("BACKUP_INCREMENTS/INCREMENT")
+                numbers(increment, id="ID", time="DATE", size_mb="SIZE")
+                | texts(increment, type="TYPE")
+                for increment in image.iterfind("BACKUP_INCREMENTS/INCREMENT")
             ],
         }
 
@@ -97,6 +109,7 @@ class DatastoreView(ObjectView):
     JOINED = ("image_pool",)
 
     async def details(self) -> Json:
+        """Return the datastore's summary, sharing, path, and storage or backup hosts."""
         store = self.viewer.document("one.datastore.info", self.query.id)
         where = texts(store, path="BASE_PATH", bridge="TEMPLATE/BRIDGE_LIST")
         where |= texts(store, server="TEMPLATE/RESTIC_SFTP_SERVER | TEMPLATE/RSYNC_HOST")
@@ -107,6 +120,7 @@ class AppView(ObjectView):
     KIND = App.KIND
 
     async def details(self) -> Json:
+        """Return the app's summary, with its description, publisher and other metadata."""
         app = self.viewer.document("one.marketapp.info", self.query.id)
         return summaries.app_row(app) | texts(
             app,
@@ -124,6 +138,7 @@ class SecurityGroupView(ObjectView):
     JOINED = (MEMBERS.name,)
 
     async def details(self) -> Json:
+        """Return the security group's summary, sharing and rules, and whether any VM uses it."""
         group = self.viewer.security_group(self.query.id)
         is_used = MEMBERS.find(self.viewer.call().reader, group_id=self.query.id, limit=1)
         rules = [summaries.rule_row(it) for it in template_of(group).vectors("RULE")]
@@ -142,12 +157,13 @@ class VmTemplateView(ObjectView):
     KIND = VmTemplate.KIND
 
     async def details(self) -> Json:
-        found = self.viewer.document("one.template.info", self.query.id)
+        """Return the template's summary, sharing and full text, and whether it is for routers."""
+        template = self.viewer.document("one.template.info", self.query.id)
         return (
-            summaries.template_row(found)
-            | sharing(found)
+            summaries.template_row(template)
+            | sharing(template)
             | {
-                "is_router": found.findtext("TEMPLATE/VROUTER", "").upper() == "YES",
-                "text": template_of(found).to_text(),
+                "is_router": template.findtext("TEMPLATE/VROUTER", "").upper() == "YES",
+                "text": template_of(template).to_text(),
             }
         )

@@ -1,4 +1,7 @@
-"""What is in progress on the VMs and images that the user may see."""
+"""Console views of the work in progress on the VMs and images that the user may see.
+
+An *operation* is a change to a VM that takes several steps. An *order* is one action on a host.
+"""
 
 from __future__ import annotations
 
@@ -28,11 +31,14 @@ _PERCENT = re.compile(r"\b(\d{1,3})(?:\.\d+)? ?%")
 
 
 class LocalOperationsView(View):
-    """The operations according to this server's tables. Only the leader knows their progress."""
+    """The operations according to this server's tables. Only the leader has their progress."""
 
     _is_busy = False
 
     def stamp(self) -> Hashable:
+        """Return a value that changes with the operations, and periodically while any is
+        running.
+        """
         viewer = self.viewer
         oid = self.query.id
         progress = self._is_busy and viewer.every(PROGRESS_SECONDS)
@@ -41,16 +47,20 @@ class LocalOperationsView(View):
         return viewer.versions(orders.TABLE, OPERATIONS.name), progress
 
     async def read(self) -> Json:
+        """Return the ``rows`` of the work in progress, and how many ``more`` objects are busy."""
         return await self._describe(self._subjects())
 
     def _subjects(self) -> dict[str, list[int]]:
-        """Return the visible VMs and images that have an open operation or order."""
+        """Return the IDs, by kind, of the visible VMs and images with an open operation or order.
+
+        The query may limit them to one object. Sets ``_is_busy`` to whether there are any.
+        """
         viewer = self.viewer
         reader = viewer.services.database.reader
         busy: dict[str, set[int]] = {"vm": set(), "image": set()}
         for (name,) in reader.rows(f"SELECT name FROM {orders.TABLE}"):  # noqa: S608 (a constant)
-            if found := _SUBJECT.match(str(name)):
-                busy[found[1]].add(int(found[2]))
+            if match := _SUBJECT.match(str(name)):
+                busy[match[1]].add(int(match[2]))
         busy["vm"].update(int(oid or 0) for (oid,) in reader.rows("SELECT vm FROM operations"))
         if self.query.image >= 0:
             busy = {"image": busy["image"] & {self.query.image}}
@@ -69,6 +79,10 @@ class LocalOperationsView(View):
         return visible
 
     async def _describe(self, subjects: dict[str, list[int]]) -> Json:
+        """Return the ``rows`` of these objects' work, oldest first, for ``SHOWN`` of each kind.
+
+        ``more`` counts the objects that were left out.
+        """
         rows: list[Json] = []
         for kind, ids in subjects.items():
             for oid in ids[:SHOWN]:
@@ -79,32 +93,37 @@ class LocalOperationsView(View):
         return {"rows": sorted(rows, key=lambda row: row["since"]), "more": more}
 
     def _of(self, kind: str, oid: int) -> Iterator[Json]:
+        """Yield a row for each operation of a VM, or each order of an image, as ``kind`` says."""
         viewer = self.viewer
-        found = viewer.document("one.vm.operations" if kind == "vm" else "one.image.orders", oid)
+        document = viewer.document("one.vm.operations" if kind == "vm" else "one.image.orders", oid)
         sql = f"SELECT name FROM {kind}_pool WHERE oid = ?"  # noqa: S608 (a constant)
         ((name,),) = viewer.services.database.reader.rows(sql, (oid,))
-        for each in found:
-            row = {"subject": kind, "id": oid, "name": name} | numbers(each, since="SINCE")
+        for entry in document:
+            row = {"subject": kind, "id": oid, "name": name} | numbers(entry, since="SINCE")
             if kind == "vm":
-                row |= texts(each, kind="KIND", step="STEP", user="USER")
-                row |= {"has_failed": each.findtext("FAILED") == "1"} | _order(each.find("ORDER"))
+                row |= texts(entry, kind="KIND", step="STEP", user="USER")
+                row |= {"has_failed": entry.findtext("FAILED") == "1"} | _order(entry.find("ORDER"))
             else:
-                row |= texts(each, kind="ACTION", step="ACTION") | _order(each)
+                row |= texts(entry, kind="ACTION", step="ACTION") | _order(entry)
             yield row | {"task": tasks.of_operation(str(row["kind"]))}
 
 
 def _order(order: etree._Element | None) -> Json:
+    """Return an order's host, output, advice, attempts and percent done; {} for None."""
     if order is None:
         return {}
-    found = texts(order, host="HOST", output="OUTPUT", advice="NEXT")
-    percent = _PERCENT.search(found["output"])
-    return found | numbers(order, attempts="ATTEMPTS") | {"percent": percent and int(percent[1])}
+    fields = texts(order, host="HOST", output="OUTPUT", advice="NEXT")
+    percent = _PERCENT.search(fields["output"])
+    return fields | numbers(order, attempts="ATTEMPTS") | {"percent": percent and int(percent[1])}
 
 
 class OperationsView(LocalOperationsView):
     """The operations as the leader sees them, if it answers."""
 
     async def read(self) -> Json:
+        """Return the work in progress as the leader reports it, or else from this server's
+        tables.
+        """
         subjects = self._subjects()
         viewer = self.viewer
         if self._is_busy and (leader := viewer.api.dispatcher.leader.followed()):

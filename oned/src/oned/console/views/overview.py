@@ -1,4 +1,4 @@
-"""The first page: capacity and its use, what needs attention, and what an empty zone lacks."""
+"""The views of the console's start page: capacity, problems, and what an empty zone lacks."""
 
 from __future__ import annotations
 
@@ -32,7 +32,10 @@ _POOLS = {"vms": _VMS, **{name: POOLS[name] for name in ("hosts", "datastores", 
 
 
 class _Host(NamedTuple):
-    """What the sums need of a host. All pages share it, until the host changes."""
+    """The parts of a host that the totals need.
+
+    It is cached for all pages until the host changes.
+    """
 
     state: int
     cluster: int
@@ -41,6 +44,7 @@ class _Host(NamedTuple):
 
 
 def _host(body: str) -> _Host:
+    """Extract a host's state, cluster, capacity and disk space from its stored XML."""
     host = Host.parse(body)
     space = Space(host.share["MAX_DISK"], host.share["FREE_DISK"], host.name)
     if host.vm_mad == DUMMY:
@@ -49,27 +53,36 @@ def _host(body: str) -> _Host:
 
 
 def _datastore(body: str) -> tuple[Datastore, Space | None]:
+    """Parse a datastore's XML. Also return its space, or None if that is not to be counted."""
     store = Datastore.parse(body)
     return store, capacity.of_datastore(store)
 
 
 class OverviewView(Paced):
-    """Of the objects that the user may see. After the first read, only changed ones are parsed."""
+    """Sums up the objects that the user may see. Later reads parse only the changed ones."""
 
     @cached_property
     def _lists(self) -> dict[str, Selection]:
-        return {name: Selection(self.viewer, self.shared.cache, it) for name, it in _POOLS.items()}
+        """The selections of the user's visible VMs, hosts, datastores and images, by list name."""
+        return {
+            name: Selection(self.viewer, self.shared.cache, pool) for name, pool in _POOLS.items()
+        }
 
     def changes(self) -> Hashable:
+        """Return a value that changes with the objects and problems, and every ``LOAD_SECONDS``."""
         lists = [selection.stamp() for selection in self._lists.values()]
         return *lists, self.shared.problems.version, self.viewer.every(LOAD_SECONDS)
 
     async def read(self) -> Json:
+        """Return capacity totals, VM and host counts by state, and the objects with problems.
+
+        If there are no VMs, ``has`` says which prerequisites for a first one exist.
+        """
         tables = self.viewer.versions(Host.KIND.table, Datastore.KIND.table)
         self._basis = tables, self.viewer.every(LOAD_SECONDS)
-        for each in self._lists.values():
-            await each.refresh()
-        counts = {name: it.counts() for name, it in self._lists.items()}
+        for selection in self._lists.values():
+            await selection.refresh()
+        counts = {name: selected.counts() for name, selected in self._lists.items()}
         shown = await self._shared_hardware()
         await self.shared.problems.refresh()
         has_datastore = shown.pop("has_datastore")
@@ -81,45 +94,59 @@ class OverviewView(Paced):
         }
 
     async def _shared_hardware(self) -> Json:
-        """All administrators see the same. With 1,250 hosts, it is most of a read's cost."""
+        """Return the CPU, memory and storage totals, from a shared cache for administrators.
+
+        All administrators see the same totals, which with 1,250 hosts are most of a read's cost.
+        """
         viewer = self.viewer
         cache = self.shared.cache
         if not viewer.caller.is_admin:
             return await self._hardware()
-        if (found := cache.result("hardware")) is None or found[0] != self._basis:
-            cache.remember("hardware", found := (self._basis, await self._hardware()))
-        return dict(found[1])
+        if (cached := cache.result("hardware")) is None or cached[0] != self._basis:
+            cache.remember("hardware", cached := (self._basis, await self._hardware()))
+        return dict(cached[1])
 
     async def _hardware(self) -> Json:
+        """Return the CPU, memory and storage totals of the visible monitored hosts and datastores.
+
+        ``has_datastore`` says whether an image datastore has reported its space.
+        """
         hosts: dict[int, _Host] = await self._lists["hosts"].values(_host)
-        found = await self._lists["datastores"].values(_datastore)
-        stores: list[Datastore] = [store for store, _ in found.values()]
-        serving = {oid: it for oid, it in hosts.items() if it.state == MONITORED}
+        datastores = await self._lists["datastores"].values(_datastore)
+        stores: list[Datastore] = [store for store, _ in datastores.values()]
+        serving = {oid: host for oid, host in hosts.items() if host.state == MONITORED}
         # Where all system datastores are shared, VMs have no use for the disks of hosts.
-        local = {it for store in stores if not store.has_own_space for it in store.clusters}
-        disks = {oid: it for oid, it in serving.items() if it.cluster in local}
-        spaces = [space for _, space in found.values() if space]
-        storage = capacity.total([*spaces, *(it.space for it in disks.values())])
+        local = {
+            cluster for store in stores if not store.has_own_space for cluster in store.clusters
+        }
+        disks = {oid: host for oid, host in serving.items() if host.cluster in local}
+        spaces = [space for _, space in datastores.values() if space]
+        storage = capacity.total([*spaces, *(host.space for host in disks.values())])
         return self._sums(serving) | {
             "storage_mb": {"total": storage.total_mb, "used": storage.total_mb - storage.free_mb},
-            "has_datastore": any(it.type == Type.IMAGE_DS and it.total_mb for it in stores),
+            "has_datastore": any(
+                store.type == Type.IMAGE_DS and store.total_mb for store in stores
+            ),
         }
 
     def _sums(self, hosts: dict[int, _Host]) -> Json:
-        """CPU is in hundredths of a core. ``used`` is None until a host's load is measured."""
+        """Return the total, allocated (``booked``) and used CPU and memory of these hosts.
+
+        CPU is in hundredths of a core. ``used`` is None until a host's load is measured.
+        """
         samples = self.viewer.services.observed.samples.hosts
         loads = [samples[oid] for oid in hosts if oid in samples]
         return {
             name: {
-                "total": sum([it.share[f"MAX_{tag}"] for it in hosts.values()]),
-                "booked": sum([it.share[f"{tag}_USAGE"] for it in hosts.values()]),
-                "used": sum([getattr(it, f"used_{name}") for it in loads]) if loads else None,
+                "total": sum([host.share[f"MAX_{tag}"] for host in hosts.values()]),
+                "booked": sum([host.share[f"{tag}_USAGE"] for host in hosts.values()]),
+                "used": sum([getattr(load, f"used_{name}") for load in loads]) if loads else None,
             }
             for name, tag in (("cpu", "CPU"), ("memory_kb", "MEM"))
         }
 
     def _basics(self, counts: Json, has_datastore: bool) -> Json:
-        """Tell which of the things that a first VM needs are there."""
+        """Return whether the user sees any host, image datastore, image, network and template."""
         return {
             "hosts": any(counts["hosts"].values()),
             "datastores": has_datastore,
@@ -128,18 +155,21 @@ class OverviewView(Paced):
         }
 
     def _has_any(self, pool: str) -> bool:
+        """Return True if the user may see at least one object in the named pool."""
         chosen: Chosen = self.viewer.read(*POOLS[pool].method).chosen
         reader = self.viewer.services.database.reader
         return bool(reader.rows(*chosen._replace(page=" LIMIT 1").ids()))
 
 
 class HealthView(ZoneView):
-    """What the first page shows of the Zone page. It is sent only when that changes."""
+    """The start page's excerpt of the Zone page. It is sent only when the excerpt changes."""
 
     def stamp(self) -> Hashable:
+        """Return a value that changes every ``Paced.SECONDS``, so that the view is polled."""
         return self.viewer.every(Paced.SECONDS)
 
     async def read(self) -> Json:
+        """Return the zone's problems and notices, and the role of each server."""
         zone = await super().read()
         roles = [server["role"] for server in zone["servers"]]
         return {"problems": zone["problems"], "notices": zone["notices"], "roles": roles}

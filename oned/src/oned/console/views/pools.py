@@ -1,4 +1,8 @@
-"""The lists of the console: how each is searched, grouped, sorted and shown."""
+"""Declares the console's lists: how each is searched, grouped, sorted and shown.
+
+A *group* is a state or type by which a list can be filtered. A *column* is a function that extracts
+one value from an object's stored XML.
+"""
 
 from __future__ import annotations
 
@@ -40,13 +44,17 @@ _IMAGE_GROUP = grouped("STATE", summaries.IMAGE_GROUPS, "busy")
 
 
 def _images(*, are_backups: bool) -> Column:
+    """Return the column that gives the state group of only backups, or of only other images."""
+
     def group_of(body: str) -> Any:
+        """Return the image's state group, or None if it belongs in the other list."""
         return _IMAGE_GROUP(body) if (_TYPE(body) == images.Type.BACKUP) == are_backups else None
 
     return group_of
 
 
 def _ungrouped(_body: str) -> str:
+    """Return "all", the only group of a list that has no filters."""
     return "all"
 
 
@@ -61,6 +69,11 @@ def _pool(
     sorts: Mapping[str, Column] = {},
     **more: Any,
 ) -> Pool:
+    """Build a ``Pool`` that is searched by names, and sortable by name, owner and group.
+
+    ``sorts`` adds columns to sort by, and ``row_sorts`` row fields, separated by spaces. See
+    ``Pool`` for the other arguments.
+    """
     sorts = {**_BY_NAME, "group": group_of, **sorts}
     fields = tuple(row_sorts.split())
     text = columns.searched_head
@@ -68,6 +81,7 @@ def _pool(
 
 
 def _of_images(row_sorts: str, *, are_backups: bool) -> Pool:
+    """Build the ``Pool`` of backups, or of all other images."""
     return _pool(
         images.Image,
         ("one.imagepool.info", *_EVERYONES),
@@ -174,11 +188,13 @@ class ListView(View):
 
     @cached_property
     def _selection(self) -> Selection:
+        """The user's objects in the queried list, filtered and sorted as the query asks."""
         pool = POOLS[self.query.view]
         filters = list(self._filters())
         return Selection(self.viewer, self.shared.cache, pool, filters, self.query.sort)
 
     def _filters(self) -> Iterator[tuple[Column, Classifier]]:
+        """Yield a column and its predicate for each filter in the query, such as host or search."""
         query = self.query
         if query.host >= 0 and query.view == "vms":
             yield columns.vm_host_id, lambda _oid, host: host == query.host
@@ -192,9 +208,11 @@ class ListView(View):
             yield POOLS[query.view].text, _having(words)
 
     def stamp(self) -> Hashable:
+        """Return a value that changes with the list's objects, its joined tables, and clusters."""
         return self._selection.stamp(), self.viewer.versions("cluster_pool")
 
     async def read(self) -> Json:
+        """Refresh the list, and return one page of rows, the total, and the count of each group."""
         query = self.query
         selection = self._selection
         await selection.refresh()
@@ -210,10 +228,11 @@ class ListView(View):
 
 
 def _having(words: list[str]) -> Classifier:
-    """Each word must be the ID, or a part of a name, an address or a label."""
+    """Return a search predicate: each word must equal an object's ID or occur in its text."""
     wanted = [(word, int(word) if word.isdecimal() else -1) for word in words]
 
     def matches(oid: int, text: str) -> bool:
+        """Return True if each search word occurs in ``text`` or equals ``oid``."""
         for word, number in wanted:  # noqa: SIM110 (all() takes three times as long)
             if word not in text and oid != number:
                 return False

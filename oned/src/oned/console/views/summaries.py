@@ -53,17 +53,22 @@ def vm_state(vm: etree._Element) -> State:
 
 
 def addresses(nic: etree._Element) -> list[str]:
-    """The IP addresses of a NIC, lease or range, without the link-local one."""
+    """Return the IP addresses of a NIC, lease or range, without the link-local one."""
     return list(filter(None, map(nic.findtext, ("IP", "IP6", "IP6_GLOBAL", "IP6_ULA"))))
 
 
 def address(nic: etree._Element) -> str:
+    """Return the first IP address of a NIC, lease or range, preferring IPv4; "" if it has none."""
     return next(iter(addresses(nic)), "")
 
 
 def nics(vm: etree._Element) -> list[etree._Element]:
-    """A VM's NICs, PCI NICs and aliases. The short form has each as a NIC."""
-    passed = (it for it in vm.iterfind("TEMPLATE/PCI") if it.findtext("TYPE", "").upper() == "NIC")
+    """Return a VM's NICs, PCI NICs and aliases. In the short XML of lists, each is a NIC."""
+    passed = (
+        device
+        for device in vm.iterfind("TEMPLATE/PCI")
+        if device.findtext("TYPE", "").upper() == "NIC"
+    )
     return [*vm.iterfind("TEMPLATE/NIC"), *passed, *vm.iterfind("TEMPLATE/NIC_ALIAS")]
 
 
@@ -75,15 +80,15 @@ def vm_row(vm: etree._Element) -> Json:
     )
     if state.is_on_host:
         row |= texts(vm, host=f"{record}/HOSTNAME") | numbers(vm, host_id=f"{record}/HID")
-    said = texts(vm, error="USER_TEMPLATE/ERROR", reason="USER_TEMPLATE/SCHED_MESSAGE")
+    stored_messages = texts(vm, error="USER_TEMPLATE/ERROR", reason="USER_TEMPLATE/SCHED_MESSAGE")
     return row | {
         "state": state.name,
         "state_label": wording.state(state.name),
         "group": VM_GROUP_OF_CODES[state.value],
-        "addresses": [it for nic in nics(vm) for it in addresses(nic)],
+        "addresses": [ip for nic in nics(vm) for ip in addresses(nic)],
         "is_leaving": vm.findtext("RESCHED") == "1",
-        "error_time": messages.time_of(said["error"]),
-        **{name: messages.plain(text) for name, text in said.items()},
+        "error_time": messages.time_of(stored_messages["error"]),
+        **{name: messages.plain(text) for name, text in stored_messages.items()},
     }
 
 
@@ -127,7 +132,8 @@ def datastore_row(store: etree._Element) -> Json:
 
 
 def _name_of(kind: type[IntEnum], code: str | None) -> str:
-    return next((each.name for each in kind if str(each.value) == code), code or "")
+    """Return the name of the enum member whose value is ``code``, or else the code itself."""
+    return next((member.name for member in kind if str(member.value) == code), code or "")
 
 
 def image_row(image: etree._Element) -> Json:
@@ -158,7 +164,9 @@ def app_row(app: etree._Element) -> Json:
 
 
 def driver(network: etree._Element) -> dict[str, str]:
-    """Return the attributes that say whether a network is filtered."""
+    """Return a network's VN_MAD and its Open vSwitch setting, which decide if it filters
+    traffic.
+    """
     own = network.findtext(f"TEMPLATE/{OVS_FILTERING}", "")
     return {"VN_MAD": network.findtext("VN_MAD", ""), OVS_FILTERING: own}
 
@@ -192,12 +200,15 @@ def secgroup_row(group: etree._Element) -> Json:
 
 
 def rule_id(rule: Vector) -> int:
-    """Identify a rule by its content. Its position changes when somebody deletes another one."""
+    """Return a 31-bit checksum of a security group's rule, as its ID.
+
+    A position would not do, since it changes when somebody deletes another rule.
+    """
     return zlib.crc32(rule.to_xml().encode()) >> 1
 
 
 def rule_addresses(rule: Vector) -> str:
-    """Write a rule's IP and SIZE as an address, a prefix or a range."""
+    """Render a rule's IP and SIZE as an address, a prefix or a range; "" without a valid IP."""
     if (first := types.IP.read(rule.get("IP", ""), None)) is None:
         return ""
     try:
@@ -211,6 +222,7 @@ def rule_addresses(rule: Vector) -> str:
 
 
 def rule_row(rule: Vector) -> Json:
+    """Return the row for one rule of a security group."""
     shown = ("RULE_TYPE", "PROTOCOL", "RANGE", "NETWORK_ID")
     return {name.lower(): types.bare(rule.get(name, "")).upper() for name in shown} | {
         "id": rule_id(rule),
@@ -220,7 +232,10 @@ def rule_row(rule: Vector) -> Json:
 
 
 def _usage(holder: etree._Element) -> Json:
-    """In a list, the quotas of a user or group follow it."""
+    """Return the number of VMs and the memory that a user or group uses, from its quotas.
+
+    In a list, the quotas are in the QUOTAS element that follows the user or group.
+    """
     vms = "(. | following-sibling::*[1][self::QUOTAS])/VM_QUOTA/VM[not(CLUSTER_IDS)]"
     return numbers(holder, vms=f"{vms}/VMS_USED", memory_mb=f"{vms}/MEMORY_USED")
 

@@ -35,6 +35,7 @@ _SHOWN_OF_ACTIONS = ("id", "action", "args", "time", "period", "days", "end_type
 
 
 def disks(vm: Vm) -> Iterator[Json]:
+    """Yield a row for each of the VM's disks, with its size, image, target and flags."""
     for disk in vm.spec.vectors("DISK"):
         yield {
             "id": int(disk["DISK_ID"]),
@@ -49,33 +50,36 @@ def disks(vm: Vm) -> Iterator[Json]:
 
 
 def boot_devices(vm: Vm) -> dict[str, str]:
-    """Label what a VM can boot from, by the names in OS/BOOT."""
-    found = {
-        f"disk{it['DISK_ID']}": f"{it.get('IMAGE') or 'Volatile disk'} ({it['TARGET']})"
-        for it in vm.spec.vectors("DISK")
+    """Return a label for each disk and NIC, by its name in OS/BOOT, such as "disk0"."""
+    labels = {
+        f"disk{disk['DISK_ID']}": f"{disk.get('IMAGE') or 'Volatile disk'} ({disk['TARGET']})"
+        for disk in vm.spec.vectors("DISK")
     }
     for nic in vm.spec.vectors("NIC"):
-        found[f"nic{nic['NIC_ID']}"] = f"Network {nic.get('NETWORK', '')} ({nic.get('NAME', '')})"
-    return found
+        labels[f"nic{nic['NIC_ID']}"] = f"Network {nic.get('NETWORK', '')} ({nic.get('NAME', '')})"
+    return labels
 
 
 def boot_order(viewer: Viewer, vm: Vm) -> list[str]:
-    """The devices that the next start tries, also if OS/BOOT names none."""
+    """Return the names of the devices that the next start tries, in the set or default order."""
     ordered = sorted(
-        (int(it["ORDER"]), f"{kind.lower()}{it[f'{kind}_ID']}")
+        (int(device["ORDER"]), f"{kind.lower()}{device[f'{kind}_ID']}")
         for kind in ("DISK", "NIC")
-        for it in vm.spec.vectors(kind)
-        if "ORDER" in it
+        for device in vm.spec.vectors(kind)
+        if "ORDER" in device
     )
     if ordered:
         return [name for _, name in ordered]
     call = viewer.call()
-    drives = [(it, work.is_system(call, it)) for it in vm.spec.vectors("DISK")]
-    return [f"disk{it}" for it in buses.default_boot(vm, drives)]
+    drives = [(disk, work.is_system(call, disk)) for disk in vm.spec.vectors("DISK")]
+    return [f"disk{disk_id}" for disk_id in buses.default_boot(vm, drives)]
 
 
 def guest_settings(vm: Vm) -> list[Json]:
-    """What to type into an installer for each NIC: networks have no DHCP server."""
+    """Return the address, mask, gateway and DNS servers of each NIC with an IPv4 address.
+
+    Users type these into an installer, since networks have no DHCP server.
+    """
     context = hardware.section(vm, "CONTEXT")
     return [
         {key.lower(): context.get(f"ETH{nic['NIC_ID']}_{key}", "") for key in _IP_SETTINGS}
@@ -86,7 +90,7 @@ def guest_settings(vm: Vm) -> list[Json]:
 
 
 def security_groups(viewer: Viewer, nic: Mapping[str, str]) -> list[Json]:
-    """Name a NIC's groups. One that the user may not see has only its number."""
+    """Return the ID and name of each of a NIC's security groups; a hidden one is named "#ID"."""
     call = viewer.call()
     groups = []
     for oid in sorted(filtering.group_ids(nic)):
@@ -98,6 +102,7 @@ def security_groups(viewer: Viewer, nic: Mapping[str, str]) -> list[Json]:
 
 
 def nics(vm: etree._Element) -> Iterator[Json]:
+    """Yield a row for each of the VM's NICs, PCI NICs and aliases."""
     for nic in summaries.nics(vm):
         yield (
             numbers(nic, id="NIC_ID", network_id="NETWORK_ID")
@@ -107,24 +112,38 @@ def nics(vm: etree._Element) -> Iterator[Json]:
 
 
 def pci_devices(vm: etree._Element) -> Iterator[Json]:
+    """Yield a row for each of the VM's PCI devices."""
     for device in vm.iterfind("TEMPLATE/PCI"):
-        found = texts(device, address="SHORT_ADDRESS", vendor="VENDOR", device="DEVICE")
-        yield numbers(device, id="PCI_ID") | texts(device, kind="CLASS") | found
+        details = texts(device, address="SHORT_ADDRESS", vendor="VENDOR", device="DEVICE")
+        yield numbers(device, id="PCI_ID") | texts(device, kind="CLASS") | details
 
 
 def snapshots(vm: Vm) -> list[Json]:
-    """Both kinds, oldest first. A system snapshot has no ``disk``."""
-    found: list[Json] = [
-        {"id": int(it["SNAPSHOT_ID"]), "name": it.get("NAME", ""), "time": int(it.get("TIME") or 0)}
-        for it in vm.spec.vectors("SNAPSHOT")
+    """Return rows for the VM's system and disk snapshots, oldest first.
+
+    Only the row of a disk snapshot has the key ``disk``.
+    """
+    rows: list[Json] = [
+        {
+            "id": int(vector["SNAPSHOT_ID"]),
+            "name": vector.get("NAME", ""),
+            "time": int(vector.get("TIME") or 0),
+        }
+        for vector in vm.spec.vectors("SNAPSHOT")
     ]
     for disk, tree in vm.snapshots.items():
-        found += [
-            {"id": it.id, "name": it.name, "time": it.date, "disk": disk, "size_mb": it.size}
-            | {"is_active": it.id == tree.active}
-            for it in tree.snapshots
+        rows += [
+            {
+                "id": snapshot.id,
+                "name": snapshot.name,
+                "time": snapshot.date,
+                "disk": disk,
+                "size_mb": snapshot.size,
+            }
+            | {"is_active": snapshot.id == tree.active}
+            for snapshot in tree.snapshots
         ]
-    return sorted(found, key=lambda it: it["time"])
+    return sorted(rows, key=lambda row: row["time"])
 
 
 def has_local_disks(viewer: Viewer, vm: Vm) -> bool:
@@ -134,18 +153,22 @@ def has_local_disks(viewer: Viewer, vm: Vm) -> bool:
 
 
 def scheduled_actions(viewer: Viewer, vm: Vm) -> list[Json]:
-    """Those that have yet to run come first, by their time."""
+    """Return rows for the VM's scheduled actions: the pending ones first, then by time."""
     rows = SCHEDULES.find(viewer.call().reader, vm=vm.oid) if vm.sched_actions else []
     names = Names(viewer)
     return [
-        {name: getattr(it, name) for name in (*_SHOWN_OF_ACTIONS, "done", "is_pending")}
-        | {"message": messages.plain(it.message)}
-        | {"datastore_name": it.action == "backup" and names.of("datastore", _first(it.args))}
-        for it in sorted(rows, key=lambda it: (not it.is_pending, it.time))
+        {name: getattr(schedule, name) for name in (*_SHOWN_OF_ACTIONS, "done", "is_pending")}
+        | {"message": messages.plain(schedule.message)}
+        | {
+            "datastore_name": schedule.action == "backup"
+            and names.of("datastore", _first(schedule.args))
+        }
+        for schedule in sorted(rows, key=lambda schedule: (not schedule.is_pending, schedule.time))
     ]
 
 
 def _first(arguments: str) -> int:
+    """Return the first of comma-separated arguments as an integer, or -1 if it is not one."""
     return types.Integer().read(arguments.partition(",")[0], -1)
 
 
@@ -153,14 +176,16 @@ class FirewallView(View):
     """The security groups of each NIC, and whether the host enforces them."""
 
     def stamp(self) -> Hashable:
+        """Return a value that changes with the VM, and every two seconds."""
         return self.shared.journal.of(Vm.KIND.table, self.query.id), self.viewer.every(2)
 
     async def read(self) -> Json:
+        """Return each NIC's security groups and their enforcement status, by NIC ID."""
         nics = {}
         for nic in self.viewer.document("one.vm.firewall", self.query.id):
             groups = {filtering.GROUPS: nic.findtext(filtering.GROUPS, "")}
-            found = {"groups": security_groups(self.viewer, groups)}
-            nics[nic.findtext("NIC_ID", "")] = found | texts(nic, status="STATUS")
+            row = {"groups": security_groups(self.viewer, groups)}
+            nics[nic.findtext("NIC_ID", "")] = row | texts(nic, status="STATUS")
             await pause()
         return nics
 
@@ -173,10 +198,16 @@ class BackupsView(View):
     """A page of a VM's backups, newest first, and how the next one is taken."""
 
     def stamp(self) -> Hashable:
+        """Return a value that changes with the VM, any image, or any backup in progress."""
         own = self.shared.journal.of(Vm.KIND.table, self.query.id)
         return own, self.viewer.versions(Image.KIND.table, BACKUPS.name)
 
     async def read(self) -> Json:
+        """Return a sorted page of the VM's backups, its backup settings, and any running backup.
+
+        A backup that the user may not see has only its ID. Raises ``Failure`` if the VM is not
+        visible, or the sort order is unknown.
+        """
         call = self.viewer.call()
         query = self.query
         vm = call.load_authorized(Vm, query.id, Right.USE, lock=False)
@@ -194,7 +225,9 @@ class BackupsView(View):
             await pause()
         if field:
             missing = _BACKUP_SORTS[field]
-            rows.sort(key=lambda it: sort_key(it.get(field, missing)), reverse=field != query.sort)
+            rows.sort(
+                key=lambda backup: sort_key(backup.get(field, missing)), reverse=field != query.sort
+            )
             rows = rows[wanted]
         saved = settings.selected(vm)
         under_way = BACKUPS.get(call.reader, vm.oid)
@@ -206,12 +239,13 @@ class BackupsView(View):
             "keep_last": config.keep_last,
             "job": config.job,
             "job_name": Names(self.viewer).of("backupjob", config.job),
-            "saved": [it["TARGET"] for it in saved],
-            "left_out": [it["TARGET"] for it in settings.eligible(vm) if it not in saved],
+            "saved": [disk["TARGET"] for disk in saved],
+            "left_out": [disk["TARGET"] for disk in settings.eligible(vm) if disk not in saved],
         }
 
 
 def _backup(image: Image) -> Json:
+    """Return the row for a backup image: name, latest time, restore points, size and state."""
     return {
         "name": image.name,
         "time": image.increments[-1].date if image.increments else image.regtime,

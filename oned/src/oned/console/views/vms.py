@@ -66,14 +66,17 @@ def _offered(call: Call, vm: Vm) -> Iterator[str]:
 
 class _OfVm(View):
     def stamp(self) -> Hashable:
+        """Return a value that changes with the VM, its operation and its log."""
         return self.shared.journal.of(Vm.KIND.table, self.query.id)
 
 
 class VmView(_OfVm):
     def stamp(self) -> Hashable:
+        """Return a value that changes with the VM, and with the table of scheduled actions."""
         return super().stamp(), self.viewer.versions(SCHEDULES.name)
 
     async def read(self) -> Json:
+        """Return the data of a VM's page: summary, allowed actions, devices, snapshots and log."""
         viewer = self.viewer
         oid = self.query.id
         shown = viewer.vm(oid)
@@ -88,7 +91,7 @@ class VmView(_OfVm):
             **texts(shown, context="TEMPLATE/CONTEXT/TARGET"),
             "actions": sorted(_offered(call, vm)),
             "vcpus": hardware.vcpus(vm),
-            "boot_order": [bootable[it] for it in vm_parts.boot_order(viewer, vm)],
+            "boot_order": [bootable[device] for device in vm_parts.boot_order(viewer, vm)],
             "firmware": "BIOS" if hardware.firmware(vm) == "BIOS" else "UEFI",
             "screen": hardware.section(vm, "GRAPHICS").get("TYPE", "").upper(),
             "guest_settings": vm_parts.guest_settings(vm),
@@ -99,13 +102,19 @@ class VmView(_OfVm):
             "has_local_disks": vm_parts.has_local_disks(viewer, vm),
             "backups": len(vm.backups.images),
             "schedule": vm_parts.scheduled_actions(viewer, vm),
-            "log": [it | {"message": messages.plain(it["message"])} for it in log_entries(log)],
+            "log": [
+                entry | {"message": messages.plain(entry["message"])} for entry in log_entries(log)
+            ],
             "log_entries": len(log),
         }
 
 
 def placement(found: etree._Element) -> Json:
-    """Return the hosts that fit a VM, and the others grouped by the reason that excludes them."""
+    """Convert the scheduler's XML explanation, as from ``one.vm.why``, into a dict.
+
+    It has the ``best`` host's ID or None, the ``suitable`` hosts, the ``excluded`` ones grouped by
+    reason, and ``notes``.
+    """
     by_reason: dict[str, list[Json]] = defaultdict(list)
     for host in found.iterfind("HOST"):
         by_reason[messages.plain(host.findtext("REASON") or "")].append(
@@ -124,6 +133,7 @@ def placement(found: etree._Element) -> Json:
 
 class PlacementView(_OfVm):
     async def read(self) -> Json:
+        """Return the hosts that could take the VM, and why the others cannot."""
         return placement(await self.viewer.streamed("one.vm.why", self.query.id))
 
 
@@ -131,6 +141,7 @@ class ScreenView(_OfVm):
     """Whether the screen can be opened. A browser is not told why a WebSocket was refused."""
 
     async def read(self) -> Json:
+        """Return the VNC screen's host and password and whether noVNC exists, or a ``refusal``."""
         vm = self.viewer.vm(self.query.id)
         try:
             destination = tunnels.resolve(self.viewer.call(), tunnels.Wanted(self.query.id, "vnc"))
@@ -146,22 +157,26 @@ class ScreenView(_OfVm):
 
 
 def user_inputs(template: etree._Element) -> dict[str, UserInput]:
-    """Return a template's questions: first those of INPUTS_ORDER, in that order."""
-    found = {
-        str(each.tag): UserInput.parse(each.text or "")
-        for each in template.iterfind("TEMPLATE/USER_INPUTS/*")
+    """Return a template's USER_INPUTS by name, beginning with those in INPUTS_ORDER."""
+    questions = {
+        str(element.tag): UserInput.parse(element.text or "")
+        for element in template.iterfind("TEMPLATE/USER_INPUTS/*")
     }
     order = (template.findtext("TEMPLATE/INPUTS_ORDER") or "").upper().replace(",", " ").split()
-    return {name: found[name] for name in order if name in found} | found
+    return {name: questions[name] for name in order if name in questions} | questions
 
 
 class TemplateView(View):
-    """For the pages of release 0.3."""
+    """A template with its user inputs, for pages of release 0.3 that are still open."""
 
     def stamp(self) -> Hashable:
+        """Return a value that changes with the template."""
         return self.shared.journal.of(VmTemplate.KIND.table, self.query.id)
 
     async def read(self) -> Json:
+        """Return the template's summary, and the list of its user inputs."""
         template = self.viewer.document("one.template.info", self.query.id)
-        inputs = [{"name": name, **it._asdict()} for name, it in user_inputs(template).items()]
+        inputs = [
+            {"name": name, **question._asdict()} for name, question in user_inputs(template).items()
+        ]
         return summaries.template_row(template) | {"inputs": inputs}

@@ -1,4 +1,7 @@
-"""The Zone page: all servers as they see themselves. It needs no leader."""
+"""The views of the Zone page, which combine each server's own status report. They need no leader.
+
+A server's *fitness* says whether faults (*impairments*) make it less fit to lead.
+"""
 
 from __future__ import annotations
 
@@ -26,15 +29,18 @@ class ServerView(View):
     """This server's own report, for those who may call ``one.zone.raftstatus``."""
 
     def stamp(self) -> Hashable:
+        """Return a value that changes every ``_INTERVAL_SECONDS``, so that the view is polled."""
         return self.viewer.every(_INTERVAL_SECONDS)
 
     async def read(self) -> Json:
+        """Return this server's status report. Raise ``Failure`` if the user may not see it."""
         self.viewer.read("one.zone.raftstatus")
         return self.shared.report()
 
 
 class ZoneView(ServerView):
     async def read(self) -> Json:
+        """Collect all servers' reports, and return them combined, with any federation's zones."""
         own = await super().read()
         services = self.viewer.services
         others = [member["id"] for member in own["members"] if member["id"] != own["server_id"]]
@@ -42,7 +48,7 @@ class ZoneView(ServerView):
         reports = {server_id: cached[server_id] for server_id in others if server_id in cached}
         zone = assemble(own, reports, services.now()) | {"id": services.zone_id}
         if federation := zone["federation"]:
-            zone["zones"] = [self._member(each) for each in overview.zones(federation)]
+            zone["zones"] = [self._member(lag) for lag in overview.zones(federation)]
         return zone
 
     def _member(self, member: overview.ZoneLag) -> Json:
@@ -50,15 +56,16 @@ class ZoneView(ServerView):
         name = f"Zone {member.id}"
         console = None
         with suppress(Failure, ValueError):
-            found = self.viewer.document("one.zone.info", member.id)
-            name, endpoint = found.findtext("NAME", name), found.findtext("TEMPLATE/ENDPOINT", "")
+            zone = self.viewer.document("one.zone.info", member.id)
+            name = zone.findtext("NAME", name)
+            endpoint = zone.findtext("TEMPLATE/ENDPOINT", "")
             if endpoint.startswith(("http://", "https://")):
                 console = urljoin(endpoint, "/console/")
         return member._asdict() | {"name": name, "console": console}
 
 
 def assemble(own: Json, others: dict[int, Json | None], now: int) -> Json:
-    """Combine the servers' reports into one picture.
+    """Combine the servers' reports into the zone's problems, Raft state, servers and elections.
 
     Args:
         own: this server's report.
@@ -68,7 +75,10 @@ def assemble(own: Json, others: dict[int, Json | None], now: int) -> Json:
     reports = others | {own["server_id"]: own}
     answers = [report for report in reports.values() if report]
     term = max(report["term"] for report in answers)
-    leader = next((it for it in answers if it["state"] == "leader" and it["term"] == term), None)
+    leader = next(
+        (answer for answer in answers if answer["state"] == "leader" and answer["term"] == term),
+        None,
+    )
     alone = {"id": own["server_id"], "name": own["name"], "voter": True}
     members = (leader or own)["members"] or [alone]
     servers = [_server(member, reports, own) for member in members]
@@ -79,12 +89,15 @@ def assemble(own: Json, others: dict[int, Json | None], now: int) -> Json:
         "level": (leader or own)["level"],
         "federation": (leader or own).get("federation"),
         "servers": servers,
-        "elections": _elections(answers, {it["id"]: it["name"] for it in servers}, now),
+        "elections": _elections(answers, {server["id"]: server["name"] for server in servers}, now),
     }
 
 
 def _add_fitness(servers: list[Json], reports: list[Json]) -> list[Concern]:
-    """Give each server its fitness, by the first report that has any. Return the concerns."""
+    """Add ``fitness`` to the rows in ``servers``, and return the zone's current problems.
+
+    Both are combined from the ``reports`` that have readable fitness data, in order of preference.
+    """
     views = []
     for report in reports:
         with suppress(msgspec.ValidationError):  # of another release
@@ -92,18 +105,23 @@ def _add_fitness(servers: list[Json], reports: list[Json]) -> list[Concern]:
     if not views:
         return []
     zone = outlook.combine(views)
-    by_name = {it.name: it for it in zone.servers}
+    by_name = {entry.name: entry for entry in zone.servers}
     for server in servers:
-        if (found := by_name.get(server["name"])) is not None:
+        if (fitness := by_name.get(server["name"])) is not None:
             server["fitness"] = {
-                "state": found.state.value,
-                "impairments": sorted({it.name for it in found.impairments}),
-                "is_kept": bool(found.despite),
+                "state": fitness.state.value,
+                "impairments": sorted({impairment.name for impairment in fitness.impairments}),
+                "is_kept": bool(fitness.despite),
             }
     return outlook.standing(*views)
 
 
 def _server(member: Json, reports: dict[int, Json | None], own: Json) -> Json:
+    """Return a member's row: role and lag, plus details from its own report if there is one.
+
+    Without a report, the role is inferred from recent Raft contact, or else is "down" or "unknown".
+    ``own`` is this server's report.
+    """
     oid = member["id"]
     shown = {name: member.get(name) for name in ("id", "name", "voter", "lag", "refused")}
     shown["is_self"] = oid == own["server_id"]
@@ -127,28 +145,37 @@ def _server(member: Json, reports: dict[int, Json | None], own: Json) -> Json:
         "role": report["state"],
         **{name: report.get(name) for name in copied},
         "certificates": [
-            {"use": use, "from": _seconds(it["not_before"]), "until": _seconds(it["not_after"])}
-            for use, it in report["certificates"].items()
+            {
+                "use": use,
+                "from": _seconds(certificate["not_before"]),
+                "until": _seconds(certificate["not_after"]),
+            }
+            for use, certificate in report["certificates"].items()
         ],
     }
 
 
 def _seconds(moment: str) -> int:
+    """Convert an ISO 8601 timestamp into seconds since the epoch."""
     return int(datetime.fromisoformat(moment).timestamp())
 
 
 def _elections(reports: list[Json], names: dict[int, str], now: int) -> list[Json]:
-    """Merge the servers' lists of elections: the earliest observation gives each one's time."""
+    """Merge the servers' lists of elections, and return the latest few, newest first.
+
+    An election's time is that of its earliest observation.
+    """
     seen = sorted(
-        (it for report in reports for it in report["elections"]), key=lambda it: it["age_seconds"]
+        (election for report in reports for election in report["elections"]),
+        key=lambda election: election["age_seconds"],
     )
-    by_term = {each["term"]: each for each in seen}
+    by_term = {election["term"]: election for election in seen}
     return [
         {
             "term": term,
-            "leader": names.get(each["leader_id"], f"server {each['leader_id']}"),
-            "time": now - round(each["age_seconds"]),
-            "is_exact": each["is_exact"],
+            "leader": names.get(election["leader_id"], f"server {election['leader_id']}"),
+            "time": now - round(election["age_seconds"]),
+            "is_exact": election["is_exact"],
         }
-        for term, each in sorted(by_term.items(), reverse=True)[:ELECTIONS_SHOWN]
+        for term, election in sorted(by_term.items(), reverse=True)[:ELECTIONS_SHOWN]
     ]
