@@ -53,9 +53,9 @@ class SaveDiskAs(DiskChange):
     queued: tuple[tuple[int, int], ...] = ()
 
     def begin(self, run: Run) -> Next:
-        """Validate the disk and reserve the new image, unless it has one.
+        """Validate the disk, create the new image in state LOCKED, and continue with ``export``.
 
-        Continue with ``export``.
+        If the caller has already created the image (``image_id``), only continue with ``export``.
         """
         if self.image_id >= 0:
             return self.export
@@ -81,14 +81,15 @@ class SaveDiskAs(DiskChange):
 
     @step(_STATE, seconds=COPY_SECONDS)
     def export(self, run: Run) -> Work:
-        """Copy the data to the image's datastore. A running guest keeps running."""
+        """Copy the disk to the new image's datastore. A running guest keeps running."""
         return self.order(run, "export-disk", self.snapshot_id)
 
     @export.result
     def exported(self, run: Run, result: Result) -> Next:
-        """On success, make the image ready and export the next queued disk, or commit.
+        """On success commit, or if more disks are queued, make this image ready and repeat
+        ``export``.
 
-        After an error, remember its message and have the host clean up.
+        After an error, remember its message, and continue with the step that cleans up on the host.
         """
         if result["outcome"] == "done" and self.queued:
             self._make_ready(run)
@@ -140,7 +141,10 @@ def copied_disks(vm: Vm) -> list[Vector]:
 
 
 def save_all(draft: Draft, vm: Vm, name: str, *, persistent: bool) -> dict[int, int]:
-    """Begin to copy a VM's disks to new images of the caller, and return their IDs by DISK_ID."""
+    """Begin to copy a VM's disks to new images of the caller, and return the image IDs by DISK_ID.
+
+    CD-ROMs and volatile disks are not copied. The images' names are derived from ``name``.
+    """
     copies = {}
     for disk in copied_disks(vm):
         number, original, size_mb = (int(disk[key]) for key in ("DISK_ID", "IMAGE_ID", "SIZE"))

@@ -90,7 +90,7 @@ class CreateDiskSnapshot(DiskChange):
 
     @step(None, seconds=COPY_SECONDS)
     def discard(self, run: Run) -> Work:
-        """Delete a snapshot that was not confirmed, whether or not it is complete."""
+        """After an error, delete the new snapshot, whether or not it is complete."""
         return self.order(run, "delete-disk-snapshot", self.snapshot_id)
 
     @discard.result
@@ -119,8 +119,10 @@ class RevertDiskSnapshot(DiskChange):
     """The disk's size as last known. The larger of this and the snapshot's is reserved."""
 
     def begin(self, run: Run) -> Next:
-        """Validate the request, reserve space if the disk will grow, and continue with
-        ``revert``.
+        """Validate the request, reserve space if the disk will grow, and continue with ``revert``.
+
+        Also start a new history record. The next backup will be a full one if backups include this
+        disk.
         """
         disk = self.disk(run)
         _require_snapshot(run.vm, self.disk_id, self.snapshot_id)
@@ -138,7 +140,7 @@ class RevertDiskSnapshot(DiskChange):
 
     @step(State.DISK_SNAPSHOT_REVERT_POWEROFF, seconds=COPY_SECONDS)
     def revert(self, run: Run) -> Work:
-        """Replace the disk's content."""
+        """Replace the disk's content with the snapshot's."""
         return self.order(run, "revert-disk-snapshot", self.snapshot_id)
 
     @revert.result
@@ -152,7 +154,10 @@ class RevertDiskSnapshot(DiskChange):
         return ABORT
 
     def commit(self, run: Run) -> State:
-        """Make the snapshot active, give the disk its size, and return the VM's former state."""
+        """Record the snapshot as the active one, and its size as the disk's size.
+
+        Returns the state that the VM began in.
+        """
         tree = self.tree(run).activate(self.snapshot_id)
         records.set_tree(run.draft, run.vm, self.disk_id, tree)
         records.set_size(run.draft, run.vm, self.disk_id, tree.get(self.snapshot_id).size)

@@ -70,10 +70,10 @@ class Exec(Operation):
 
     @start.result
     def started(self, run: Run, result: Result) -> Next:
-        """Store the command's PID, so that its result is polled, and commit.
+        """Store the started command's PID, so that its result is polled, and commit.
 
-        Without a PID the command is marked as failed. After an error or ``recover``, abort instead
-        of committing.
+        If the host reports success without a PID, mark the command as failed and commit. After an
+        error or ``onevm recover``, mark it as failed and abort.
         """
         draft = run.draft
         vm = run.vm

@@ -5,6 +5,9 @@ record of it says where the VM is.
 
 A ``@step`` method builds the request for a host, and its docstring says what the host does. To
 continue, commit, abort or fail is to return a step, ``COMMIT``, ``ABORT`` or ``FAIL``.
+
+To *give up* the migration is to leave the VM on its source, and clean up the target. A *fenced*
+host has been forced off.
 """
 
 from __future__ import annotations
@@ -111,7 +114,7 @@ class LiveMigrate(Move):
 
     @step(State.MIGRATE, on=Role.TARGET)
     def probe(self, run: Run) -> Work:
-        """For recover --success, or a fenced source: a guest on the target proves the handover."""
+        """After recover --success or a fenced source, the target reports if it has the guest."""
         machine = orders.machine(run, Role.TARGET)
         return Arrival(action="probe", machine=machine, migration=self.migration)
 
@@ -138,7 +141,12 @@ class LiveMigrate(Move):
         return self.recall
 
     def _conclude(self, run: Run, result: Result, *, has_moved: bool) -> Next:
-        """If ``has_moved``, hand the VM over and return ``adopt``. Else clean up the target."""
+        """Record the outcome of the transfer, and return how to continue.
+
+        If ``has_moved``, the target becomes the VM's host, and the step ``adopt`` lets it take over
+        the volumes. Otherwise note from ``result`` whether the guest still runs, and give up the
+        migration.
+        """
         if has_moved:
             run.set_reason(_REASON)
             self.hand_over(run)
@@ -150,8 +158,9 @@ class LiveMigrate(Move):
     def redirect(self, run: Run, fenced: set[Role], is_portable: bool) -> Next | None:
         """Return how to continue without the ``fenced`` hosts, or None to keep waiting.
 
-        A fenced target sets ERROR and cancels the migration. With a fenced source, the target is
-        asked for the guest. The guest is given up only if another host can take over its files
+        If only the target is fenced, set ERROR and cancel the migration. If the source is fenced
+        during the transfer, first ask the target whether it has the guest. If no host is left with
+        the guest, treat the guest as powered off, but only if another host can take over its files
         (``is_portable``).
         """
         if Role.HOME not in fenced:
@@ -169,9 +178,11 @@ class LiveMigrate(Move):
         return self.evict if is_portable else None
 
     def recover(self, run: Run, *, success: bool) -> Next:
-        """Return the next step for ``recover``.
+        """Return how to continue after ``onevm recover --success`` or ``--failure``.
 
-        After ``send``, a host is asked where the guest is.
+        While the target prepares, ``success`` repeats that step, and a failure gives up. Once the
+        transfer has begun, continue with ``probe`` or ``recall``, which ask a host where the guest
+        is. Any later step is repeated.
         """
         if run.step == "receive":
             return self.receive if success else self.leave(run)

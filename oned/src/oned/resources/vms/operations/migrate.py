@@ -2,6 +2,9 @@
 
 A ``@step`` method builds the request for a host, and its docstring says what the host does. To
 continue, commit, abort or fail is to return a step, ``COMMIT``, ``ABORT`` or ``FAIL``.
+
+A *checkpoint* is a file with the guest's memory. To *give up* the migration is to leave the VM on
+its source, and clean up the target. A *fenced* host has been forced off.
 """
 
 from __future__ import annotations
@@ -55,7 +58,11 @@ class Migrate(Move):
 
     @prepare.result
     def prepared(self, run: Run, result: Result) -> Next:
-        """Save or stop a running guest, or else move the files. After an error, give up."""
+        """Continue with ``save`` or ``stop`` for a running guest, and otherwise with moving the
+        files.
+
+        After an error, give up the migration.
+        """
         if result["outcome"] != "done":
             return self.leave(run)
         if not self.is_running:
@@ -69,7 +76,10 @@ class Migrate(Move):
 
     @save.result
     def saved(self, run: Run, result: Result) -> Next:
-        """Record that the guest is saved, and move its files. After an error, inspect it."""
+        """Record that the guest's memory is saved, and return the first step that moves its files.
+
+        After an error, continue with ``inspect``.
+        """
         if result["outcome"] != "done":
             return self.inspect
         self.is_running = False
@@ -79,12 +89,12 @@ class Migrate(Move):
 
     @step(State.SAVE_MIGRATE, seconds=lambda call: call.config.shutdown_timeout_seconds)
     def stop(self, run: Run) -> Work:
-        """With --poff or --poff-hard, the source powers the guest off instead."""
+        """With --poff or --poff-hard, the source powers the guest off instead of saving it."""
         return run.control("shutdown" if self.mode == POWEROFF else "destroy")
 
     @stop.result
     def stopped(self, run: Run, result: Result) -> Next:
-        """Move the files if the guest has stopped, and otherwise give up the migration."""
+        """Return the first step that moves the files, or give up if the guest has not stopped."""
         self.is_running = not power.has_stopped(run, result)
         return self.leave(run) if self.is_running else self._move(run)
 
@@ -122,9 +132,10 @@ class Migrate(Move):
         return self.adopt
 
     def finish(self, run: Run) -> Next:
-        """Return the step that restarts a guest which this operation stopped, or else the outcome.
+        """Return the step ``restore`` or ``boot`` if this operation has stopped a running guest.
 
-        The guest starts on the target, or on its source again if the migration was given up.
+        The guest then starts on the target, or on its source again if the migration was given up.
+        Without a guest to start, commit if the VM has moved, and otherwise abort.
         """
         if run.began_in is State.RUNNING and not self.is_running:
             if self.has_moved:
@@ -168,9 +179,10 @@ class Migrate(Move):
 
     @inspect.result
     def inspected(self, run: Run, result: Result) -> Next:
-        """Remember whether the guest runs or has a checkpoint, drop any target, and finish.
+        """Remember whether the guest runs or has a checkpoint, and return how to end the migration.
 
-        Fail if the inspection has failed and the guest does not run.
+        If the VM has not moved to its target yet, the migration is given up. Fail if the inspection
+        has failed and the guest does not run.
         """
         self.is_running = result.get("running", self.is_running)
         if result["outcome"] != "done" and not self.is_running:
@@ -180,9 +192,11 @@ class Migrate(Move):
         return self.leave(run) if run.has(Role.TARGET) else self.ending
 
     def recover(self, run: Run, *, success: bool) -> Next:
-        """Return the next step for ``recover``: inspect the guest, give up, or repeat the step.
+        """Return how to continue after ``onevm recover --success`` or ``--failure``.
 
-        No step before the VM changes its host is skipped, since that would lose the disks.
+        While the guest is starting, continue with ``inspect``. A failure does the same while the
+        guest is stopping, and gives up the migration in the other steps up to ``copy``. Otherwise
+        the step is repeated: skipping one could lose the disks.
         """
         if run.step in ("restore", "boot"):
             return self.inspect
@@ -195,9 +209,10 @@ class Migrate(Move):
     def redirect(self, run: Run, fenced: set[Role], is_portable: bool) -> Next | None:
         """Return how to continue without the ``fenced`` hosts, or None to keep waiting.
 
-        A fenced target sets ERROR and ends the migration. If the VM's own host is fenced and
-        another can take over its files (``is_portable``), the migration continues on shared storage
-        or gives up the guest.
+        If the target is fenced while it prepares or copies, set ERROR and give up. If the VM's own
+        host is fenced, wait unless another host can take over its files (``is_portable``). Then the
+        migration of a stopped guest goes on in a shared directory. Otherwise the guest is treated
+        as powered off, except that a suspended VM keeps waiting.
         """
         if Role.TARGET in fenced and run.step in ("prepare", "copy"):
             run.error("MIGRATE: The target host was fenced")
@@ -211,9 +226,11 @@ class Migrate(Move):
 
 
 def choose(vm: Vm, *, live: bool, mode: int) -> Move:
-    """Return a live or cold migration for the VM's state, still without a target.
+    """Return a new migration operation for the VM, whose target the caller must still set.
 
-    Raises ``Failure`` if the state allows neither.
+    It is live only if ``live`` is set and the VM is RUNNING. For a cold one, ``mode`` says how the
+    guest is stopped: ``SAVE``, ``POWEROFF`` or ``POWEROFF_HARD``. Raises ``Failure`` unless the VM
+    is RUNNING, POWEROFF or SUSPENDED.
     """
     state = vm.lifecycle_state.without_backup
     if state not in Migrate.KIND.begins_in:

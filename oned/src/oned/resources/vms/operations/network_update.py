@@ -109,7 +109,11 @@ class UpdateNetwork(Operation):
         return [it for it in run.vm.spec.vectors("NIC") if _is_on(it, self.network_id)]
 
     def _updated(self, run: Run, name: str) -> list[Vector]:
-        """Return the VM's devices ``name``, with the current settings in those on this network."""
+        """Return all of the VM's NIC, NIC_ALIAS or PCI attributes (``name``), without changing the
+        VM.
+
+        Those on the network that is being updated are replaced by copies with its current settings.
+        """
         defaults = hardware.section(run.vm, "NIC_DEFAULT")
         devices = run.vm.spec.vectors(name)
         for index, device in enumerate(devices):
@@ -127,8 +131,9 @@ def _is_on(device: Vector, network_id: int) -> bool:
 def visit(call: Call, network_id: int, oid: int) -> None:
     """Begin to update the VM ``oid`` if the network lists it as outdated and its state allows.
 
-    A VM that no longer uses the network is marked as updated. After a failed update, it waits until
-    its guest stops.
+    A VM that no longer uses the network is only marked as updated. A VM whose update has failed is
+    skipped while it is RUNNING. So is a VM that was found to differ after a restore of the zone,
+    until it is reclaimed.
     """
     if (mark := MARKS.get(call.reader, network_id, oid)) is None:
         return

@@ -27,9 +27,10 @@ class AttachNic(Operation):
     nic_id: int = -1
 
     def begin(self, run: Run) -> Next:
-        """Add the NIC to the VM with a lease, and continue with ``plug``.
+        """Add the NIC or alias to the VM with a leased address, and start a new history record.
 
-        An alias needs at most a new context CD. If the VM is off, commit immediately.
+        If the VM is off, commit. Otherwise a NIC continues with ``plug``. An alias continues with
+        ``context`` if the context CD has network settings, and else commits.
         """
         with referenced():
             self.nic_id = devices.add_nic(run.draft, run.vm, self.name, Vector(self.given))
@@ -42,24 +43,29 @@ class AttachNic(Operation):
 
     @step(State.HOTPLUG_NIC)
     def plug(self, run: Run) -> Work:
-        """Give the NIC to the guest."""
+        """Hot-plug the NIC into the running guest."""
         return orders.nic(run, "plug", self.nic_id)
 
     @plug.result
     def plugged(self, run: Run, result: Result) -> Next:
-        """On success, update the context CD if needed. Otherwise ask if the guest has the NIC."""
+        """On success, continue with ``context`` if the context CD has network settings, or commit.
+
+        After an error, continue with ``find``, which asks whether the guest has the NIC.
+        """
         return self._announce(run) if result["outcome"] == "done" else self.find
 
     @step(State.HOTPLUG_NIC)
     def find(self, run: Run) -> Work:
-        """After an error or `recover`: keep the NIC if the guest has it."""
+        """After an error or `recover`, check whether the guest has the NIC. If so, it stays."""
         return orders.nic(run, "find", self.nic_id)
 
     @find.result
     def found(self, run: Run, result: Result) -> Next:
-        """Abort if the guest lacks the NIC, and otherwise continue as after a successful plug.
+        """Abort if the guest lacks the NIC.
 
-        Fail if the query has failed, and repeat it if it was interrupted.
+        Otherwise continue with ``context`` if needed, or commit.
+
+        Fail if the query has failed, and repeat the query if it was interrupted.
         """
         if result["outcome"] != "done":
             return FAIL if result["outcome"] == "failed" else self.find
@@ -92,9 +98,11 @@ class AttachNic(Operation):
         return run.began_in
 
     def recover(self, run: Run, *, success: bool) -> Next:
-        """Ask the host if the guest has the NIC.
+        """Continue with ``find``, which asks whether the guest has the NIC, whatever ``success``
+        is.
 
-        In the step ``context``, inspect and then commit.
+        If only the context CD is left to replace, have the host inspect the VM, after which the
+        operation commits.
         """
         return super().recover(run, success=success) if run.step == "context" else self.find
 

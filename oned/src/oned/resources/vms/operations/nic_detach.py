@@ -30,9 +30,11 @@ class DetachNic(Operation):
     nic_id: int
 
     def begin(self, run: Run) -> Next:
-        """Mark the NIC as being detached and unplug it, or remove it now if the VM is off.
+        """Start a new history record, mark the NIC as being detached, and continue with ``unplug``.
 
-        An alias is first removed only from the context. Raises ``Failure`` if neither exists.
+        If the VM is off, remove the NIC now and commit. An alias needs no unplug: remove its
+        context variables, and continue with ``context`` if needed, or commit. Raises ``Failure`` if
+        the VM has no NIC or alias with this ID.
         """
         if alias := devices.find(run.vm, "NIC_ALIAS", self.nic_id):
             run.split_record(_ALIAS_HISTORY_ACTION)
@@ -49,31 +51,40 @@ class DetachNic(Operation):
 
     @step(State.HOTPLUG_NIC, seconds=orders.UNPLUG_SECONDS)
     def unplug(self, run: Run) -> Work:
-        """Wait for the guest to release the NIC. Only then is its lease freed."""
+        """Ask the guest to release the NIC, and wait. Only then is its lease freed."""
         return orders.nic(run, "unplug", self.nic_id)
 
     @unplug.result
     def unplugged(self, run: Run, result: Result) -> Next:
-        """Remove the NIC on success. Otherwise ask the host whether the guest still has it."""
+        """On success, remove the NIC with its aliases and leases, and continue with ``context`` or
+        commit.
+
+        After an error, continue with ``find``, which asks whether the guest still has the NIC.
+        """
         return self._remove(run) if result["outcome"] == "done" else self.find
 
     @step(State.HOTPLUG_NIC)
     def find(self, run: Run) -> Work:
-        """After an error or `recover`: keep the NIC if the guest has it."""
+        """After an error or `recover`, check whether the guest has the NIC. If so, it stays."""
         return orders.nic(run, "find", self.nic_id)
 
     @find.result
     def found(self, run: Run, result: Result) -> Next:
-        """Abort if the guest still has the NIC, and otherwise remove it.
+        """Abort if the guest still has the NIC. Otherwise remove it with its aliases and leases.
 
-        Abort too if the query has failed, and repeat it if it was interrupted.
+        Then continue with ``context`` if needed, or commit. Abort if the query has failed, and
+        repeat the query if it was interrupted.
         """
         if result["outcome"] != "done":
             return ABORT if result["outcome"] == "failed" else self.find
         return ABORT if orders.is_attached(result, default=False) else self._remove(run)
 
     def _remove(self, run: Run) -> Next:
-        """Remove the NIC with its aliases and leases, and then update the context CD or commit."""
+        """Remove the NIC with its aliases and leases from the VM.
+
+        Continue with ``context`` if a running guest's context CD has network settings, and
+        otherwise commit.
+        """
         devices.remove_nic(run.draft, run.vm, self.nic_id)
         return self._announce(run)
 
@@ -101,22 +112,28 @@ class DetachNic(Operation):
         return run.began_in
 
     def abort(self, run: Run) -> State:
-        """Clear the NIC's ATTACH mark, and return the VM's former state.
+        """Clear the NIC's ATTACH mark, and return the state that the VM began in.
 
-        An alias is still removed.
+        If an alias was being detached, it is removed even so, because it has already left the
+        context.
         """
         devices.mark(run.vm, "NIC", None)
         return self.commit(run)  # an alias has left the context already
 
     def recover(self, run: Run, *, success: bool) -> Next:
-        """Ask the host if the guest has the NIC.
+        """Continue with ``find``, which asks whether the guest has the NIC, whatever ``success``
+        is.
 
-        In the step ``context``, inspect and then commit.
+        If only the context CD is left to replace, have the host inspect the VM, after which the
+        operation commits.
         """
         return super().recover(run, success=success) if run.step == "context" else self.find
 
     def abandon(self, run: Run) -> None:
-        """Keep a NIC that is not yet removed and clear its ATTACH mark, but remove an alias."""
+        """Clear the ATTACH mark of a NIC that was not yet removed, so that the VM keeps it.
+
+        If an alias was being detached, remove it with its lease.
+        """
         self.abort(run)
 
 
