@@ -1,7 +1,9 @@
 """Copies the disks of a VM, as they are at one moment, into a staging directory for a backup.
 
 An incremental backup has only the changes since its *parent*, the backup before it. They are known
-from the parent's *checkpoint*, a dirty bitmap or snapshot on each disk.
+from the parent's *checkpoint*, a dirty bitmap or snapshot on each disk. ``work`` holds the
+arguments of the leader's order, and ``attempt`` is this agent's run of it. The host's *journal*
+keeps values for the next attempt after a crash.
 """
 
 from __future__ import annotations
@@ -29,6 +31,10 @@ _PAUSED = "paused (user)"
 
 async def capture(attempt: Attempt, work: Capture) -> Result:
     """Copy the VM's disks to the staging directory, and return a result with their size.
+
+    This first deletes the VM's old staging directories and all backup checkpoints but the parent's.
+    If the order asks, it freezes the guest briefly, and leaves a new checkpoint for the next
+    backup.
 
     If a disk lacks a valid checkpoint of the parent, nothing is copied, and the details have
     ``is_broken``. Raises ``Failed`` if the guest has started or stopped since the order was
@@ -154,8 +160,10 @@ class _Capture:
                 await self._qemu.start_job(open_files, self._since, name, attempt.lock)
 
         async def write() -> int:
-            """Export the disks or await libvirt's job, and return the synced backup's size in
-            MB.
+            """Export the disks that libvirt's backup job does not cover, and wait for that job if
+            there is one.
+
+            Then add the VM's description, sync all files, and return the backup's size in MB.
             """
             for disk, path in others.items():
                 await attempt.say(f"Copying {basename(path).rpartition('.')[0]}")
@@ -187,7 +195,11 @@ class _Capture:
             await asyncio.sleep(min(max(clock() - began, POLL_SECONDS), progress.SECONDS))
 
     async def _complete(self) -> int:
-        """Add the VM's description and recovery record, sync all files, and return their MB."""
+        """Write the VM's description and any recovery record beside the copied disks, and sync all
+        these files.
+
+        Return their total size in MB, at least 1.
+        """
         texts = {f"{self._directory}/{DESCRIPTION}": self._work["description"]}
         size = 0
         if record := self._attempt.order.get("record"):
@@ -201,7 +213,10 @@ class _Capture:
         return max(megabytes(size), 1)
 
     async def _disks(self) -> list[Tracked]:
-        """Return the disks to back up. The first call opens them and names their copies."""
+        """Return the disks to back up.
+
+        The first call opens each disk, and stores the path for its copy in ``self._copies``.
+        """
         work = self._work
         for source in work["disks"][len(self._copies) :]:
             disk = await tracking.of(self._attempt, work["machine"], source, is_live=self.is_live)

@@ -21,7 +21,10 @@ from oned.agent.storage.interface import Fetched, Replacement
 
 
 async def restore_disks(attempt: Attempt, work: RestoreDisks) -> Result:
-    """Restore a VM's disks. None is replaced until the new content of all is complete."""
+    """Replace the content of a VM's disks with a backup. Raise ``Failed`` if the guest runs.
+
+    No disk is committed until the new content of all disks is written.
+    """
     system = attempt.system
     machine = work["machine"]
     if await machines.is_running(system, machine):
@@ -78,7 +81,10 @@ async def restore_image(attempt: Attempt, work: RestoreImage) -> Result:
 
 
 async def _open(attempt: Attempt, work: RestoreDisks) -> dict[str, Replacement]:
-    """Return a ``Replacement`` by disk name. Raise ``Failed`` if this host may not change them."""
+    """Return a ``Replacement`` for each disk to restore, by disk name.
+
+    Raises ``Failed`` if this host may not change the VM's disks.
+    """
     machine = work["machine"]
     await storage.of(attempt, machine).require()
     return {

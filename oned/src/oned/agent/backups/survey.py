@@ -17,7 +17,12 @@ PAGE_ENTRIES = 2000
 
 
 async def answer(system: System, query: SurveyBackups) -> Result:
-    """Return a page of directories or of backups, or the details of one backup."""
+    """Return a result with the part of a backup datastore that ``query["about"]`` selects.
+
+    ``directories`` lists the repositories, and ``labels`` the backups in one repository. Both
+    return the page of entries after ``query["name"]``. Any other value returns the files, size,
+    date and VM description of the backup ``query["name"]``.
+    """
     archive = system.facet(REPOSITORIES)(query["repository"], None)
     name = query["name"]
     if query["about"] == "directories":

@@ -33,7 +33,7 @@ async def of(attempt: Attempt, machine: Machine, source: SourceDisk, *, is_live:
 
 
 async def remove_bitmaps(attempt: Attempt, machine: Machine, opened: Iterable[Disk]) -> None:
-    """Remove all bitmaps from these qcow2 files of a running guest."""
+    """Remove all dirty bitmaps from the qcow2 disks in ``opened`` that the running guest uses."""
     system = attempt.system
     uuid = machine["uuid"]
     paths = {await system.real_path(data_path(machine, disk)) for disk in opened}

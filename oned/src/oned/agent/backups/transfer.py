@@ -36,9 +36,11 @@ def archive_of(attempt: Attempt, repository: Repository) -> Archive:
 
 
 async def store(attempt: Attempt, work: Store) -> Result:
-    """Upload a staged backup once, delete the staging directory, and report its ``source``.
+    """Upload a staged backup unless the repository has it already, and delete the staging
+    directory.
 
-    If the repository lacks an earlier backup of the chain, change nothing and report ``is_broken``.
+    The result's details have the backup's ``source``. If the repository lacks an earlier backup of
+    the chain, nothing is changed, and the details have ``is_broken`` instead.
     """
     archive = archive_of(attempt, work["repository"])
     system = attempt.system
@@ -171,7 +173,10 @@ async def fetch(
 
 
 def _exports() -> list[Exports]:
-    """Return the storage backends' own formats of backups, which OpenNebula wrote."""
+    """Return the descriptions of the backend-specific backup formats that OpenNebula wrote.
+
+    Each has the format's file suffixes, and a function that converts a chain to qcow2.
+    """
     return [it.exports for it in storage.backends().values() if it.exports]
 
 
@@ -184,7 +189,10 @@ async def _store(attempt: Attempt, archive: Archive, directory: str, work: Store
 
 
 def _find(labels: dict[str, str], label: str) -> str:
-    """Return the source of the backup with this label, or "" if there is none."""
+    """Return the source of the backup with this label, or "" if there is none.
+
+    ``labels`` maps sources to labels.
+    """
     return next((source for source, stored_label in labels.items() if stored_label == label), "")
 
 

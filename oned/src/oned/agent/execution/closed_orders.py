@@ -39,7 +39,8 @@ class ClosedOrders:
     async def add(self, new: Closed) -> Closed:
         """Merge ``new`` durably into the stored closed orders, and return the union.
 
-        So a delayed query reopens none. Raises ``Stale`` if the host has accepted a newer leader.
+        An order that is closed stays closed, even if ``new`` is outdated. Raises ``Stale`` if the
+        host has accepted a newer leader.
         """
         async with files.locked(self._system, f"{self._path}.lock"):
             await self._leader.check()

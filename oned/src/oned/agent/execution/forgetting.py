@@ -22,10 +22,13 @@ PAGE_NAMES = 256
 
 
 async def answer(system: System, leader: LeaderToken, query: ForgetJournals) -> Result:
-    """Delete those journals in ``query["ended"]`` that have expired, and list the remaining ones.
+    """Delete the expired journals among ``query["ended"]``, and return a page of the host's
+    remaining journals.
 
-    The query's closed orders are stored before any deletion. The result has a page of ``names``
-    after ``query["after"]``. When that page is empty, unused lock files are deleted too.
+    A journal has expired if all its orders are closed and ``KEPT_SECONDS`` old. ``query["closed"]``
+    is stored before any deletion, so that the host still refuses those orders. The result has the
+    ``names`` that sort after ``query["after"]``. When that page is empty, unused lock files are
+    deleted too.
     """
     directory = journal.directory(system)
     if query["ended"]:

@@ -45,7 +45,11 @@ async def hold(attempt: Attempt, group: str) -> AsyncIterator[Lock]:
     for_grant = iter(_FOR_GRANT)
 
     async def pause(seconds: float) -> None:
-        """Sleep, or raise ``Unavailable`` after the order's timeout and the minimum wait."""
+        """Sleep for ``seconds``, and then check that the order may still act.
+
+        Raises ``Unavailable`` instead if the order has timed out and has waited
+        ``LEAST_WAIT_SECONDS`` for the lock.
+        """
         if attempt.is_overdue and clock() > began + LEAST_WAIT_SECONDS:
             raise Unavailable(str(Request(group)))
         await attempt.pause(seconds)
@@ -70,10 +74,11 @@ async def hold(attempt: Attempt, group: str) -> AsyncIterator[Lock]:
 
 
 async def answer(system: System, history: str, inquiry: Inquiry) -> Result:
-    """Report whether a ticket ``is_in_use``. If so, write any grant to the file its order polls.
+    """Answer the leader's inquiry about a ticket, with ``is_in_use`` in the result's details.
 
-    ``history`` is the zone's ID, which changes with each restore. An inquiry without a ticket asks
-    whether an order of another history holds the local lock.
+    If the ticket is in use and the inquiry grants it, write it to the ``.granted`` file, which lets
+    the waiting order proceed. ``history`` is the zone's ID, which changes with each restore. An
+    inquiry without a ticket asks whether an order from another history holds the local lock.
     """
     path = _path(system, inquiry["group"])
     ticket = _content(history, inquiry["ticket"])

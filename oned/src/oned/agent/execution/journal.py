@@ -150,14 +150,17 @@ class Journal:
         return result
 
     async def is_superseded(self) -> bool:
+        """Return True if another order is now the latest in the subject's journal."""
         entries = await self._load()
         return bool(entries) and entries[-1]["id"] != self._order["id"]
 
     async def begin(self) -> Entry:
-        """Count a new attempt unless the order has a result, and return the order's entry.
+        """Increment the order's count of attempts and mark it as working, unless it has a result.
 
-        All open orders but the latest are marked as cancelled first. The caller holds the subject's
-        lock.
+        Return its entry.
+
+        All unfinished orders but the latest are marked as cancelled first. The caller holds the
+        subject's lock.
         """
         async with self._edit() as entries:
             # The lock proves that nobody works on the earlier orders any more.
@@ -172,7 +175,9 @@ class Journal:
         return entry
 
     async def note(self, notes: dict[str, Any]) -> None:
-        """Add to the order's notes durably, so that the next attempt can read them."""
+        """Store ``notes`` durably in the order's entry, for an agent that continues the order
+        after a crash.
+        """
         async with self._edit() as entries:
             self._own(entries)["notes"].update(notes)
 
@@ -211,7 +216,10 @@ class Journal:
         )
 
     def _advance(self, entry: Entry, state: State) -> None:
-        """Set an entry's state and append an event, keeping only the first and latest events."""
+        """Set an entry's state, and append the change to its events.
+
+        Only the first event and the last ``_KEPT_EVENTS`` are kept.
+        """
         entry["state"] = state
         now = round(self._system.now(), 3)
         entry["events"].append(Event(state=state, term=self._leader.token["term"], time=now))
@@ -244,7 +252,11 @@ class Journal:
         return await load(self._system, self._path)
 
     async def _is_forgotten(self, entries: list[Entry]) -> bool:
-        """Whether the order is over, and its subject's file was deleted."""
+        """Return True if the journal's ``entries`` are empty and the leader has declared this order
+        over.
+
+        Such an order is a delayed duplicate whose journal was deleted, and must not run.
+        """
         return not entries and covers(await self._closed.load(), self._order["sequence"])
 
     @asynccontextmanager
