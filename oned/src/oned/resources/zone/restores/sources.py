@@ -51,6 +51,7 @@ class Sites:
     """
 
     def __init__(self, reader: Reader) -> None:
+        """Read the hosts and datastores, and list the sources and directories to survey."""
         hypervisors = [
             Source(host.name, host.vm_mad, oid, host.cluster_id)
             for oid, host in host_outlines(reader).items()
@@ -114,7 +115,7 @@ def begin(draft: Draft, later_hosts: Iterable[Source]) -> bool:
 
 
 def unregistered(reader: Reader) -> list[Source]:
-    """Return the sources that a comparison has found besides those of its database."""
+    """Return the awaited or compared sources that the restored database does not have."""
     listed = (*comparison.sources(reader), *COMPARED.values(reader))
     return [source for source in listed if not source.is_registered]
 
@@ -128,7 +129,11 @@ def _await(draft: Draft, source: Source) -> None:
 
 
 def await_unregistered(draft: Draft, source: Source) -> None:
-    """Await a source that the database lacks, unless it is listed or compared already."""
+    """Store a source that the database lacks as awaited, unless it is listed or compared already.
+
+    This reopens the comparison. A host is also marked so that the zone checks, before it connects,
+    that no other copy of the zone controls that host.
+    """
     key = host_key(source.name)
     if comparison.SOURCES.drafted(draft, key) or COMPARED.drafted(draft, key):
         return
@@ -138,7 +143,7 @@ def await_unregistered(draft: Draft, source: Source) -> None:
 
 
 def await_hosts_of(draft: Draft, record: VmRecord) -> None:
-    """Await the hosts that a record names, if they were added after the restored point."""
+    """Store as awaited each host in ``record`` that the database lacks, except dummy hosts."""
     for place in record.placements:
         is_known = outlines.load(draft.call.reader, place.host_id) is not None
         if place.hostname and place.vm_mad != DUMMY and not is_known:
@@ -147,7 +152,10 @@ def await_hosts_of(draft: Draft, record: VmRecord) -> None:
 
 
 def await_mounts(call: Call, host: str, paths: Iterable[str]) -> None:
-    """Await the shared datastores that a host has mounted, and that the database lacks."""
+    """Store as awaited the shared datastores at ``paths``, which ``host`` has mounted.
+
+    Paths that are listed or compared already are skipped.
+    """
     with Draft(call) as draft:
         for path in paths:
             await_unregistered(draft, Source(path, is_shared=True, mounted_on=host))

@@ -103,6 +103,9 @@ class Verdicts:
         """Yield a reason for each source that unexpectedly has a guest or files of the VM.
 
         Files count only if the VM was not found in its own place, now or before (``is_found``).
+
+        Unfinished copies, files that their own record places there, and leftovers that are due to
+        be removed do not count.
         """
         places = expected.placements
         is_found |= any(seen.directory_of(place) for seen in case.sightings for place in places)
@@ -118,7 +121,10 @@ class Verdicts:
                 yield f"{sighting.source.name} has its files"
 
     def _surprises(self, case: Difference, expected: Version) -> Iterator[str]:
-        """Yield how the VM's home differs from the newest version."""
+        """Yield a reason for each way in which the guest or files at the VM's home differ.
+
+        They are compared with ``expected``, the VM's newest known version.
+        """
         if (home := expected.home) is None:
             return
         for sighting in case.sightings:

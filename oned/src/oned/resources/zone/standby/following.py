@@ -1,6 +1,10 @@
 """Replays the Raft entries of a primary zone in its standby, a read-only copy of that zone.
 
-The change also stores the position, and is valid only for the position that it read. So each entry
+The standby's *position* (``Standby``) names the last entry that it has applied. The standby keeps
+its own servers, ENDPOINT and password of the user oneadmin. The primary's ENDPOINT and oneadmin are
+saved in the position instead, for a promotion.
+
+Each change also stores the position, and is valid only for the position that it read. So each entry
 is applied exactly once, whichever of the standby's leaders proposes it.
 """
 
@@ -62,7 +66,10 @@ class Archived(NamedTuple):
 
 
 def begun(primary: Reader, position: Standby) -> Standby:
-    """Return a new standby's position, with the primary's oneadmin and ENDPOINT saved in it."""
+    """Return a copy of a new standby's ``position`` with two values from the database ``primary``.
+
+    These are the XML of the user oneadmin, and the zone's ENDPOINT.
+    """
     admin = User.load(primary, ONEADMIN)
     zone = Zone.load(primary, membership.zone_id(primary))
     assert admin is not None
@@ -71,7 +78,7 @@ def begun(primary: Reader, position: Standby) -> Standby:
 
 
 def advanced(after: Standby, entries: Sequence[Archived]) -> Standby:
-    """Return the position after these entries."""
+    """Return a copy of the position ``after``, moved to the last of ``entries``."""
     last = entries[-1]
     time_us = after.time_us
     for stamp in (each.time_us for each in entries if each.time_us):
@@ -113,10 +120,12 @@ class _Replay:
         self._zone_id = draft.call.zone_id
 
     def adapted(self, statements: Sequence[Statement]) -> list[Statement]:
-        """Return one entry's statements, filtered and rewritten for the standby.
+        """Return one entry's statements, filtered and rewritten so that the standby keeps its own
+        values.
 
-        The primary's own values are saved in ``position`` and ``draft``, and its zone level is
-        followed.
+        The values that the primary wrote instead are saved in ``self.position`` and ``self.draft``.
+        If the entry raises the version of the storage format, the standby's Raft configuration gets
+        it too, or ``Failure`` is raised if a server lacks support.
         """
         for statement in statements:  # A join gives the zone's row another ID in the same entry.
             if _row_of(statement) == (attributes.TABLE, membership.NAME):
@@ -125,10 +134,12 @@ class _Replay:
         return list(filter(None, map(self._adapt, statements)))
 
     def _adapt(self, statement: Statement) -> Statement | None:
-        """Return a statement as the standby runs it, or None if its row is the standby's own.
+        """Return a statement of the primary as the standby must run it, or None to skip it.
 
-        The zone's and oneadmin's rows keep the standby's values, and the primary's are saved. A new
-        zone level raises ``Failure`` unless all servers support it.
+        A statement is skipped if its row is local to each zone, such as the position. In the zone's
+        row and oneadmin's, the standby's values are substituted, and the primary's are saved. A new
+        version of the storage format goes into the Raft configuration, or raises ``Failure`` if a
+        server lacks support.
         """
         table, key = row = _row_of(statement)
         if table == "db_versioning" or row == ("pool_control", counters.ZONE_SERVER):
@@ -168,7 +179,9 @@ class _Replay:
         return zone.row()[2]
 
     def _own_admin(self, body: Value) -> Value:
-        """Save the primary's oneadmin XML in ``position``, and return it with the standby's login.
+        """Return oneadmin's XML ``body`` with this standby's password, driver and enabled state.
+
+        The unchanged ``body``, which comes from the primary, is saved in ``self.position``.
 
         The standby's servers and its operator log in with the password of their own one_auth.
         """

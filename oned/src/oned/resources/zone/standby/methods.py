@@ -113,11 +113,16 @@ def _hand_over(call: Call, oid: int) -> int:
 
 
 def _promote(call: Call, oid: int, mode_name: str) -> str:
-    """Make this standby an active zone, or only run a drill, and return a report as XML.
+    """Make this standby an active zone, and return a report as XML.
+
+    ``mode_name`` is "planned" (after a handover), "disaster" (without one), "force" (without checks
+    of the primary and the archive), or "drill", which only reports. A federated zone also gets a
+    new federation key, and oneadmin gets the primary's password.
 
     Raises:
-        Failure: the zone is not a complete standby, or the conditions of the named ``Mode`` are not
-            met.
+        Failure: the zone is not a complete standby. For "planned" and "disaster", also if the
+            standby lags or the primary is alive, and for "planned" if the archive shows no
+            handover.
     """
     _own_zone(call, oid)
     try:
@@ -175,9 +180,10 @@ def _promote(call: Call, oid: int, mode_name: str) -> str:
 
 
 def _future(position: Standby) -> Future:
-    """Return the input for the precautions, which has only the primary's last applied entry.
+    """Return a ``Future`` that says up to which of the primary's entries the standby has applied.
 
-    The history's name is taken from its name in the archive.
+    The precautions use it to recognize newer VM definitions on the hosts. It has no other later
+    data.
     """
     rebuilds = position.history.partition(".")[0].split("-")[2:]
     return Future(known=dict.fromkeys(rebuilds, position.index))

@@ -30,10 +30,11 @@ class ArchiveState(TypedDict):
 
 
 def ask_archive(call: Call, **awaited: Unpack[Awaited]) -> ArchiveState:
-    """Return whether the archive works, and whether this zone is in step with it.
+    """Return the archive's state: any ``error``, ``is_behind``, and a standby's lag.
 
-    A standby first waits up to ``seconds`` for the entry ``index``, if these are given. A failed
-    query is reported in ``error``.
+    ``is_behind`` means that a standby lacks archived entries, or that a primary has entries that
+    are not archived yet. A standby first waits up to ``seconds`` for the entry ``index``, if these
+    are given. A failed query is reported in ``error``.
     """
     query = cast("Query", {"query": standby.ARCHIVE_QUERY, **awaited})
     result = call.reader.ask(Target(SSH, ""), query)

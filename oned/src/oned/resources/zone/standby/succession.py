@@ -1,8 +1,9 @@
-"""A promoted standby takes its primary's place in a federation.
+"""Lets a promoted standby zone take the place of its primary in a federation.
 
-Two shared values differ in a standby: oneadmin's password, and the zone's ENDPOINT. The promotion
-puts the primary's back, so its shared rows are exactly those of its place in the federation's log.
-The new ENDPOINT then is an ordinary shared write, which waits until one is possible.
+A standby has its own values for two things that the federation shares: the password of the user
+oneadmin, and the zone's ENDPOINT. The primary's values are saved in the standby's ``position``. A
+promotion writes them back, so that the shared rows match the federation's log. The standby's
+ENDPOINT is then *announced* as an ordinary shared write, which waits until one is possible.
 """
 
 from __future__ import annotations
@@ -22,10 +23,10 @@ from oned.model.zones import Zone
 
 
 def take_place(draft: Draft, position: Standby) -> list[Statement]:
-    """Return the statements that restore the primary's oneadmin and ENDPOINT, if federated.
+    """Return the statements that write back the user oneadmin and the ENDPOINT from ``position``.
 
-    They must come last in the promotion's entry. If the standby's own ENDPOINT differs, it is saved
-    in ``draft``, to be announced later.
+    They must come last in the promotion's Raft entry. If the standby's own ENDPOINT differs, it is
+    saved in ``draft``, to be announced later. A zone outside a federation gets no statements.
     """
     call = draft.call
     statements = []
