@@ -72,9 +72,10 @@ def _check(call: Call, oid: int, name: str) -> str:
 
 
 def _ask(call: Call, oid: int, name: str) -> Outcome:
-    """Have the leader check a host, and return the outcome. Refuse if the check cannot run.
+    """Have the leader check host ``oid``, or the storage host ``name``, and return the outcome.
 
-    The handler runs again when the answer arrives, and then reads the findings that were stored.
+    Refuses if the check cannot run. The API handler that calls this is interrupted, and runs again
+    from its start when the answer has arrived. So it sees the findings that the check has stored.
     """
     request = Request(query=CHECK_HOST, id=oid, name=name)
     result = call.reader.ask(Target(SSH, ""), cast("Query", request))

@@ -72,9 +72,10 @@ def _links(network: Network) -> Iterator[NetworkNeed]:
 
 
 def kind_of(need: NetworkNeed) -> str:
-    """Return a key that is equal for links that differ only in VLAN and generated names.
+    """Return a key that groups networks with the same requirements on a host.
 
-    Those differ for each tenant.
+    The key ignores what differs for each tenant: the network's ID, a generated bridge name, and the
+    uplink's name and options (such as the VLAN).
     """
     uplink = need["uplink"] and {**need["uplink"], "name": "", "options": []}
     return repr({**need, "id": 0, "bridge": need["is_named"] and need["bridge"], "uplink": uplink})

@@ -1,6 +1,9 @@
 """Plans the check of each host: which networks, datastores and other hosts to test from it.
 
 The cost of one plan does not depend on the number of hosts.
+
+The *needs* of a network or datastore are what it requires on a host, such as a bridge or a
+directory. A *storage host* creates a datastore's images, and need not be a hypervisor.
 """
 
 from __future__ import annotations
@@ -82,8 +85,9 @@ class Planner:
         self._shared: dict[int, _Shared] = {}
 
     def put_host(self, oid: int, host: Host | None) -> None:
-        """Record a host's current state (None if deleted), and set ``has_changed`` if it
-        differs.
+        """Update the planner's summary of host ``oid``. ``host`` is None if it was deleted.
+
+        Sets ``has_changed`` if the summary differs from the previous one.
         """
         former = self.hosts.get(oid)
         member = _member(host)
@@ -102,7 +106,10 @@ class Planner:
                 insort(self._rings[member.cluster, member.role], oid)
 
     def put_network(self, oid: int, need: OfNetwork | None) -> None:
-        """Record a network's needs (None for none). A change invalidates all plans."""
+        """Record a network's needs, or forget them if ``need`` is None.
+
+        A change clears the cached needs of all clusters, and sets ``has_changed``.
+        """
         former = self._networks.pop(oid, None)
         if need:
             self._networks[oid] = need
@@ -110,7 +117,10 @@ class Planner:
             self.forget_clusters()
 
     def put_datastore(self, oid: int, need: OfDatastore | None) -> None:
-        """Record a datastore's needs (None for none). A change invalidates all plans."""
+        """Record a datastore's needs, or forget them if ``need`` is None.
+
+        A change clears the cached needs of all clusters, and sets ``has_changed``.
+        """
         former = self._datastores.pop(oid, None)
         if need:
             self._datastores[oid] = need
@@ -164,14 +174,16 @@ class Planner:
         return Plan(name, Subjects(role="storage", datastores=served)) if served else None
 
     def _served_by(self, name: str) -> list[DatastoreNeed]:
-        """Return the needs of the datastores that have ``name`` as a storage host, by ID."""
+        """Return the needs of the datastores with the storage host ``name``, sorted by ID."""
         stores = (store for store in self._datastores.values() if name in store.storage_hosts)
         return sorted((store.on_storage_hosts for store in stores), key=lambda need: need["id"])
 
     def _peers(self, host: Member) -> tuple[tuple[Member, ...], int]:
-        """Return the hosts to compare ``host`` with, and how many more of its ring are left out.
+        """Return the hosts to compare ``host`` with, and the number of candidates left out.
 
-        The ring has the cluster's monitored hosts with the same driver. The next by ID comes first.
+        The candidates are the other hosts of its cluster that have the same driver and have
+        reported their capacity. Up to ``PEERS_MAX`` neighbours by ID are chosen, wrapping around,
+        with the next higher one first.
         """
         ring = self._rings[host.cluster, host.role]
         at = bisect_left(ring, host.oid)
@@ -210,7 +222,11 @@ class Planner:
 
 
 def _needs_devices(call: Call, cluster: int) -> bool:
-    """Return True if a cluster restarts failed hosts' VMs, and may not fence by blocklist."""
+    """Return True if the hosts of a cluster need fence devices.
+
+    They do if the cluster restarts the VMs of failed hosts, and may not fence hosts through the
+    storage's blocklist instead.
+    """
     if call.peek(Cluster, cluster) is None or policy.allows_blocklist(call, cluster):
         return False
     return policy.of_cluster(call, cluster) != policy.NONE

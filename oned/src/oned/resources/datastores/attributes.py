@@ -1,4 +1,8 @@
-"""Checks the template of a datastore, and completes it with what follows from its drivers."""
+"""Checks the template of a datastore, and completes it with what follows from its drivers.
+
+The *zone level* is the version of the stored formats that all servers support. ``has_level`` tells
+whether the zone has reached a given level.
+"""
 
 from __future__ import annotations
 
@@ -134,6 +138,9 @@ def apply_template(datastore: Datastore, has_level: Callable[[int], bool]) -> No
     """Set a datastore's type and drivers from its template, and add the derived attributes.
 
     A type or driver that the template does not name stays as it is.
+
+    NAME and BASE_PATH are removed from the template. Without RESTRICTED_DIRS, that attribute and
+    SAFE_DIRS get safe defaults.
 
     Raises:
         Failure: an attribute is wrong, or asks for what is not supported.

@@ -64,9 +64,10 @@ def store(datastore: Datastore) -> ObjectStore:
 
 
 def space(call: Call, datastore: Datastore) -> Space:
-    """Return the datastore's space: TOTAL_MB, of which its backup images' sizes count as used.
+    """Return the total, used and free space of an S3 datastore, without querying the bucket.
 
-    OpenNebula does the same.
+    As in OpenNebula, the total is the TOTAL_MB attribute (1 TiB by default), and the used space is
+    the sum of the backup images' sizes.
     """
     total = TOTAL_MB.read(datastore.template.get("TOTAL_MB"), _DEFAULT_TOTAL_MB)
     bodies = (body for oid in datastore.images for (body,) in call.reader.rows(*_IMAGE(oid)))

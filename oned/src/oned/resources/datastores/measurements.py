@@ -39,7 +39,11 @@ def settings(datastore: Datastore) -> Template:
 
 
 def query(call: Call, datastore: Datastore) -> Measure | Describe:
-    """Build the query that asks a host for the datastore's space, and perhaps its orphans."""
+    """Build the query that asks a host for the datastore's space.
+
+    For a system datastore, or if the backend asks for them, it lists the live VMs, so that the host
+    can report orphans.
+    """
     if datastore.is_backup:
         repository = repositories.repository(datastore)
         if "store" in repository:
@@ -53,7 +57,12 @@ def query(call: Call, datastore: Datastore) -> Measure | Describe:
 
 
 def record(call: Call, oid: int, result: Result) -> None:
-    """Store the space, and for some kinds of datastore the error and orphans, if changed."""
+    """Store a host's measurement ``result`` in datastore ``oid``, if it changes anything.
+
+    Besides the space, ERROR and ORPHANS are set or removed in the template of system and backup
+    datastores, and where the backend has ``shows_errors``. Does nothing if the datastore is gone or
+    has no space of its own.
+    """
     datastore = Datastore.load(call.reader, oid)
     if datastore is None or not datastore.has_own_space:
         return

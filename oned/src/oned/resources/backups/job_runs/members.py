@@ -39,7 +39,7 @@ def follow(draft: Draft, job: BackupJob, former: Template) -> None:
 
 
 def leave(draft: Draft, job: BackupJob, vms: Collection[int]) -> None:
-    """Take VMs out of a job. Their backups that have begun continue."""
+    """Take VMs out of a job, and drop their queued backups. Running backups continue."""
     for oid in sorted(vms):
         rows.leave(draft, job, oid)
     members = survey.members(draft.call, job, vms)
@@ -65,7 +65,7 @@ def run(draft: Draft, job: BackupJob) -> None:
 
 
 def retry(draft: Draft, job: BackupJob) -> None:
-    """Queue the backups of those VMs again that have failed in the job's last run."""
+    """Queue a new backup for each VM that failed in the job's last run, and reset its errors."""
     failed = [oid for oid in job.vms if oid in job.error_vms]
     _enqueue(draft, job, failed, survey.members(draft.call, job, failed))
 
@@ -116,7 +116,7 @@ def _join(draft: Draft, job: BackupJob, vms: set[int]) -> None:
 def _enqueue(
     draft: Draft, job: BackupJob, vms: Collection[int], found: Mapping[int, Member]
 ) -> None:
-    """Queue a backup for each of ``vms``, which ``found`` describes.
+    """Queue a backup for each VM ID in ``vms``. ``found`` holds the existing VMs, by ID.
 
     The job's errors are replaced by those of the VMs that cannot be queued.
     """
@@ -147,7 +147,11 @@ def _enqueue(
 
 
 def _refusals(call: Call, uid: int, egid: int) -> Callable[[Member], Failure | None]:
-    """Return a function that gives the ``Failure`` if ``uid`` may not manage a VM, else None."""
+    """Return a function that checks whether user ``uid`` may manage a VM.
+
+    That function returns None if so, and otherwise a ``Failure``. ``egid`` limits the user's rights
+    to one group, unless it is -1.
+    """
     try:
         owner = callers.caller(call, uid, egid)
     except Failure as failure:

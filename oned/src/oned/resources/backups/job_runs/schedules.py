@@ -1,4 +1,7 @@
-"""The scheduled actions of backup jobs. One log entry starts a run and marks its action as done."""
+"""The scheduled actions of backup jobs. One log entry starts a run and marks its action as done.
+
+A *run* queues one backup for each of the job's VMs.
+"""
 
 from __future__ import annotations
 
@@ -37,9 +40,10 @@ def find(draft: Draft, job: BackupJob, sched_id: int) -> ScheduledAction:
 
 
 def write(draft: Draft, job: BackupJob, old: ScheduledAction, vector: Mapping[str, str]) -> int:
-    """Store ``old``, updated with the vector's items, in the job. Return the action's ID.
+    """Apply the SCHED_ACTION attributes in ``vector`` to the action ``old``, and store the result.
 
-    A relative TIME counts from now.
+    Lists the action in ``job``, and returns its ID. A relative TIME counts from now. Refuses
+    invalid values, and any ACTION other than a backup.
     """
     if vector.get("ACTION", "").strip().lower() not in ("", BACKUP):
         raise internal_error(f"The ACTION of a backup job is always {BACKUP}")
@@ -64,9 +68,11 @@ def to_xml(call: Call, oid: int) -> str:
 
 
 def run_due(call: Call, oid: int) -> None:
-    """Start one run of job ``oid`` if any action is due, and advance those actions.
+    """Start one run of job ``oid`` if any of its actions is due, and mark those as executed.
 
-    Expired actions are skipped. While the last run continues, the others stay due, with a message.
+    An expired action is skipped without a run. While the previous run is in progress, the unexpired
+    actions stay due and get a message. For a read-only job, the actions are marked but no run
+    starts.
     """
     actions = JOB_SCHEDULES.find(call.reader, vm=oid)
     now = timing.latest_now(call)

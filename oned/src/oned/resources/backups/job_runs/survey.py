@@ -67,7 +67,10 @@ def members(call: Call, job: BackupJob, oids: Collection[int]) -> dict[int, Memb
 
 
 def _read(oids: tuple[int, ...], call: Call) -> Steps[dict[int, Member]]:
-    """Query the VMs in batches, yielding each one's cost, and return their ``Member`` by ID."""
+    """Return a ``Member`` for each of the VMs ``oids`` that exists, by ID.
+
+    Yields a cost estimate after each VM, so that the server can pause the work.
+    """
     described = {}
     for start in range(0, len(oids), _VMS_A_QUERY):
         vm_rows: list[Any] = call.reader.rows(*_MEMBERS(str([*oids[start : start + _VMS_A_QUERY]])))
