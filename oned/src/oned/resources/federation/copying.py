@@ -6,6 +6,8 @@ table, or the shared subset of one. Rows, records and position are stored in one
 
 ``Rows`` maps a part and a primary key to the new row, or to None for a deletion. An *epoch* is a
 period in which one zone is the master.
+
+A *draft* collects the changes of one transaction.
 """
 
 from __future__ import annotations

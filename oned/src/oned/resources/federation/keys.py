@@ -2,6 +2,8 @@
 
 A *succession* is a zone's new certificate, signed with its former key. The private key is stored in
 the zone's ``Membership``, encrypted with the zone's ``one_key``.
+
+A *draft* collects the changes of one transaction.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""The API methods of federation, which only the group oneadmin may call."""
+"""The API methods of federation, which only the group oneadmin may call.
+
+``call.effect`` is an action that the server carries out after the handler has returned.
+"""
 
 from __future__ import annotations
 

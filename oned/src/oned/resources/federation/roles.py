@@ -2,6 +2,8 @@
 
 An *epoch* is a period in which one zone is the master. These functions do not check the caller's
 rights.
+
+A *draft* collects the changes of one transaction.
 """
 
 from __future__ import annotations

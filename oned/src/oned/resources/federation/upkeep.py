@@ -2,6 +2,8 @@
 
 The *level* is the version of the shared rows and messages. It is stored in the *epoch*, the record
 of the current master's term.
+
+A *draft* collects the changes of one transaction.
 """
 
 from __future__ import annotations

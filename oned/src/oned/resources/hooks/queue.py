@@ -2,6 +2,8 @@
 
 The queue is a transactional outbox: a job is stored in the same Raft entry as the change that
 caused it.
+
+A *draft* collects the changes of one transaction.
 """
 
 from __future__ import annotations

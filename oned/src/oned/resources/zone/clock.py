@@ -1,4 +1,7 @@
-"""Implements ``one.zone.acceptclock``, which confirms the time after the clocks have jumped."""
+"""Implements ``one.zone.acceptclock``, which confirms the time after the clocks have jumped.
+
+``call.effect`` is an action that the server carries out after the handler has returned.
+"""
 
 from __future__ import annotations
 

@@ -2,6 +2,8 @@
 
 An *impairment* is a fault, such as a wrong clock, that makes the zone prefer another leader. An
 administrator can *keep* a leader despite certain impairments.
+
+The zone's *level* is the version of its stored formats.
 """
 
 from __future__ import annotations

@@ -5,6 +5,8 @@ the host that gets a job's *order*. These functions change jobs in place, and or
 
 An order that is no longer wanted is never just dropped, since it may still arrive. A ``withdraw``
 order replaces it, and the executor's journal rejects it from then on.
+
+A *draft* collects the changes of one transaction.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""The defaults for VMs in the template of a host, cluster or zone."""
+"""The defaults for VMs in the template of a host, cluster or zone.
+
+The zone's *level* is the version of its stored formats.
+"""
 
 from __future__ import annotations
 

@@ -2,6 +2,8 @@
 
 After a restore, a VM is *reclaimed* from the copy of its definition that its host has. The
 ``Intake`` holds that VM, the draft, and the *obstacles* that an administrator must remove first.
+
+A *draft* collects the changes of one transaction.
 """
 
 from __future__ import annotations

@@ -4,6 +4,8 @@ It releases the resources of the database's version, and *books* (allocates) tho
 *record*, the copy of its definition that its host has. An address, port or persistent image may
 have passed from one differing VM to another, even in a circle. Such VMs are reclaimed together: all
 release first, and then all book.
+
+A *draft* collects the changes of one transaction.
 """
 
 from __future__ import annotations

@@ -3,6 +3,8 @@
 After a restore, a VM is *reclaimed* from its *record*, the copy of its definition that its host
 has. The ``Intake`` holds that VM, the draft, notes for the administrator, and the *obstacles* that
 prevent the change.
+
+A *draft* collects the changes of one transaction.
 """
 
 from __future__ import annotations

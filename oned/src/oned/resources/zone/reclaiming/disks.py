@@ -2,6 +2,8 @@
 
 After a restore, a VM is *reclaimed* from its *record*, which is on its host and also describes its
 images. The ``Intake`` holds that VM, the draft, and the *obstacles* that prevent the change.
+
+A *draft* collects the changes of one transaction.
 """
 
 from __future__ import annotations

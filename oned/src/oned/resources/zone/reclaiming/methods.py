@@ -2,6 +2,8 @@
 
 A *difference* says how the VM, or a chain of its backups, has changed since the restored point. To
 *reclaim* it is to apply it to the database. To *dismiss* it is to keep the database's version.
+
+The zone's *level* is the version of its stored formats.
 """
 
 from __future__ import annotations

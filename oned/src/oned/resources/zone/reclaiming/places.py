@@ -3,6 +3,8 @@
 After a restore, a VM is *reclaimed* from its *record*, the copy of its definition that its host
 has. A *placement* reserves its capacity on a host. A *sighting* is what one host or datastore has
 of it. The ``Intake`` holds the VM, the draft, and the *obstacles* that prevent the change.
+
+A *draft* collects the changes of one transaction.
 """
 
 from __future__ import annotations

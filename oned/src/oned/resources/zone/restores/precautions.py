@@ -3,6 +3,8 @@
 It holds back the backup's *orders* (stored actions for hosts), and opens the *comparison* of the
 database with the hosts. A ``Future`` has what later copies of the database show. A *difference*
 says how a VM has changed since.
+
+A *draft* collects the changes of one transaction.
 """
 
 from __future__ import annotations

@@ -6,6 +6,8 @@ saved in the position instead, for a promotion.
 
 Each change also stores the position, and is valid only for the position that it read. So each entry
 is applied exactly once, whichever of the standby's leaders proposes it.
+
+A *draft* collects the changes of one transaction.
 """
 
 from __future__ import annotations
