@@ -35,8 +35,9 @@ def check(reader: Reader) -> list[Finding]:
 def findings(content: Content, progress: Progress = lambda *_: None) -> Iterator[Finding]:
     """Load the objects into ``content``, run all checks, and yield the inconsistencies.
 
-    An unreadable object ends the checks and clears ``content.is_complete``, because the resources
-    that it holds would look unused.
+    If an object is unreadable, report it, set ``content.is_complete`` to False and skip the
+    remaining checks, because the object's resources would look unused. ``progress`` is called with
+    the name of a stage, the work done and the total.
     """
     yield from content.load(progress)
     if content.is_complete:

@@ -1,4 +1,7 @@
-"""Checks that VMs, their backups, backup jobs and the queue of backups agree."""
+"""Checks that VMs, their backups, backup jobs and the queue of backups agree.
+
+A *finding* describes an inconsistency, and may carry *fixes* for the caller to apply.
+"""
 
 from __future__ import annotations
 
@@ -51,10 +54,14 @@ def check(content: Content) -> Iterator[Finding]:
 
 
 def _check_images(vm: Object, saved: set[int], begun: set[int]) -> Iterator[Finding]:
-    """Yield findings if a VM lists the wrong backups, or would extend a backup that is not its own.
+    """Yield findings if a VM's list of backups is wrong, or its INCREMENTAL_BACKUP_ID is not one of
+    its backup images.
 
-    ``saved`` has the IDs of its completely stored backup images, which it must list. ``begun`` also
-    has the unfinished ones, because an incremental chain starts when its first backup begins.
+    Args:
+        vm: the VM to check.
+        saved: the IDs of the VM's completely stored backup images, which it must list.
+        begun: the IDs of all its backup images, including unfinished ones, because an incremental
+            chain starts when its first backup begins.
     """
     for image in (Key(IMAGE, oid) for oid in sorted(saved ^ vm.ids(BACKUP_IDS))):
         is_own = image.oid in saved

@@ -2,6 +2,10 @@
 
 A ``Finding`` describes an inconsistency and its fixes. A *guard* is a precondition of a repair,
 which is applied only if certain rows are still as the check saw them.
+
+A *derived* table is one whose rows can be computed from the objects. A *pool* is the table of one
+kind of object. The zone's *level* is a version number that determines which features and stored
+formats it may use.
 """
 
 # ruff: noqa: S608  # names of tables and columns come from the schema
@@ -95,7 +99,10 @@ class Content:
 
     @cached_property
     def has_rows(self) -> bool:
-        """Whether all data has the format of level 4, which adds most derived tables."""
+        """Whether the checks may expect rows in the derived tables that level 4 introduces.
+
+        This is the case if the zone has reached that level and no data migration is pending.
+        """
         return self.level >= Level.OPERATIONS and not self.select("data_migrations")
 
     @cached_property
@@ -140,9 +147,10 @@ class Content:
     def compare(
         self, of: Derived, expected: Iterable[Row], stored: Iterable[Row] | None = None
     ) -> Iterator[Finding]:
-        """Yield a finding, with a fix, for each row that is extra, wrong or missing.
+        """Compare the derived table ``of`` with the ``expected`` rows.
 
-        ``expected`` is compared with ``stored``, which defaults to all rows of the table.
+        Yield a finding, with a fix, for each row that is extra, wrong or missing. If ``stored`` is
+        given, those rows are compared instead of the whole table.
         """
         width = len(self._keys[of.table])
         missing = {row[:width]: row for row in expected}
@@ -159,7 +167,11 @@ class Content:
             yield self._finding(of, text, Put(of.table, correct), correct)
 
     def _finding(self, of: Derived, text: str, fix: Put | Delete, *rows: Row) -> Finding:
-        """Build a finding whose fix is valid while the row and its source rows stay unchanged."""
+        """Build a finding with ``text`` and ``fix`` for one row of the derived table ``of``.
+
+        ``rows`` has the stored version of that row, the expected one, or both. The fix is valid
+        while the row, and the rows from which it is derived, stay unchanged.
+        """
         own = Rows(of.table, rows[0][: len(self._keys[of.table])])
         return Finding(
             text, (fix,), (own, *(source for row in rows for source in of.sources(*row)))
@@ -182,7 +194,10 @@ class Content:
         return Repair(finding.fixes, tuple(map(self._guard, dict.fromkeys(finding.rests_on))))
 
     def _guard(self, rows: Rows) -> Guard:
-        """Build a guard that ``rows`` keep their current digest or, with ``may_change``, exist."""
+        """Build a guard that requires the rows selected by ``rows`` to stay as they are now.
+
+        If ``rows.may_change`` is set, the guard only requires that such a row exists.
+        """
         if rows.may_change:
             return Guard(rows.table, rows.key, repairs.EXISTS)
         keys = self._keys[rows.table]

@@ -43,7 +43,10 @@ _PORTS = Derived(
 
 
 def _port_sources(vm: str) -> tuple[Rows, ...]:
-    """Return the rows that determine a VM's VNC port; none if ``vm`` is not a numeric ID."""
+    """Return selectors for the rows that determine a VM's VNC port: the VM and its placements.
+
+    Return an empty tuple if ``vm`` is not a numeric ID.
+    """
     return placements.sources(int(vm)) if vm.isdecimal() else ()
 
 
@@ -58,7 +61,11 @@ def check(content: Content) -> Iterator[Finding]:
         )
     for oid, host in content.pools[HOST].items():
         yield from _check_share(host, by_host[oid])
-    booked = [(each.host_id, each.vm, each.booking) for each in placed if each.booking]
+    booked = [
+        (placement.host_id, placement.vm, placement.booking)
+        for placement in placed
+        if placement.booking
+    ]
     yield from content.compare(_BOOKINGS, booked)
     filtered = content.select(_FILTERS.table, "vm, host_id")
     yield from content.compare(
@@ -97,7 +104,13 @@ def _check_ports(content: Content, placed: list[Placement]) -> Iterator[Finding]
     """Yield findings for VNC ports that VMs share, or whose reservation rows are wrong."""
     rows = content.select(_PORTS.table, rest="WHERE name GLOB 'VNC_PORT_*'")
     stored: dict[str, Any] = dict(rows)
-    users = sorted({(f"VNC_PORT_{it.host_id}_{it.port}", it.vm) for it in placed if it.port})
+    users = sorted(
+        {
+            (f"VNC_PORT_{placement.host_id}_{placement.port}", placement.vm)
+            for placement in placed
+            if placement.port
+        }
+    )
     counts = Counter(name for name, _ in users)
     expected = {}
     for name, vm in users:

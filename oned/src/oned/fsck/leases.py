@@ -42,12 +42,12 @@ def _number(text: str) -> int:
 
 
 def _code(holder: Key) -> int:
-    """Encode a holder: a VM as its ID, and another object as its negated type bits and ID."""
+    """Return a holder's code: the ID for a VM, and ``-(type bits | ID)`` for another object."""
     return holder.oid if holder.table == VM else -(_TYPES[holder.table] | holder.oid)
 
 
 def _holder(code: int) -> Key:
-    """Decode a holder's code to the object's key. An administrator's hold gives VM -1."""
+    """Decode a holder's code to its table and ID. An administrator's hold decodes to VM ID -1."""
     tables = {bits: table for table, bits in _TYPES.items()}
     return Key(tables.get(-code & ~_ID_BITS, VM), code if code >= _HELD else -code & _ID_BITS)
 
@@ -60,7 +60,11 @@ def _describe(network: int, range_id: int, index: int, code: int, nics: int = 1)
 
 
 def _sources(network: int, _range: int, _index: int, code: int, *_: int) -> list[Rows]:
-    """Return the rows that must stay unchanged for a fix of this lease to be valid."""
+    """Return selectors for the rows that must stay unchanged for a lease's repair to be valid.
+
+    These are the network, the holder and, if the holder is a router, its ports. The arguments are
+    the columns of the lease's row.
+    """
     sources = [Key(NETWORK, network).unchanged, _holder(code).unchanged]
     if _holder(code).table == ROUTER:  # Its VMs keep the address when it is deleted.
         sources.append(Rows("vrouter_ports", (network, _holder(code).oid)))
@@ -118,7 +122,10 @@ class _Holdings:
                     self.holders[address][vm.oid] += 1
 
     def _add_range(self, address_range: Items) -> None:
-        """Add an address range to ``ranges``, and the leases in its own XML to ``inline``."""
+        """Add an address range to ``self.ranges``.
+
+        Leases that are stored in the range's XML, which is the older format, go to ``self.inline``.
+        """
         key = (address_range.key.oid, address_range.number("AR_ID"))
         is_shared = address_range.is_yes("SHARED")
         by = "MAC" if not is_shared else "IP" if "IP" in address_range else "IP6"
@@ -145,9 +152,10 @@ class _Holdings:
             self.holders[at][_code(router)] = 1
 
     def _find(self, nic: Items, prefix: str = "") -> Address | None:
-        """Return a NIC's address as (network, range, index), from the items with ``prefix``.
+        """Return a NIC's address as (network ID, range ID, index in the range).
 
-        If its range is gone or does not contain it, add a warning to ``lost`` and return None.
+        With the ``prefix`` "VROUTER_", return the NIC's floating address instead. If the range is
+        gone or does not contain the address, add a warning to ``self.lost`` and return None.
         """
         key = nic.number("NETWORK_ID"), nic.number(f"{prefix}AR_ID")
         if (address_range := self.ranges.get(key)) and prefix + address_range.by in nic:
@@ -169,7 +177,11 @@ class _Holdings:
 
 
 def check(content: Content) -> Iterator[Finding]:
-    """Yield findings for wrong leases, and for wrong rows in the index of free addresses."""
+    """Yield findings for wrong leases, and for wrong rows in the tables that locate free addresses.
+
+    A NIC whose range is gone gives a warning. ``lease_gaps`` is checked only if no lease of an
+    unshared range needs a fix.
+    """
     held = _Holdings(content)
     yield from dict.fromkeys(held.lost)
     stored = content.select(_LEASES.table)
@@ -188,7 +200,11 @@ def check(content: Content) -> Iterator[Finding]:
 def _check_exclusive(
     content: Content, held: _Holdings, stored: list[tuple[int, int, int, int]]
 ) -> Iterator[Finding]:
-    """Yield findings for the leases of unshared ranges that are wrong, missing or held twice."""
+    """Yield findings for the leases of unshared ranges that are wrong, missing or held twice.
+
+    ``held`` has the addresses that objects actually use. ``stored`` has the rows of the table
+    ``leases``: (network ID, range ID, index, holder's code).
+    """
     leased = {row[:3]: row[3] for row in stored}
     expected = {
         at: code

@@ -60,7 +60,7 @@ def check(content: Content) -> Iterator[Finding]:
 
 
 def _is_closed(network: Object) -> bool:
-    """Return True if the network sets EXPLICIT_ACCESS. An invalid value counts as yes."""
+    """Return True if the network's EXPLICIT_ACCESS is yes, or is not a valid boolean."""
     text = network.first("TEMPLATE").text("EXPLICIT_ACCESS")
     return types.BOOLEAN.lenient("YES").canonical(text) == "YES"
 

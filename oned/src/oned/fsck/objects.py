@@ -1,4 +1,9 @@
-"""Reduces the XML body of an object to the values that the checks need."""
+"""Reduces the XML body of an object to the values that the checks need.
+
+``Items`` holds the texts of one element's children, by tag. An ``Object`` is the ``Items`` of the
+root element, plus selected nested elements. A ``Key`` is an object's table and ID. ``Unreadable``
+is raised for a malformed body.
+"""
 
 from __future__ import annotations
 
@@ -103,12 +108,12 @@ class Key(NamedTuple):
 
     @property
     def unchanged(self) -> Rows:
-        """The precondition of a fix that this object's row stays as it is, or stays absent."""
+        """A precondition for a repair: this object's row must stay as it is, or stay absent."""
         return Rows(self.table, (self.oid,))
 
     @property
     def existing(self) -> Rows:
-        """The precondition of a fix that this object still exists, even if it has changed."""
+        """A precondition for a repair: this object must still exist, but may have changed."""
         return Rows(self.table, (self.oid,), may_change=True)
 
 
@@ -129,6 +134,9 @@ class Items:
         return self.values.get(name, "")
 
     def is_yes(self, name: str) -> bool:
+        """Return True if the child ``name`` says YES, Y, TRUE, ON or 1, ignoring case and
+        quotes.
+        """
         return self.text(name).strip(" \"'").upper() in ("YES", "Y", "TRUE", "ON", "1")
 
     def number(self, name: str, default: int | None = None) -> int:
@@ -210,16 +218,22 @@ class Object(Items):
         return self._lists.get(name) or set()
 
     def each(self, *paths: str) -> Sequence[Items]:
-        """Return the nested elements at these paths. Only the paths in ``_WANTED`` have any."""
+        """Return the nested elements at ``paths``, such as "TEMPLATE/DISK".
+
+        Only the paths that ``_WANTED`` lists were kept. Any other path matches nothing.
+        """
         return [items for path in paths for items in self._nested.get(path, ())]
 
     def first(self, path: str) -> Items:
-        """Return the first nested element; an empty one if there is none."""
+        """Return the first nested element at ``path``, or empty ``Items`` if none was kept."""
         return self._nested[path][0] if path in self._nested else Items(self.key, {})
 
 
 def _only(element: etree._Element, names: tuple[str, ...]) -> dict[str, str]:
-    """Return the non-empty texts of the children in ``names``, by tag. The first of a tag wins."""
+    """Return a dict from tag to text for the children of ``element`` that ``names`` lists.
+
+    Children without text are skipped. If a tag repeats, its first text is used.
+    """
     children = element.iterchildren(*names, reversed=True)
     return {intern(str(child.tag)): intern(child.text) for child in children if child.text}
 

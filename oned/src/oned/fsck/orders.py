@@ -72,7 +72,11 @@ def _check_apps(content: Content, purposes: Mapping[Key, str]) -> Iterator[Findi
 def _check_schedules(
     content: Content, table: str, pool: str, owners: Mapping[int, Object]
 ) -> Iterator[Finding]:
-    """Yield findings where the scheduled actions in ``table`` differ from their owners' lists."""
+    """Yield findings where the scheduled actions in ``table`` differ from their owners' lists.
+
+    ``owners`` has the VMs or backup jobs by ID, and ``pool`` is the name of their table. Each owner
+    lists its actions in SCHED_ACTIONS.
+    """
     stored = set(content.select(table, "vm, id"))
     listed = {
         (oid, action_id)

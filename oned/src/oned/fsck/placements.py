@@ -59,7 +59,8 @@ def _stored(content: Content) -> dict[int, list[Placement]]:
 def on_hosts(content: Content) -> list[Placement]:
     """Return all placements that take capacity on a host.
 
-    For a VM on a host that has no rows, as in zones below level 4, one is derived from its XML.
+    If a VM is on a host but has no stored placement, as with older storage formats, one is derived
+    from the VM's XML.
     """
     stored = _stored(content)
     placed = [placement for rows in stored.values() for placement in rows if placement.host_id >= 0]
@@ -101,13 +102,17 @@ def check(content: Content) -> Iterator[Finding]:
 def _may_have(vm: Object, placement: Placement) -> bool:
     """Return True if the VM's state allows this placement.
 
-    A live VM that is not on a host may only have one without a host, which keeps its files.
+    A VM on a host may have any placement, and a terminated VM none. Other VMs may only have a
+    placement without a host, which records where their files are.
     """
     return vm.state.is_on_host or (vm.state.exists and placement.host_id < 0)
 
 
 def _check_home(content: Content, vm: Object, rows: list[Placement]) -> Iterator[Finding]:
-    """Yield a finding unless ``rows`` has exactly one home placement, which agrees with the VM."""
+    """Yield a finding unless ``rows`` has exactly one home placement, which agrees with the VM.
+
+    A home placement without a host is not compared, because the VM is leaving or arriving.
+    """
     expected = _implied(vm)
     homes = [each for each in rows if each.role == HOME]
     if not rows:
