@@ -73,8 +73,9 @@ class Attempt:
         timer: asyncio.TimerHandle
 
         def look() -> None:
-            """Abandon the call if a replaced leader cannot answer it, or schedule the next
-            check.
+            """Abandon the call if its leader is replaced and silent, or check again later.
+
+            A call that is still unsent is abandoned as soon as the leader is replaced.
             """
             nonlocal timer
             if self._is_replaced() and (self.is_unsent or self._is_dead(loop.time() - started)):

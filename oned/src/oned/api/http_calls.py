@@ -243,9 +243,7 @@ class HttpCalls:
         """
 
         async def send(pieces: Iterable[bytes]) -> None:
-            """Write the pieces to the response within the timeouts, and let other calls run
-            between.
-            """
+            """Write the pieces within the timeouts, and let other calls run between them."""
             with self._disconnects.watch(connection, is_responding=True) as watch:
                 async with asyncio.timeout(ANSWER_SECONDS):
                     for piece in watch.with_probes(pieces):

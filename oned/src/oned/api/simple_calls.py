@@ -55,6 +55,7 @@ def read(body: bytes, parameters_max: int) -> tuple[str, tuple[Value, ...]] | No
 
 
 def _unescape(text: str) -> str:
+    """Replace the XML entities in ``_ENTITIES`` with their characters."""
     for entity, character in _ENTITIES.items():
         text = text.replace(entity, character)
     return text

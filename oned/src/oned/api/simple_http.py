@@ -98,6 +98,7 @@ class SimpleConnection(asyncio.Protocol):
         self._body_timer: asyncio.TimerHandle | None = None
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        """Register the new connection, record the peer's address, and start the idle timer."""
         self.transport = cast("asyncio.Transport", transport)
         if peer := transport.get_extra_info("peername"):
             self.address = str(peer[0])
@@ -249,6 +250,7 @@ class SimpleConnection(asyncio.Protocol):
             await self._send(b"%x\r\n%b\r\n" % (len(piece), piece))
 
     async def write_eof(self) -> None:
+        """Send the final, empty chunk of a chunked response."""
         await self._send(b"0\r\n\r\n")
         self._is_streaming = False
 

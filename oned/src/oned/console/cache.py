@@ -15,7 +15,7 @@ from typing import Any, TypeAlias
 from oned.console.changed_objects import Journal
 
 IDLE_SECONDS = 600
-"""Everything is dropped after this long without use."""
+"""The cache is cleared after this long without use."""
 RESULTS_MAX = 8
 
 Column: TypeAlias = Callable[[str], Any]
@@ -46,7 +46,7 @@ class Cache:
             column: identifies the values.
             snapshot: changes whenever the server installs a snapshot, which the journal misses.
         """
-        self._keep()
+        self._restart_idle_timer()
         before, number = self._seen.get(table, (None, 0))
         changed = self.journal.since(table, number) if before == snapshot else None
         self._seen[table] = snapshot, self.journal.latest(table)
@@ -63,7 +63,7 @@ class Cache:
 
     def remember(self, key: Hashable, result: object) -> None:
         """Cache a result, evict the oldest beyond ``RESULTS_MAX``, and restart the idle timer."""
-        self._keep()
+        self._restart_idle_timer()
         self._results[key] = result
         if len(self._results) > RESULTS_MAX:
             del self._results[next(iter(self._results))]
@@ -77,7 +77,7 @@ class Cache:
         for entries in (self._columns, self._seen, self._results):
             entries.clear()
 
-    def _keep(self) -> None:
+    def _restart_idle_timer(self) -> None:
         """Restart the idle timer that clears the cache.
 
         On first use, start following the journal.

@@ -39,9 +39,9 @@ class Names:
         return str(names[0]) if names else None
 
     def add(self, rows: Iterable[dict[str, Any]], **nouns: str) -> None:
-        """Add names to the rows in place: ``field=noun`` sets ``field_name`` from the ID in
-        ``field``.
+        """Add the names of referenced objects to the rows, in place.
 
+        Each argument ``field=noun`` sets ``row["field_name"]`` from the ID in ``row["field"]``.
         Rows without such an ID are skipped. The name is None if the object is missing or not
         visible.
         """

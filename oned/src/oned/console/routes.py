@@ -90,9 +90,7 @@ class Console:
         self._shared.cache.clear()
 
     async def _answer(self, request: web.BaseRequest) -> web.StreamResponse:
-        """Serve a console request, and turn refusals, failures and storage errors into JSON
-        errors.
-        """
+        """Serve a console request, and turn expected errors into JSON error responses."""
         is_unknown = False
         try:
             if self._is_stopping:
@@ -112,9 +110,7 @@ class Console:
         return response
 
     async def _route(self, request: web.BaseRequest) -> web.StreamResponse:
-        """Apply the cross-site checks, and pass a request to the handler for its method and
-        path.
-        """
+        """Apply the cross-site checks, and dispatch a request by its method and path."""
         name = request.path.removeprefix(f"{PATH}/")
         if request.method not in {"GET", "HEAD"} and request.path != compat.PATH:
             guards.check_change(request)

@@ -176,9 +176,7 @@ class Selection:
         return list(islice(ids, offset, offset + limit))
 
     async def page(self, group: str, offset: int, limit: int) -> list[dict[str, Any]]:
-        """Return the rows for one page of ``group`` ("" for all), and cache them for the next
-        call.
-        """
+        """Return and cache the rows for one page of ``group``, or of all groups if it is ""."""
         wanted = self.ids(group, offset, limit)
         rows = {oid: self._rows[oid] for oid in wanted if oid in self._rows}
         self._rows = rows = rows | await self._read_rows([oid for oid in wanted if oid not in rows])

@@ -62,6 +62,8 @@ class _Answer(Struct, forbid_unknown_fields=True):
 
 
 class SignOn:
+    """Serves the two requests of a single sign-on: ``begin`` and ``finish``."""
+
     def __init__(
         self, api: Internals, settings: OidcSettings, logins: Logins, zone: ProviderLogins
     ) -> None:
@@ -88,7 +90,7 @@ class SignOn:
         browser = request.cookies.get(COOKIE, "")
         browser = browser if _BROWSER.fullmatch(browser) else sources.token(16)
         challenge = self._challenge(request, browser, f"{services.now():010}-{sources.token(8)}")
-        with self._place(services.clients.address(request)):
+        with self._waiting_login(services.clients.address(request)):
             response = guards.json_response({"url": await self._provider.login_url(challenge)})
         response.set_cookie(
             COOKIE,
@@ -112,7 +114,7 @@ class SignOn:
         name = ""
         address = services.clients.address(request)
         try:
-            with self._place(address):
+            with self._waiting_login(address):
                 attempt, challenge = self._attempt(request, answer)
                 user_claims = await self._provider.redeem(answer.code, challenge)
                 self._note_answered(attempt)
@@ -176,7 +178,7 @@ class SignOn:
             self._answered.popitem(last=False)
 
     @contextmanager
-    def _place(self, address: str) -> Iterator[None]:
+    def _waiting_login(self, address: str) -> Iterator[None]:
         """Count a login as waiting inside the block, and translate the provider's errors.
 
         Raises:

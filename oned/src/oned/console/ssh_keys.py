@@ -59,6 +59,7 @@ class Keys(types.Type[list[str]]):
         return keys
 
     def format(self, value: list[str]) -> str:
+        """Join the keys, one on each line."""
         return "\n".join(value)
 
 

@@ -250,7 +250,7 @@ class BackupRights(Form):
     NAME = "group-backups"
     TITLE = "Set backup rights"
 
-    def _named(self) -> list[str]:
+    def _managed_operations(self) -> list[str]:
         """Return the operations in the group's VM_MANAGE_OPERATIONS, in lower case."""
         group = self.viewer.document("one.group.info", self.id)
         return group.findtext(f"TEMPLATE/{_MANAGED}", "").lower().replace(",", " ").split()
@@ -258,13 +258,13 @@ class BackupRights(Form):
     def fields(self) -> Iterator[Field]:
         """Ask whether the group's members may back up and restore their VMs."""
         label = "Members may back up and restore their VMs"
-        default = types.BOOLEAN.format(set(_BACKUPS) <= set(self._named()))
+        default = types.BOOLEAN.format(set(_BACKUPS) <= set(self._managed_operations()))
         hint = "For those whose primary group this is. Otherwise oned.conf decides."
         yield Field("ALLOWED", label, types.BOOLEAN, default, hint)
 
     def call(self) -> ApiCall:
         """Build the call that adds or removes backup and restore in VM_MANAGE_OPERATIONS."""
-        names = [operation for operation in self._named() if operation not in _BACKUPS]
+        names = [operation for operation in self._managed_operations() if operation not in _BACKUPS]
         template = Template()
         if self.flag("ALLOWED"):
             names += _BACKUPS
@@ -300,9 +300,7 @@ class _Quota(Form):
     TITLE = "Set quota"
 
     def fields(self) -> Iterator[Field]:
-        """Ask for the datastore or network, if any, and for each limit, prefilled with its
-        value.
-        """
+        """Ask for the datastore or network, if any, and for each limit of its quota."""
         holder = self.viewer.document(f"one.{self.NOUN}.info", self.id)
         section = self.SECTION
         key = ""

@@ -141,6 +141,8 @@ _STORAGES: dict[Type, dict[str, _Storage]] = {
 
 
 class _WithStorage(Form):
+    """Base of the forms that ask for a storage. ``storage`` is the current choice."""
+
     storage: _Storage
 
     def storage_field(self, kind: Type, default: str = "") -> Field:
@@ -200,14 +202,14 @@ class SetStorage(_WithStorage):
     TITLE = "Set storage"
 
     @cached_property
-    def _found(self) -> Datastore:
+    def _datastore(self) -> Datastore:
         """The datastore. Raises ``Failure`` unless the user may manage it."""
         return self.viewer.call().load_authorized(Datastore, self.id, Right.MANAGE)
 
     @cached_property
     def _present(self) -> str:
         """The name of the storage that matches the datastore's drivers, or "" if none does."""
-        datastore = self._found
+        datastore = self._datastore
         drivers = {
             "DS_MAD": datastore.ds_mad,
             "TM_MAD": _SYNONYMS.get(datastore.tm_mad, datastore.tm_mad),
@@ -221,7 +223,7 @@ class SetStorage(_WithStorage):
     @property
     def _former(self) -> _Storage:
         """The storage that the datastore has before this change."""
-        return _STORAGES[Type(self._found.type)][self._present]
+        return _STORAGES[Type(self._datastore.type)][self._present]
 
     @property
     def _is_replaced(self) -> bool:
@@ -233,7 +235,7 @@ class SetStorage(_WithStorage):
 
         Raises ``Refused`` if the datastore has drivers that this form does not offer.
         """
-        datastore = self._found
+        datastore = self._datastore
         if not self._present:
             raise Refused("", "Its drivers can be changed only with onedatastore update")
         yield self.storage_field(Type(datastore.type), self._present)
@@ -253,7 +255,7 @@ class SetStorage(_WithStorage):
         changed = Template()
         # A storage host that is left over would still get the work of a shared mount.
         for field in self._former.fields if self._is_replaced else ():
-            if field.control != "password" and self._found.template.get(field.name):
+            if field.control != "password" and self._datastore.template.get(field.name):
                 changed.set(field.name, "")
         for name in self.asked if self._is_replaced else self.changed:
             if name not in Type.__members__:

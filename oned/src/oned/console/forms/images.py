@@ -106,9 +106,7 @@ class Empty(_NewImage):
     TITLE = "Add empty image"
 
     def fields(self) -> Iterator[Field]:
-        """Ask for an empty image's name, size, type, datastore, format, file system,
-        persistence.
-        """
+        """Ask for the name, size, type, datastore, format, file system and persistence."""
         yield name_field()
         yield Field("SIZE", "Size", attributes.SIZE, "10240", is_required=True)
         kinds = [it for it in _TYPES if it.value in {"OS", "DATABLOCK"}]

@@ -292,8 +292,9 @@ class EditNetwork(Form):
             )
 
     def _spans(self, name: str) -> list[Span]:
-        """Return the IPv4 ranges that inherit the attribute ``name``, with their mask after the
-        edit.
+        """Return the IPv4 ranges that inherit the network's attribute ``name``.
+
+        Each has the subnet that it would have after this edit.
         """
         spans = []
         for address_range in self.network.ranges:

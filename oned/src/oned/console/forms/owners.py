@@ -50,7 +50,7 @@ def _groups(form: Form) -> list[Option]:
     return options_of(form.viewer, "one.grouppool.info", is_stored=True)
 
 
-def _with(options: list[Option], oid: int, name: str) -> list[Option]:
+def _ensure_option(options: list[Option], oid: int, name: str) -> list[Option]:
     """Insert an option for ``oid`` at the front of ``options`` if it is missing; return the list.
 
     This offers the current value even if it is deleted, or hidden from the user.
@@ -75,7 +75,7 @@ class _NewOwner(Form):
             gids: the objects' current groups.
             now: the label of the option that keeps the groups.
         """
-        users = _with(_users(self), uid, name)
+        users = _ensure_option(_users(self), uid, name)
         owner = Field("OWNER", "Owner", default=str(uid), is_required=True, options=users)
         yield replace(owner, supplies=("user_id",))
         default = _AS_IT_IS
@@ -113,7 +113,7 @@ class _ChangeOwner(_NewOwner):
     TITLE = "Change owner"
 
     @cached_property
-    def _found(self) -> PoolObject:
+    def _target(self) -> PoolObject:
         """The object to change. Raises ``Failure`` unless the user may manage it."""
         call = self.viewer.call()
         target: PoolObject = call.load_authorized(
@@ -123,16 +123,16 @@ class _ChangeOwner(_NewOwner):
 
     def fields(self) -> Iterator[Field]:
         """Ask for the object's new owner and group."""
-        target = self._found
+        target = self._target
         return self.owner_fields(target.uid, target.uname, [target.gid], target.gname)
 
     def call(self) -> ApiCall:
-        return ApiCall(f"one.{self.RESOURCE.noun}.chown", self.id, *self.heir(self._found.uid))
+        return ApiCall(f"one.{self.RESOURCE.noun}.chown", self.id, *self.heir(self._target.uid))
 
     def notes(self) -> list[str]:
         """Return notes on related objects that keep their owner, and on the new group's access."""
-        uid, gid = self.heir(self._found.uid)
-        is_shared = gid not in (NO_OID, self._found.gid) and self._found.permissions.group(
+        uid, gid = self.heir(self._target.uid)
+        is_shared = gid not in (NO_OID, self._target.gid) and self._target.permissions.group(
             Right.USE
         )
         notes = [_KEPT.get(self.RESOURCE.noun)] if uid != NO_OID else []
@@ -218,9 +218,7 @@ class Move(_OfUser):
         return [it for it in self.objects if it.gid == self.user.gid]
 
     def fields(self) -> Iterator[Field]:
-        """Ask for the new primary group and, where supported, what happens to the user's
-        objects.
-        """
+        """Ask for the new primary group and, if supported, what to do with the user's objects."""
         user = self.user
         viewer = self.viewer
         yield Field(
@@ -228,7 +226,7 @@ class Move(_OfUser):
             "Group",
             default=str(user.gid),
             is_required=True,
-            options=_with(_groups(self), user.gid, user.gname),
+            options=_ensure_option(_groups(self), user.gid, user.gname),
             supplies=("group_id",),
         )
         is_able = viewer.call().has(handover.LEVEL) and not viewer.services.membership.is_slave

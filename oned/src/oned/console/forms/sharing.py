@@ -60,13 +60,13 @@ def _key(found: PoolObject) -> str:
     return f"{_NOUNS[type(found)]}-{found.oid}"
 
 
-def _called(found: PoolObject) -> str:
+def _label(found: PoolObject) -> str:
     """Return an object's kind and name for a sentence, such as "image ubuntu"."""
     return f"{dependencies.noun(found)} {found.name}"
 
 
 class _Share(Form):
-    """One choice sets the permissions, and closes or opens a network."""
+    """Shares an object. One choice sets its permissions, and closes or opens a network."""
 
     MODEL: ClassVar[type[PoolObject]]
     TITLE = "Share"
@@ -75,20 +75,20 @@ class _Share(Form):
     _audiences: dict[str, audience.Audience]
 
     @cached_property
-    def _found(self) -> PoolObject:
+    def _target(self) -> PoolObject:
         """The object to share. Raises ``Failure`` unless the user may manage it."""
         return self.viewer.call().load_authorized(self.MODEL, self.id, Right.MANAGE, lock=False)
 
     @cached_property
     def _can_close(self) -> bool:
         """Whether the object is a network but no reservation, and the zone supports closing it."""
-        is_plain_network = isinstance(self._found, Network) and not self._found.is_reservation
+        is_plain_network = isinstance(self._target, Network) and not self._target.is_reservation
         return is_plain_network and self.viewer.call().has(CLOSED.level)
 
-    def _ruled(self, *, is_private: bool) -> set[int]:
+    def _admitted_by_rules(self, *, is_private: bool) -> set[int]:
         """Return the selectors that ACL rules alone would admit, given ``is_private``."""
         unshared = Access(group=False, everybody=False, is_private=is_private)
-        return set(audience.of(self.viewer.call(), self._found, unshared))
+        return set(audience.of(self.viewer.call(), self._target, unshared))
 
     @cached_property
     def _groups(self) -> set[int]:
@@ -104,7 +104,7 @@ class _Share(Form):
 
     async def load(self) -> None:
         """Find and remember the object's dependencies, and who may use each of them."""
-        self._needs = await dependencies.of(self.viewer.call(), self._found)
+        self._needs = await dependencies.of(self.viewer.call(), self._target)
         self._audiences = {}
         for dependency in self._needs.objects:  # Each takes a pass over all rules.
             self._audiences[_key(dependency)] = audience.of(self.viewer.call(), dependency)
@@ -113,18 +113,20 @@ class _Share(Form):
     @cached_property
     def _present(self) -> str:
         """The choice that describes the current sharing: NOBODY, OWN_GROUP, VDCS or EVERYBODY."""
-        now = Access.of(self._found)
+        now = Access.of(self._target)
         if now.everybody:
             return EVERYBODY
         is_open = self._can_close and not now.is_private
-        if is_open and self._ruled(is_private=False) != self._ruled(is_private=True):
+        if is_open and self._admitted_by_rules(is_private=False) != self._admitted_by_rules(
+            is_private=True
+        ):
             return VDCS
         return OWN_GROUP if now.group else NOBODY
 
     def fields(self) -> Iterator[Field]:
         """Ask who may use the object, and which of its dependencies to share too."""
-        target = self._found
-        is_ruled = self._ruled(is_private=self._can_close or target.is_private)
+        target = self._target
+        is_ruled = self._admitted_by_rules(is_private=self._can_close or target.is_private)
         options = [
             Option(NOBODY, "Only those whom a rule allows" if is_ruled else "Nobody else"),
             Option(OWN_GROUP, f"The group {target.gname}"),
@@ -140,7 +142,9 @@ class _Share(Form):
             yield Field(
                 "ALSO",
                 "Also share what it needs",
-                default=",".join(self._usual()) if is_opened or self._present == NOBODY else "",
+                default=",".join(self._preselected())
+                if is_opened or self._present == NOBODY
+                else "",
                 hint="These are shared with the same users, in addition to their present ones.",
                 options=[
                     Option(key, dependency.name, _detail(dependency))
@@ -150,13 +154,13 @@ class _Share(Form):
                 is_proposal=True,
             )
 
-    def _usual(self) -> Iterator[str]:
+    def _preselected(self) -> Iterator[str]:
         """Yield the keys of the dependencies that are ticked by default.
 
         These are non-persistent images, and security groups that the object names itself. Sharing a
         network or a persistent image would let others change more than their own copy.
         """
-        groups = dependencies.own_groups(self.viewer.call(), self._found)
+        groups = dependencies.own_groups(self.viewer.call(), self._target)
         for key, dependency in self._offered.items():
             is_copied = isinstance(dependency, Image) and not dependency.persistent
             if is_copied or (isinstance(dependency, SecurityGroup) and dependency.oid in groups):
@@ -176,7 +180,7 @@ class _Share(Form):
     @cached_property
     def _wanted(self) -> Access:
         """The access settings that the object will have with the user's choice."""
-        now = Access.of(self._found)
+        now = Access.of(self._target)
         choice = self.values["USERS"]
         if "USERS" not in self.changed:
             return now
@@ -189,8 +193,8 @@ class _Share(Form):
     def _lacking(self) -> list[PoolObject]:
         """The dependencies that the chosen users cannot use yet."""
         choice = self.values["USERS"]
-        chosen = {NOBODY: set(), OWN_GROUP: {GROUP | self._found.gid}, EVERYBODY: {ALL}}
-        wanted = chosen[choice] if choice in chosen else self._ruled(is_private=False)
+        chosen = {NOBODY: set(), OWN_GROUP: {GROUP | self._target.gid}, EVERYBODY: {ALL}}
+        wanted = chosen[choice] if choice in chosen else self._admitted_by_rules(is_private=False)
         return [
             dependency
             for dependency in self._needs.objects
@@ -203,7 +207,9 @@ class _Share(Form):
         For a group, the dependency must belong to that group, since permissions can name no other.
         """
         is_for_group = self.values["USERS"] == OWN_GROUP
-        return _key(needed) in self._offered and (needed.gid == self._found.gid or not is_for_group)
+        return _key(needed) in self._offered and (
+            needed.gid == self._target.gid or not is_for_group
+        )
 
     @cached_property
     def _added(self) -> list[PoolObject]:
@@ -223,10 +229,10 @@ class _Share(Form):
             if self._can_share(dependency):
                 advice = "Share that too"
             elif _key(dependency) in self._offered:
-                advice = f"Give that to the group {self._found.gname}, or share it with everybody"
+                advice = f"Give that to the group {self._target.gname}, or share it with everybody"
             else:
                 advice = "Ask its owner to share it"
-            yield f"It needs the {_called(dependency)}, which not all of them may use. {advice}."
+            yield f"It needs the {_label(dependency)}, which not all of them may use. {advice}."
         if self.values["USERS"] != NOBODY:
             yield from self._needs.problems
 
@@ -246,17 +252,17 @@ class _Share(Form):
             if is_wider and is_own:
                 users = "everybody" if now.everybody else f"the group {dependency.gname}"
                 yield (
-                    f"The {_called(dependency)} and its data stay shared with {users}."
+                    f"The {_label(dependency)} and its data stay shared with {users}."
                     " To change that, choose Share on the image's page."
                 )
 
     def notes(self) -> list[str]:
         """Return notes on who can use the object afterwards, and on its dependencies."""
-        phrases = audience.describe(self.viewer.call(), self._found, self._wanted)
-        always = f"its owner {self._found.uname} and the zone's administrators"
+        phrases = audience.describe(self.viewer.call(), self._target, self._wanted)
+        always = f"its owner {self._target.uname} and the zone's administrators"
         users = f"It can be used by {'; '.join(phrases)}."
         notes = [users if phrases else f"Only {always} can use it."]
-        if self._wanted.is_private and not self._found.is_private:
+        if self._wanted.is_private and not self._target.is_private:
             notes.append("VMs that are in this network keep their addresses.")
         if self._added and self.values["USERS"] == VDCS:
             notes.append("The objects that you share with it become usable by everybody.")
@@ -264,7 +270,7 @@ class _Share(Form):
 
     def call(self) -> ApiCall:
         """Build the ``chmod`` call for the object itself. ``follow_up`` makes the other changes."""
-        now = Access.of(self._found)
+        now = Access.of(self._target)
         wanted = self._wanted
         group = None if wanted.group == now.group else wanted.group
         others = None if wanted.everybody == now.everybody else wanted.everybody
@@ -279,7 +285,7 @@ class _Share(Form):
             await self.load()
         notes = list(self._obstacles())
         is_for_group = self.values["USERS"] == OWN_GROUP
-        if self._can_close and self._wanted.is_private != self._found.is_private:
+        if self._can_close and self._wanted.is_private != self._target.is_private:
             text = f"{EXPLICIT_ACCESS} = {types.BOOLEAN.format(self._wanted.is_private)}"
             await send(ApiCall("one.vn.update", answer, text, APPEND))
         for dependency in self._added:

@@ -30,9 +30,7 @@ class BackUp(VmForm):
     EDITS = False
 
     def fields(self) -> Iterator[Field]:
-        """Ask for the datastore, and whether to restart an existing chain of incremental
-        backups.
-        """
+        """Ask for the datastore, and whether to restart an existing incremental chain."""
         yield backup_datastore(self.viewer, self.vm.backups.config.get("LAST_DATASTORE_ID", ""))
         if self.vm.backups.chain >= 0:
             yield Field("RESET", "Begin a new chain with a full backup", types.BOOLEAN, "NO")
@@ -48,10 +46,10 @@ class BackUp(VmForm):
         return notes
 
     def call(self) -> ApiCall:
-        """Build the call that starts a backup, or schedules one for now if the user lacks the
-        right.
+        """Build the call that starts a backup.
 
-        In the latter case, raises ``Failure`` if the VM's state allows no backup.
+        For a user without that right, the call schedules a backup for now instead. In that case,
+        raises ``Failure`` if the VM's state allows none.
         """
         datastore = self.number("DATASTORE_ID")
         reset = self.flag("RESET")

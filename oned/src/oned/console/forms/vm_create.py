@@ -268,10 +268,9 @@ class CreateVm(Form):
                 yield Vector(kept | {"NETWORK_ID": str(self.number(name))})
 
     def _add_context(self, extra: Template) -> None:
-        """Add CONTEXT and SSH_PUBLIC_KEY to ``extra`` as needed to set up the guest's NICs and
-        keys.
+        """Add CONTEXT and SSH_PUBLIC_KEY to ``extra``, if the template's need overriding.
 
-        A VM cannot get a context later.
+        They let the guest configure its NICs and SSH keys. A VM cannot get a context later.
         """
         stored = self.source.template.vector("CONTEXT") or Vector()
         context = dict(stored)

@@ -36,9 +36,7 @@ class Schedule(VmForm):
         return self.typed.get("ACTION", _FIRST)
 
     def fields(self) -> Iterator[Field]:
-        """Ask for the action, its datastore or disk if it needs one, its time and its
-        repetition.
-        """
+        """Ask for the action, its datastore or disk if needed, its time and its repetition."""
         kind = declared(SCHEMA, "ACTION")
         now = self.viewer.services.now()
         assert isinstance(kind, types.Choice)

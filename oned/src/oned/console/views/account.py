@@ -88,9 +88,7 @@ class AccountView(View):
         }
 
     def _sees(self, pool: str, least: int) -> bool:
-        """Return True if the user is an administrator, or sees ``least`` or more of a pool's
-        objects.
-        """
+        """Return True if the user sees ``least`` or more objects of a pool, or is an admin."""
         viewer = self.viewer
         chosen: Chosen = viewer.read(*POOLS[pool].method).chosen
         rows = viewer.services.database.reader.rows(*chosen._replace(page=f" LIMIT {least}").ids())
@@ -117,9 +115,7 @@ class QuotasView(View):
         return {"holders": holders, "hidden": hidden}
 
     def _holder(self, method: str, oid: int) -> Json:
-        """Read a user or group with its info ``method``, and return its kind, name and quota
-        rows.
-        """
+        """Read a user or group with ``method``, and return its kind, name and quota rows."""
         document = self.viewer.document(method, oid)
         rows = list(_quota_rows(Names(self.viewer), document))
         return {"kind": str(document.tag).lower(), "name": document.findtext("NAME"), "rows": rows}
@@ -132,9 +128,7 @@ class UserView(ObjectView):
     RIGHT = Right.ADMIN
 
     def stamp(self) -> Hashable:
-        """Return a value that changes with accounts and quotas, and with objects if they are
-        shown.
-        """
+        """Return a value that changes with accounts, quotas, and any owned objects shown."""
         owned = _OWNED_TABLES if self.query.id != _SELF else ()
         return self.viewer.versions(*LOGIN_TABLES, *QUOTA_TABLES, *owned)
 

@@ -158,9 +158,7 @@ class ActivityView(View):
         }
 
     async def _subjects(self, names: Names) -> list[tuple[str, int]] | None:
-        """Return the type and ID of each object that the query's VM or search names; None for
-        all.
-        """
+        """Return the type and ID of each object that the query names; None for no filter."""
         if self.query.id >= 0:
             return [("vm", self.query.id)]
         if name := self.query.search.strip():
@@ -226,8 +224,9 @@ class ActivityView(View):
         return sorted(all_errors, key=lambda error: error["time"], reverse=True)
 
     def _logged_errors(self, oid: int) -> Iterator[Json]:
-        """Yield the recent errors in a VM's log, newest first, before the query's ``until`` if
-        set.
+        """Yield the errors in a VM's log, newest first, before ``query.until`` if that is set.
+
+        Only the last ``ERRORS_OF_A_VM`` are read.
         """
         reader = self.viewer.services.database.reader
         text = series.LOG.read(reader, oid, having=_ERROR_LINE, most=ERRORS_OF_A_VM)
@@ -304,7 +303,7 @@ def _of_record(names: Names, time: int, record: Json) -> Json:
         "task": tasks.of_call(method, parameters),
         "object": own and _object(names, *own),
         "noun": wording.noun(kinds()[noun].word) if noun in kinds() else "",
-        "others": [it for other in others if (it := _object(names, *other))["name"]],
+        "others": [shown for other in others if (shown := _object(names, *other))["name"]],
         "result": "refused" if error else "accepted",
         "reason": _refusal(method, error),
         **{field: record[field] for field in ("user", "via", "service", "address")},

@@ -75,9 +75,7 @@ class GraphsView(View):
         )
 
     async def read(self) -> Json:
-        """Return each series' (time, value) points of the last ``query.seconds``, and the
-        capacity.
-        """
+        """Return the capacity, and each series' points from the last ``query.seconds``."""
         _, method, wanted = _GRAPHS[self.query.view]
         start = self.viewer.services.now() - self.query.seconds
         recent = [

@@ -36,9 +36,7 @@ class LocalOperationsView(View):
     _is_busy = False
 
     def stamp(self) -> Hashable:
-        """Return a value that changes with the operations, and periodically while any is
-        running.
-        """
+        """Return a value that changes with the operations, and periodically while one runs."""
         viewer = self.viewer
         oid = self.query.id
         progress = self._is_busy and viewer.every(PROGRESS_SECONDS)
@@ -121,9 +119,7 @@ class OperationsView(LocalOperationsView):
     """The operations as the leader sees them, if it answers."""
 
     async def read(self) -> Json:
-        """Return the work in progress as the leader reports it, or else from this server's
-        tables.
-        """
+        """Return the work in progress as the leader reports it, or else from local tables."""
         subjects = self._subjects()
         viewer = self.viewer
         if self._is_busy and (leader := viewer.api.dispatcher.leader.followed()):

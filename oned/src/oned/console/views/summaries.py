@@ -164,9 +164,7 @@ def app_row(app: etree._Element) -> Json:
 
 
 def driver(network: etree._Element) -> dict[str, str]:
-    """Return a network's VN_MAD and its Open vSwitch setting, which decide if it filters
-    traffic.
-    """
+    """Return a network's VN_MAD and Open vSwitch setting, which decide its traffic filtering."""
     own = network.findtext(f"TEMPLATE/{OVS_FILTERING}", "")
     return {"VN_MAD": network.findtext("VN_MAD", ""), OVS_FILTERING: own}
 

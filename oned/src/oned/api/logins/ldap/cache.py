@@ -24,9 +24,7 @@ class Verdict(NamedTuple):
     stamp: str = ""
 
     def is_for(self, user: User) -> bool:
-        """Return True if this cached login is the user's, and their logins were not revoked
-        since.
-        """
+        """Return True if this cached login is the user's, and has not been revoked since."""
         return (self.uid, self.stamp) == (user.oid, user.stamp)
 
 

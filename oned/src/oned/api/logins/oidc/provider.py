@@ -178,16 +178,16 @@ class Provider:
         """
         is_old = self._sources.now() - self._loaded_at >= KEPT_SECONDS
         if self._loading is None or (self._loading.done() and is_old):
-            self._loading = self._tasks.awaited("provider discovery", self._kept(self._load()))
+            self._loading = self._tasks.awaited(
+                "provider discovery", self._outcome_of(self._load())
+            )
         outcome = await asyncio.shield(self._loading)
         if isinstance(outcome, Unavailable):
             raise Unavailable(*outcome.args)
         return outcome
 
-    async def _kept(self, loading: Awaitable[_Setup]) -> _Setup | Unavailable:
-        """Await ``loading``, record when it ended, and return its result or ``Unavailable``
-        error.
-        """
+    async def _outcome_of(self, loading: Awaitable[_Setup]) -> _Setup | Unavailable:
+        """Await ``loading``, note the time, and return its result or ``Unavailable`` error."""
         try:
             return await loading
         except Unavailable as error:
