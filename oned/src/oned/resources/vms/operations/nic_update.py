@@ -45,9 +45,9 @@ class UpdateNic(Operation):
     limits: dict[str, str]
 
     def begin(self, run: Run) -> Next:
-        """Start a history record and the step ``limit`` if a running guest's limits change.
+        """Commit if the guest does not run, or the limits stay the same.
 
-        Otherwise commit immediately.
+        Otherwise start a new history record, and continue with ``limit``.
         """
         if bandwidth.limits(self.limits) == bandwidth.limits(self._nic(run)):
             return COMMIT
@@ -63,7 +63,7 @@ class UpdateNic(Operation):
 
     @limit.result
     def limited(self, _run: Run, result: Result) -> Next:
-        """Commit on success, and otherwise restore the old limits."""
+        """Commit on success. Otherwise continue with ``revert``, which restores the old limits."""
         return COMMIT if result["outcome"] == "done" else self.revert
 
     @step(State.HOTPLUG_NIC)
@@ -85,7 +85,7 @@ class UpdateNic(Operation):
         return run.began_in
 
     def recover(self, run: Run, *, success: bool) -> Next:
-        """Repeat the current step for ``--success``, or restore the old limits for
+        """Repeat the current step for ``--success``, or continue with ``revert`` for
         ``--failure``.
         """
         return self.retry(run) if success else self.revert
@@ -117,7 +117,10 @@ def register(registry: Registry) -> None:
 
 
 def _update(call: Call, oid: int, nic_id: int, given: TemplateArgument, how: int) -> int:
-    """Begin to replace or merge (``how``) the limits of a NIC, and return the VM's ID."""
+    """Begin to change the bandwidth limits of a NIC, and return the VM's ID.
+
+    ``how`` is 0 to replace all of its limits with those in ``given``, or 1 to merge them.
+    """
     vm = methods.load(call, oid, "NIC")
     if how not in (verbs.REPLACE, verbs.APPEND):
         raise wrong_parameter("Wrong update type")
@@ -142,9 +145,10 @@ def _update(call: Call, oid: int, nic_id: int, given: TemplateArgument, how: int
 
 
 def _read(call: Call, old: Vector, given: Vector, *, appends: bool) -> dict[str, str]:
-    """Validate an update of a NIC, merged into ``old`` if ``appends``, and return its new limits.
+    """Validate the update ``given`` of the NIC ``old``, and return the NIC's new bandwidth limits.
 
-    Other items may be repeated. Changing one, or a restricted limit, raises ``Failure``.
+    With ``appends``, omitted limits keep their values. ``given`` may repeat the NIC's other items.
+    Raises ``Failure`` if it changes one of those, or a limit that is a restricted attribute.
     """
     checks.review(call, attributes.VECTORS["NIC"], given, old)
     new = attributes.items("NIC", {**old, **given} if appends else given)

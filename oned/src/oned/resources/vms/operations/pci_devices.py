@@ -1,4 +1,8 @@
-"""``one.vm.attachpci`` and ``one.vm.detachpci``. The guest is off, so they take no step."""
+"""Attaches and detaches PCI devices, for ``one.vm.attachpci`` and ``one.vm.detachpci``.
+
+The guest is off, so no host is contacted: ``begin`` makes the change, and ends the operation by
+returning ``COMMIT``. A VM that has a host also gets a new history record.
+"""
 
 from __future__ import annotations
 

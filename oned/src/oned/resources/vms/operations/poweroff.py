@@ -48,7 +48,7 @@ class PowerOff(Operation):
 
     @step(State.SHUTDOWN_POWEROFF)
     def destroy(self, run: Run) -> Work:
-        """With `--hard`: cut its power."""
+        """With `--hard`, cut the guest's power."""
         return run.control("destroy")
 
     @shutdown.result

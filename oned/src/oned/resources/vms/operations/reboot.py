@@ -34,7 +34,7 @@ class Reboot(Operation):
 
     @step(None)
     def reboot(self, run: Run) -> Work:
-        """Ask the guest to restart, or reset it."""
+        """Ask the guest to restart, or with `--hard` reset it."""
         return run.control("reset" if self.hard else "reboot")
 
     @reboot.result

@@ -33,9 +33,10 @@ class Recreate(Teardown):
         return run.state in self.KIND.begins_in
 
     def begin(self, run: Run) -> Next:
-        """Return the first step that removes the VM from its hosts, or ``COMMIT`` without files.
+        """Return the first step that destroys the guest and deletes its disks.
 
-        Raises ``Failure`` if a VM that was leaving its host exceeds its RUNNING_* quotas.
+        Commit immediately if the VM has neither a host nor stored files. Raises ``Failure`` if a VM
+        that was leaving its host exceeds its RUNNING_* quotas.
         """
         if not run.has(Role.HOME):
             return COMMIT
@@ -49,7 +50,11 @@ class Recreate(Teardown):
     delete = Teardown.delete.shown_as(State.CLEANUP_RESUBMIT, fails_to=State.PROLOG_FAILURE)
 
     def commit(self, run: Run) -> State:
-        """End the VM's reservations on its hosts, clear its DEPLOY_ID, and return PENDING."""
+        """End the VM's reservations on its hosts, clear its DEPLOY_ID, and return PENDING.
+
+        Any interrupted operation is abandoned, the snapshots of the deleted disks are forgotten,
+        and the next backup will be a full one.
+        """
         teardown.leave_hosts(run)
         run.vm.deploy_id = ""
         return State.PENDING

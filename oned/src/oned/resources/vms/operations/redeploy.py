@@ -2,6 +2,9 @@
 
 A ``@step`` method builds the request for a host, and its docstring says what the host does. To
 continue, commit, abort or fail is to return a step, ``COMMIT``, ``ABORT`` or ``FAIL``.
+
+Such a VM's files are *stored* on a storage host or in a shared directory. A stopped VM also has a
+*checkpoint*, a file with its guest's memory.
 """
 
 from __future__ import annotations
@@ -88,9 +91,11 @@ class _Return(Operation):
 
     @fetch.result
     def fetched(self, run: Run, result: Result) -> Next:
-        """Release the stored copy of the files, and continue with ``adopt``.
+        """Drop the stored copy of the files, now that the host has them, and continue with
+        ``adopt``.
 
-        Fail after an error.
+        A copy on a storage host is deleted in the background. After an error, keep the copy and
+        fail.
         """
         if result["outcome"] != "done":
             return FAIL
@@ -126,7 +131,8 @@ class _Return(Operation):
     def started(self, run: Run, result: Result) -> Next:
         """Commit if the guest has started, and otherwise fail.
 
-        After a failed restore with a restart pending, inspect the guest instead.
+        Continue with ``inspect`` instead of failing, if loading the checkpoint failed after the
+        host was lost or rebooted. An earlier attempt may have consumed the checkpoint.
         """
         # A restore that failed may have left its domain paused. One that succeeded is no boot.
         is_done = result["outcome"] == "done"
@@ -141,7 +147,7 @@ class _Return(Operation):
 
     @step(None, seconds=COPY_SECONDS)
     def inspect(self, run: Run) -> Work:
-        """After `recover`: the VM stays on its new host, as it is found there."""
+        """After `recover`, the new host reports whether the guest runs or has a checkpoint."""
         return suspend.checkpoint(run.call, run.vm, "inspect")
 
     @inspect.result
@@ -160,7 +166,10 @@ class _Return(Operation):
         return State.SUSPENDED if self.has_checkpoint else State.POWEROFF
 
     def abort(self, run: Run) -> State:
-        """Go back to the stored files, have the host clean up, and return STOPPED or UNDEPLOYED."""
+        """Keep the stored files as the VM's valid copy, and return STOPPED or UNDEPLOYED.
+
+        The new host stops any domain and discards its partial copy, in the background.
+        """
         works = [run.control("release")]
         if not storage.is_shared(run):
             machine = work.machine(run.call, run.vm)
@@ -172,8 +181,10 @@ class _Return(Operation):
         return State.STOPPED if self.has_checkpoint else State.UNDEPLOYED
 
     def wants_guest(self, _run: Run) -> bool:
-        """Return True if a guest lost with its host needs a separate boot: if it has a
-        checkpoint.
+        """Return True if the guest needs a restart after this operation, should its host fail
+        meanwhile.
+
+        That is so only for a VM with a checkpoint. This operation boots any other guest itself.
         """
         return self.has_checkpoint  # Otherwise it boots the guest itself.
 
@@ -185,9 +196,11 @@ class _Return(Operation):
         return storage.is_shared(run) or not (self.has_checkpoint or run.step == "fetch")
 
     def recover(self, run: Run, *, success: bool) -> Next:
-        """Return the next step for ``recover``: inspect after a start, and else repeat the step.
+        """Return how to continue after ``onevm recover --success`` or ``--failure``.
 
-        The copy is never skipped. Until it is complete, ``--failure`` aborts and frees the host.
+        Once the guest is being started, continue with ``inspect``. A failure during ``fetch``
+        aborts, which frees the host. Otherwise the step is repeated, because the copy must never be
+        skipped.
         """
         if run.step in ("start", "inspect"):
             return self.inspect

@@ -63,9 +63,12 @@ class Resize(Operation):
     enforce: bool = True
 
     def begin(self, run: Run) -> Next:
-        """Validate the new size, write it into the VM, and commit unless the guest runs.
+        """Validate the new size, and write it into the VM.
 
-        A running VM gets the larger of both sizes, and continues with ``resize``.
+        Commit unless a running guest must change.
+
+        In that case continue with ``resize``. Until the host confirms it, the VM records the larger
+        of each old and new value. A VM on a host also gets a new history record.
         """
         vm = run.vm
         is_live = run.began_in is State.RUNNING
@@ -120,7 +123,9 @@ class Resize(Operation):
         return ABORT
 
     def recover(self, run: Run, *, success: bool) -> Next:
-        """Repeat the current step for ``--success``, or restore the old size for ``--failure``."""
+        """Repeat the current step for ``--success``, or continue with ``revert`` for
+        ``--failure``.
+        """
         return self.retry(run) if success else self.revert
 
     def abandon(self, run: Run) -> None:

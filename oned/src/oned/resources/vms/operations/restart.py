@@ -2,6 +2,8 @@
 
 A ``@step`` method builds the request for a host, and its docstring says what the host does. To
 continue, commit, abort or fail is to return a step, ``COMMIT``, ``ABORT`` or ``FAIL``.
+
+A *fenced* host has been powered off or cut off from storage.
 """
 
 from __future__ import annotations
@@ -66,9 +68,9 @@ class Restart(Operation):
 
     @boot.result
     def booted(self, run: Run, result: Result) -> Next:
-        """Commit if the guest has booted. Otherwise log the error, and pause before another try.
+        """Commit if the guest has booted. Otherwise log the error, and continue with ``pause``.
 
-        Fail after the last attempt, or if the result is for an administrator's ``recover``.
+        Fail instead after the last attempt, or if the result is for an administrator's ``recover``.
         """
         if power.has_booted(run, result):
             return COMMIT
@@ -142,7 +144,11 @@ class Rebuild(Operation):
         return COMMIT
 
     def commit(self, run: Run) -> State:
-        """End the VM's reservations on its hosts, clear its DEPLOY_ID, and return PENDING."""
+        """End the VM's reservations on its hosts, clear its DEPLOY_ID, and return PENDING.
+
+        Any interrupted operation is abandoned, the snapshots of the lost disks are forgotten, and
+        the next backup will be a full one.
+        """
         teardown.leave_hosts(run)
         run.vm.deploy_id = ""
         return State.PENDING

@@ -93,9 +93,9 @@ class RestoreBackup(Operation):
         return ABORT if result["outcome"] in ("done", "failed") else self.settle
 
     def recover(self, run: Run, *, success: bool) -> Next:
-        """Repeat the current step for ``--success``, or clean up for ``--failure``.
+        """Repeat the current step for ``--success``, or continue with the clean-up step ``settle``.
 
-        An administrator's verdict cannot replace the work.
+        The restore is never skipped: it counts as done only when the host confirms it.
         """
         return self.retry(run) if success else self.settle
 
@@ -148,6 +148,10 @@ def register(registry: Registry) -> None:
 
 
 def _restore(call: Call, oid: int, image_id: int, increment_id: int, disk_id: int) -> int:
-    """Begin a restore, and return the VM's ID. -1 means the last increment, or all disks."""
+    """Begin to overwrite the disks of VM ``oid`` with the backup ``image_id``, and return ``oid``.
+
+    An ``increment_id`` of -1 means the last increment, and a ``disk_id`` of -1 all disks in the
+    backup.
+    """
     operation = RestoreBackup(image_id, increment_id, [] if disk_id == -1 else [disk_id])
     return methods.start(call, oid, "restore", operation, "It must be in poweroff to restore")

@@ -74,8 +74,9 @@ class Wake(Operation):
     )
 
     def may_begin(self, run: Run) -> bool:
-        """Return True if the VM is RUNNING and idle, and its ERROR shows that the guest is
-        halted.
+        """Return True if the VM is RUNNING, no operation blocks it, and its guest is halted.
+
+        That means that its ERROR shows the domain as paused, asleep or crashed.
         """
         return super().may_begin(run) and bool(halts.shown(run.vm))
 

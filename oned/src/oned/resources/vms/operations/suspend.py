@@ -2,6 +2,8 @@
 
 A ``@step`` method builds the request for a host, and its docstring says what the host does. To
 continue, commit, abort or fail is to return a step, ``COMMIT``, ``ABORT`` or ``FAIL``.
+
+A *checkpoint* is the file with a suspended guest's memory.
 """
 
 from __future__ import annotations
@@ -58,13 +60,16 @@ class _Checkpointing(Operation):
         return self.inspect
 
     def wants_guest(self, run: Run) -> bool:
-        """Return True for a resume: only then is a guest restarted that is lost with its host."""
+        """Return True if the guest should be restarted when its host fails during this operation.
+
+        That is so for a resume, and not for a suspend.
+        """
         return run.began_in is State.SUSPENDED
 
     def commit(self, run: Run) -> State:
-        """Return RUNNING if the guest runs.
+        """Return RUNNING if the guest runs, SUSPENDED if it has a checkpoint, or else POWEROFF.
 
-        Else record its end, and return SUSPENDED or POWEROFF.
+        Unless it runs, record the end of its run time in the history.
         """
         if self.is_running:
             return State.RUNNING
@@ -94,12 +99,12 @@ class Suspend(_Checkpointing):
 
     @step(State.SAVE_SUSPEND, seconds=COPY_SECONDS)
     def save(self, run: Run) -> Work:
-        """The host writes the memory to a checkpoint."""
+        """The host writes the guest's memory to a checkpoint, and stops the guest."""
         return checkpoint(run.call, run.vm, "save")
 
     @save.result
     def saved(self, _run: Run, result: Result) -> Next:
-        """Commit on success, and otherwise inspect the guest."""
+        """Commit on success, and otherwise continue with ``inspect``."""
         return COMMIT if result["outcome"] == "done" else self.inspect
 
 
@@ -127,6 +132,9 @@ class Restore(_Checkpointing):
 
     @restore.result
     def restored(self, _run: Run, result: Result) -> Next:
-        """Commit with a running guest on success, and otherwise inspect the guest."""
+        """On success, remember that the guest runs, and commit.
+
+        Otherwise continue with ``inspect``.
+        """
         self.is_running = result["outcome"] == "done"
         return COMMIT if self.is_running else self.inspect

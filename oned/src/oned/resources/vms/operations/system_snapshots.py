@@ -59,9 +59,10 @@ class _SnapshotChange(Operation):
         )
 
     def mark(self, run: Run, action: str) -> None:
-        """Set the snapshot's ACTION and ACTIVE, which clients show, or clear them for "".
+        """Show clients that the snapshot is being changed: set its ACTION to ``action``, and
+        ACTIVE.
 
-        Raises ``Failure`` if the snapshot does not exist.
+        An empty ``action`` removes both items. Raises ``Failure`` if the snapshot does not exist.
         """
         if self.snapshot_id not in _snapshots(run.vm):
             raise action_error(
@@ -90,7 +91,7 @@ class _SnapshotChange(Operation):
         return run.began_in
 
     def abandon(self, run: Run) -> None:
-        """Undo the operation's changes to the snapshot's entry, as ``abort`` does."""
+        """Clear the snapshot's ACTION mark, or remove its entry if it was still being created."""
         self.abort(run)
 
 
@@ -130,12 +131,15 @@ class CreateSnapshot(_SnapshotChange):
 
     @create.result
     def created(self, _run: Run, result: Result) -> Next:
-        """Commit on success, and otherwise delete the partial snapshot."""
+        """Commit on success.
+
+        Otherwise continue with ``discard``, which deletes the partial snapshot.
+        """
         return COMMIT if result["outcome"] == "done" else self.discard
 
     @step(None, seconds=COPY_SECONDS)
     def discard(self, run: Run) -> Work:
-        """After an error or `recover --failure`: delete it from the disks that have it."""
+        """After an error or `recover --failure`, delete the partial snapshot from the disks."""
         return self.order(run, "delete-snapshot")
 
     @discard.result
@@ -148,7 +152,7 @@ class CreateSnapshot(_SnapshotChange):
         return self.remove(run)
 
     def recover(self, run: Run, *, success: bool) -> Next:
-        """Repeat the current step for ``--success``, or delete the snapshot for ``--failure``."""
+        """Repeat the current step for ``--success``, and otherwise continue with ``discard``."""
         return self.retry(run) if success else self.discard
 
 
@@ -158,7 +162,10 @@ class RevertSnapshot(_SnapshotChange):
     KIND = Kind("snapshot-revert", begins_in=(State.RUNNING,))
 
     def begin(self, run: Run) -> Next:
-        """Mark the snapshot as being reverted, make the next backup a full one, and ``revert``."""
+        """Mark the snapshot as being reverted to, and continue with ``revert``.
+
+        The VM's next backup will be a full one.
+        """
         self.mark(run, "REVERT")
         run.vm.backups = run.vm.backups.without_chain()  # No bitmap records a revert.
         return self.revert
@@ -205,7 +212,7 @@ class DeleteSnapshot(_SnapshotChange):
 
     @step(_DELETING, seconds=COPY_SECONDS)
     def delete(self, run: Run) -> Work:
-        """Delete it from the disks."""
+        """Delete the snapshot from the VM's disks."""
         return self.order(run, "delete-snapshot")
 
     @delete.result
@@ -215,7 +222,7 @@ class DeleteSnapshot(_SnapshotChange):
 
     @step(None)
     def settle(self, run: Run) -> Work:
-        """After an error or `recover --failure`: keep the snapshot if a disk still has it."""
+        """After an error or `recover --failure`, check whether a disk still has the snapshot."""
         return self.order(run, "settle-snapshot")
 
     @settle.result
