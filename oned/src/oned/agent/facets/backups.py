@@ -1,6 +1,7 @@
 """The host interface that tracks the changes of disks, copies them, and restores the copies.
 
 A *checkpoint* is a dirty bitmap in a qcow2 file. A *chain* is a full copy and its increments.
+Programs inherit ``lock``, so that it stays held for as long as they run.
 """
 
 from __future__ import annotations
@@ -26,7 +27,10 @@ class DiskBackups(Protocol):
     """Backs up and restores disks. Copies are qcow2 files without a backing file."""
 
     async def checkpoints(self, file: DiskFile) -> dict[str, bool] | None:
-        """Return by name whether each checkpoint is valid, or None if the file supports none."""
+        """Return a map from the name of each checkpoint in ``file`` to whether it is valid.
+
+        Return None if the file's format does not support checkpoints.
+        """
 
     async def add_checkpoint(self, path: str, name: str, lock: Lock) -> None:
         """Begin to track the changes of a file that no guest has open."""
@@ -44,10 +48,10 @@ class DiskBackups(Protocol):
     async def start_job(
         self, copies: Mapping[DiskFile, str], since: str, checkpoint: str, lock: Lock
     ) -> None:
-        """Start a running domain's job that copies each disk, as it is now, to its given path.
+        """Start a backup job that copies a running domain's disks as they are now.
 
-        If ``since`` names a checkpoint, only the changes after it are copied. A new checkpoint is
-        added unless ``checkpoint`` is empty.
+        ``copies`` maps each disk to the path for its copy. If ``since`` names a checkpoint, only
+        the changes after it are copied. A new checkpoint is added unless ``checkpoint`` is empty.
         """
 
     async def job(self, uuid: str) -> Progress | None:

@@ -67,7 +67,12 @@ class Bridges(Protocol):
         """Add a port to a switch. Raise ``Failed`` if it is a port of another one."""
 
     async def reserve_port(self, bridge: str, tap: str, lock: Lock) -> None:
-        """Add a switch port that passes no traffic, unless it exists, for a future tap to use."""
+        """Add a port named ``tap`` to a switch before that tap device exists.
+
+        The port passes no traffic.
+
+        An existing port is left as it is.
+        """
 
     async def remove_port(self, name: str, lock: Lock) -> None:
         """Remove a port from its switch, if it exists."""

@@ -1,4 +1,7 @@
-"""Primitives that move a guest's memory to a file and back."""
+"""The host interface that saves a guest's memory to a file, and restores the guest from it.
+
+Programs inherit ``lock``, so that it stays held for as long as they run.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +14,10 @@ class Checkpoints(Protocol):
     """A save or a restore is never cancelled: libvirt might still carry it out."""
 
     async def save(self, uuid: str, path: str, lock: Lock) -> None:
-        """Write a domain to an existing file, and stop it. After a failure it still runs."""
+        """Save a domain's memory to the existing file ``path``, and stop the domain.
+
+        If saving fails, the domain keeps running.
+        """
 
     async def is_complete(self, path: str) -> bool:
         """Whether libvirt has finished writing this existing file."""

@@ -1,4 +1,7 @@
-"""Primitives that read the files of CONTEXT/FILES, on a storage host or on a VM's former CD."""
+"""The host interface that reads the files which a VM's CONTEXT/FILES lists for its context CD.
+
+They are read from a storage host, or from the VM's former CD.
+"""
 
 from __future__ import annotations
 
@@ -35,7 +38,7 @@ class ContextSources(Protocol):
         """
 
     async def extract(self, path: str, offset: int, size: int, target: str) -> None:
-        """Copy a part of a file."""
+        """Copy ``size`` bytes from ``offset`` of the file ``path`` to the new file ``target``."""
 
 
 CONTEXT_SOURCES = Facet[ContextSources]("context_sources")

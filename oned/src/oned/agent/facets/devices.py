@@ -1,4 +1,8 @@
-"""Primitives that change the devices of a running domain."""
+"""The host interface that changes the devices of a running libvirt domain.
+
+``xml`` is one element of the domain's ``<devices>``. Programs inherit ``lock``, so that it stays
+held for as long as they run.
+"""
 
 from __future__ import annotations
 
@@ -14,13 +18,18 @@ class Devices(Protocol):
         """Return the domain's XML, with the devices that it has now."""
 
     async def attach(self, uuid: str, xml: str, lock: Lock) -> None:
-        """Add a device. Never cancelled: libvirt might still add it later."""
+        """Hotplug the device ``xml`` into a domain.
+
+        Do not cancel this call, because libvirt might still add the device later.
+        """
 
     async def detach(self, uuid: str, xml: str, lock: Lock) -> None:
         """Ask the guest to release a device, which it may do at once, later or never."""
 
     async def change_media(self, uuid: str, xml: str, lock: Lock) -> None:
-        """Insert the ``<source>`` of a CD-ROM drive, or eject the CD if there is none."""
+        """Insert the CD that the ``<source>`` in a drive's ``xml`` names, or eject the CD if it
+        has no source.
+        """
 
 
 DEVICES = Facet[Devices]("devices")

@@ -1,4 +1,8 @@
-"""Primitives that inspect, copy and resize disk files. The format is given, and never probed."""
+"""The host interface that inspects, copies and resizes disk files.
+
+The format is always given, and never probed. Programs inherit ``lock``, so that it stays held for
+as long as they run.
+"""
 
 from __future__ import annotations
 
@@ -41,7 +45,10 @@ class DiskFiles(Protocol):
         """Grow a file that no guest has open."""
 
     async def allocate(self, path: str, disk_format: str, lock: Lock, *, is_open: bool) -> None:
-        """Reserve the space that a guest can fill, without changing data. May be cancelled."""
+        """Preallocate the space for a disk file's full virtual size, without changing its data.
+
+        ``is_open`` means that a guest has the file open. The call is safe to cancel.
+        """
 
     async def delete_internal(self, path: str, name: str, lock: Lock) -> None:
         """Delete an internal snapshot of a qcow2 file that no guest has open."""

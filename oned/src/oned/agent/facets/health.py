@@ -105,9 +105,14 @@ class Health(Protocol):
         """Check that the agent can run a network tool as root, with a command that only reads."""
 
     async def firewall(self) -> Firewall:
-        """Read the host's own rules. Raises ``Failed`` if the agent may not run nft."""
+        """Return the host's nftables tables, except OneZone's, and the IP versions that they filter
+        on bridges.
 
-    async def require_qemu_protocol(self, protocol: str) -> None: ...
+        Raises ``Failed`` if the agent may not run nft.
+        """
+
+    async def require_qemu_protocol(self, protocol: str) -> None:
+        """Check that QEMU supports a storage protocol, such as ``rbd``."""
 
     async def require_login(self, host: str) -> None:
         """Check that this host can log in to another by SSH. For this host itself, do nothing."""

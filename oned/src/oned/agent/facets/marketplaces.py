@@ -1,4 +1,8 @@
-"""Primitives for the files of marketplace apps. Each may be cancelled."""
+"""The host interface for the files of marketplace apps, on a web server or in an S3 bucket.
+
+Each call is safe to cancel. Programs inherit ``lock``, so that it stays held for as long as they
+run.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +20,11 @@ class Marketplaces(Protocol):
         """Let everybody read a file, as its web server must."""
 
     async def upload(self, path: str, bucket: Bucket, key: str, lock: Lock) -> None:
-        """Create or replace an object atomically, and discard its unfinished uploads."""
+        """Upload the file ``path`` atomically as the S3 object ``key``, replacing any object of
+        that name.
+
+        Unfinished multipart uploads of that key are discarded.
+        """
 
     async def delete(self, bucket: Bucket, key: str, lock: Lock) -> None:
         """Delete an object and its unfinished uploads, if there are any."""

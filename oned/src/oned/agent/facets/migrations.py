@@ -1,6 +1,7 @@
 """The host interface that moves a running domain to another host, or its disks to other files.
 
 A *mirror* is libvirt's block copy job. A *checkpoint* is a file with a suspended guest's memory.
+Programs inherit ``lock``, so that it stays held for as long as they run.
 """
 
 from __future__ import annotations
@@ -71,15 +72,19 @@ class Migrations(Protocol):
         """Return a context manager that holds a connection to libvirt on another host."""
 
     async def migrate(self, transfer: Transfer, lock: Lock) -> None:
-        """Live-migrate a domain, and leave it paused on the target, in the state ``ARRIVED``.
+        """Live-migrate a domain to ``transfer.host``, and leave it paused there.
 
-        The transfer outlives the agent, and keeps the lock. After an error, the source runs, is
-        ``IN_TRANSIT`` or is gone, and the target may have a paused copy. After a success, the
-        source is gone or, rarely, still ``IN_TRANSIT``.
+        The migration continues, and keeps ``lock``, even if the agent is killed. On success, the
+        file ``transfer.marker`` is renamed to ``transfer.receipt``, and the source domain is gone
+        or, rarely, still paused (``IN_TRANSIT``). After an error, the source domain may be running,
+        paused or gone, and the target may have a paused copy.
         """
 
     async def wait_until_exited(self, uuid: str) -> None:
-        """Return as soon as the domain's process has ended; never, if that cannot be seen."""
+        """Wait until the domain's QEMU process has exited.
+
+        If the process cannot be observed, wait forever.
+        """
 
     async def progress(self, uuid: str) -> Progress | None:
         """Return a migration's progress, or None if the domain is missing or has no migration."""
@@ -93,7 +98,11 @@ class Migrations(Protocol):
         """
 
     async def create_blank(self, like: Location, path: str, disk_format: str, lock: Lock) -> None:
-        """Create an empty disk of exactly the size of one that is in use. May be cancelled."""
+        """Create an empty disk at ``path`` with exactly the size of the disk ``like``, which may be
+        in use.
+
+        The call is safe to cancel.
+        """
 
     async def drives(self, uuid: str) -> dict[str, Drive]:
         """Return a domain's disks by device name. Raise ``Failed`` if there is no such domain."""
@@ -107,10 +116,15 @@ class Migrations(Protocol):
         """
 
     async def end_mirror(self, uuid: str, device: str, lock: Lock, *, pivot: bool) -> None:
-        """Drop a mirror, or with ``pivot`` use only the mirror from now on."""
+        """End a disk's mirror job.
+
+        With ``pivot``, the guest switches to the copy; otherwise it keeps the original.
+        """
 
     async def renew_access(self, uuid: str, lock: Lock) -> None:
-        """Let a confined domain open its disks again, after their paths have changed."""
+        """Update a domain's AppArmor profile, if it has one, after the paths of its disks have
+        changed.
+        """
 
     async def relocate_checkpoint(self, path: str, former: str, port: int, lock: Lock) -> None:
         """Edit the domain XML in a checkpoint that was moved from the directory ``former``.

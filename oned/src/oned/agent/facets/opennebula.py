@@ -1,4 +1,9 @@
-"""Primitives for what OpenNebula has left on a host: qcow2 layers, checkpoints and iptables."""
+"""The host interface for what OpenNebula has left: qcow2 backing chains, checkpoints and iptables
+rules.
+
+A *checkpoint* is a file with a suspended guest's memory. Programs inherit ``lock``, so that it
+stays held for as long as they run.
+"""
 
 from __future__ import annotations
 
@@ -23,16 +28,22 @@ class Leftovers(Protocol):
         """Return the bytes done and the total of a disk's block pull, or None once it has ended."""
 
     async def rebase(self, path: str, backing: str, lock: Lock, *, is_same: bool = False) -> None:
-        """Give a closed qcow2 file another backing file, or none, and keep its content.
+        """Make ``backing`` ("" for none) the backing file of the qcow2 file ``path``, and keep the
+        disk's content.
 
-        With ``is_same``, the new one has the same content as the old one, which may be missing.
+        No guest may have the file open. ``is_same`` promises that the new backing file has the same
+        content as the old one, which then need not exist.
         """
 
     async def used_mb(self, directory: Location, names: Sequence[str]) -> int:
         """Return the space that these entries of a directory take."""
 
     async def fetch(self, source: Location, names: Sequence[str], target: str, lock: Lock) -> None:
-        """Copy entries of a directory, with holes and links, and sync them. May be cancelled."""
+        """Copy the entries ``names`` of the directory ``source`` into the local directory
+        ``target``, and sync them.
+
+        Sparse files and symbolic links are preserved. The call is safe to cancel.
+        """
 
     async def remove_rules(self, tap: str, lock: Lock) -> None:
         """Delete the iptables chains and the ipsets of a NIC, if there are any."""

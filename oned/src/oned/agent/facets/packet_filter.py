@@ -16,10 +16,12 @@ class PacketFilter(Protocol):
     async def load(
         self, ruleset: Ruleset, zones: Mapping[str, int], lock: Lock, max_age_seconds: float = 0, /
     ) -> None:
-        """Replace all rules atomically, unless they are loaded. They also cover future taps.
+        """Replace all of the filter's rules atomically with ``ruleset``, unless that is loaded
+        already.
 
-        ``zones`` has the conntrack zone of each Linux bridge. The kernel need not be asked if it
-        had the same rules at most ``max_age_seconds`` ago.
+        The rules also apply to taps that are created later. ``zones`` has the conntrack zone of
+        each Linux bridge. If the same rules were seen loaded at most ``max_age_seconds`` ago, they
+        need not be checked again.
         """
 
     def has_tap(self, name: str) -> bool:

@@ -31,16 +31,25 @@ class Archive(Protocol):
         """Return the total, used and free space of the repository's storage."""
 
     async def directories(self) -> list[str]:
-        """List the repositories of a datastore. This archive must be that of its top directory."""
+        """Return the names of the repositories in a backup datastore.
+
+        This client must have been opened on the datastore's top directory.
+        """
 
     async def labels(self) -> dict[str, str]:
-        """Return the label of each complete backup, by source. OpenNebula's have none."""
+        """Return a map from the source of each complete backup to its label.
+
+        OpenNebula's backups have no label.
+        """
 
     async def store(self, directory: str, label: str, vm: int) -> str:
         """Store the files of a local directory as a new backup, and return its source."""
 
     async def sync(self) -> None:
-        """Make all listed backups durable, also one whose ``store`` was interrupted at its end."""
+        """Flush the repository's complete backups to disk.
+
+        This covers a backup whose upload was interrupted just before its own flush.
+        """
 
     async def names(self, source: str) -> list[str]:
         """List the files of a backup."""
@@ -52,7 +61,10 @@ class Archive(Protocol):
         """Return the text of a small file."""
 
     async def fetch(self, source: str, name: str, path: str) -> str:
-        """Copy a backup's file to ``path`` and return that, or return a path that needs no copy."""
+        """Make the file ``name`` of a backup available on this host, and return its local path.
+
+        The file is copied to ``path``, unless it can be read where it is.
+        """
 
     async def delete(self, sources: Sequence[str]) -> None:
         """Delete backups and free their space. Missing ones are skipped."""

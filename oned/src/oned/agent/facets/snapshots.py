@@ -1,4 +1,8 @@
-"""Primitives for the disks and system snapshots of a running domain."""
+"""The host interface for the disks and system snapshots of a running libvirt domain.
+
+A system snapshot stores the guest's memory and disks inside its qcow2 files. Programs inherit
+``lock``, so that it stays held for as long as they run.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +24,7 @@ class Snapshots(Protocol):
         """Flush and freeze the guest's file systems. Fails without a guest agent."""
 
     async def thaw(self, uuid: str, lock: Lock) -> None:
-        """Undo ``freeze``. Fails without a guest agent."""
+        """Unfreeze the guest's file systems. Fails without a guest agent."""
 
     async def definition(self, uuid: str) -> str:
         """Return the XML from which the domain can be started again, with its passwords."""

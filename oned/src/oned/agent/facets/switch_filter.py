@@ -12,9 +12,10 @@ class SwitchFilters(Protocol):
     def of(self, bridge: str) -> PacketFilter:
         """Return the packet filter of an Open vSwitch bridge.
 
-        It covers the taps that have a port there, also a reserved one. Such a tap's VLANs belong to
-        its ``switch_port``. The tap passes nothing while the switch lacks the rules. When it leaves
-        the rule set, it passes nothing until it is tagged.
+        The filter covers each tap that has a port on the bridge, even before the tap exists. The
+        VLAN settings of a filtered tap go on a separate port, its ``switch_port``. A filtered tap
+        passes no traffic while the rules are not loaded. A tap that leaves the rule set passes none
+        until its own port is tagged.
         """
 
     async def release(self, bridge: str, tap: str, lock: Lock) -> None:

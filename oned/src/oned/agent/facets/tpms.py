@@ -9,7 +9,10 @@ from oned.agent.system import Facet
 
 class Tpms(Protocol):
     async def start(self, socket: str, directory: str, domain: str) -> None:
-        """Start an emulator with its state in a directory. It ends with the domain of that name."""
+        """Start an emulator that listens on ``socket`` and keeps its state in ``directory``.
+
+        The emulator exits when the libvirt domain named ``domain`` stops.
+        """
 
     async def stop(self, socket: str) -> None:
         """End the emulator, if there is one, and wait for that. No domain may be using it."""

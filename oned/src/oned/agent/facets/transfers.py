@@ -16,7 +16,10 @@ class Transfers(Protocol):
         """Return up to ``length`` bytes from ``offset``; none if the file is missing."""
 
     async def concatenate(self, path: str, parts: Sequence[bytes | str]) -> None:
-        """Write a file from bytes and from the files at the given paths; not atomic."""
+        """Write the concatenation of ``parts`` to ``path``, not atomically.
+
+        A ``str`` part is the path of a file to copy.
+        """
 
 
 TRANSFERS: Facet[Transfers] = Facet("transfers")

@@ -1,4 +1,7 @@
-"""Primitives that change the capacity and the limits of a running domain."""
+"""The host interface that changes the capacity and the limits of a running libvirt domain.
+
+Programs inherit ``lock``, so that it stays held for as long as they run.
+"""
 
 from __future__ import annotations
 
@@ -14,11 +17,14 @@ class Tuning(Protocol):
     async def set_vcpus(self, uuid: str, count: int, lock: Lock) -> None:
         """Set the number of vCPUs.
 
-        Raise ``Failed`` unless the guest releases one within seconds.
+        When lowering it, raise ``Failed`` if the guest does not release a vCPU within a few
+        seconds.
         """
 
     async def set_balloon(self, uuid: str, memory_mb: int, lock: Lock) -> None:
-        """Tell the guest how much memory it may use. It follows in its own time."""
+        """Set the target of the guest's memory balloon, without waiting for the guest to reach
+        it.
+        """
 
     async def set_shares(self, uuid: str, shares: int, lock: Lock) -> None:
         """Set the domain's CPU shares: its weight against other guests."""

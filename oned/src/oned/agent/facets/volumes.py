@@ -15,7 +15,10 @@ class Volumes(Protocol):
         """Create a symbolic link at ``path``."""
 
     async def is_link(self, path: str) -> bool:
-        """Whether it is a symbolic link. Its target is not read: that mount may hang."""
+        """Return True if ``path`` is a symbolic link.
+
+        Its target is not accessed, because that mount may hang.
+        """
 
     async def is_in_use(self, path: str) -> bool:
         """Whether QEMU on any host has locked this file. False for a link or a missing file."""

@@ -108,5 +108,7 @@ def _open_firewalld(tables: Mapping[str, Table], bridges: list[str]) -> str:
 
 
 def _named(names: list[str]) -> str:
-    """Return the words for the firewall with these tables, for use in a message."""
+    """Return "firewalld" if its table is the only one in ``names``, or else "the firewall (table
+    ...)".
+    """
     return "firewalld" if names == [_FIREWALLD] else f"the firewall (table {', '.join(names)})"

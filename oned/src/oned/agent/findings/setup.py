@@ -170,7 +170,11 @@ def _confinement(setup: Setup, libvirt: Libvirt, location: str) -> Iterator[str]
 
 
 def _effect(rule: str, location: str) -> str:
-    """Describe how an AppArmor rule grants or denies entire datastores; "" if it does neither."""
+    """Return a phrase for a finding if an AppArmor rule grants or denies guests an entire
+    datastore, or else "".
+
+    ``location`` is the directory of the datastores.
+    """
     words = rule.partition("#")[0].replace('"', "").split()
     tree, stars, rest = next((it for it in words if it.startswith("/")), "").partition("**")
     is_above = f"{location}/".startswith(tree)

@@ -21,11 +21,14 @@ _SIGNATURE, _SIGNATURE_AT = b"CD001", 0x8001
 async def write_cd(
     attempt: Attempt, machine: Machine, path: str, variables: dict[str, str]
 ) -> Result:
-    """Write a VM's context CD to ``path`` atomically, and delete unused context files.
+    """Write a VM's context CD to ``path`` atomically, and delete unused context files from its
+    directory.
 
-    ``vm_files.provide`` must have fetched the files of FILES_DS. The result has a warning if a path
-    of CONTEXT/FILES was unreadable, but optional or on the former CD. Raises ``Failed`` if ``path``
-    is another kind of disk, or if a variable or file is unusable.
+    The CD has ``variables``, the files of CONTEXT/FILES, and those of FILES_DS, which
+    ``vm_files.provide`` must have fetched. If a path of CONTEXT/FILES cannot be read, its copy on
+    the former CD is used, or an optional path is left out. The result then has a warning.
+
+    Raises ``Failed`` if ``path`` is another kind of disk, or if a variable or file is unusable.
     """
     variables = dict(variables)
     token = variables.pop(TOKEN_FILE, "")

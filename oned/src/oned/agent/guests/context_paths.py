@@ -1,7 +1,7 @@
-"""Copies the files and directories of CONTEXT/FILES from a storage host, for each new CD.
+"""Copies the paths in a VM's CONTEXT/FILES from a storage host, to put them on a new context CD.
 
-What cannot be read is taken from the VM's present CD. So a VM still boots while its storage host
-is down, and an imported one keeps the files that OpenNebula took from its front-end.
+A path that cannot be read is taken from the VM's present CD. So a VM still boots while its storage
+host is down, and an imported one keeps the files that OpenNebula took from its front-end.
 """
 
 from __future__ import annotations
@@ -66,10 +66,11 @@ class Copies:
                 raise type(error)(problem) from error
 
     async def _from_host(self, source: ContextPath) -> dict[str, str]:
-        """Copy a path from its storage host, and return the local copies by name on the CD.
+        """Copy a file or tree from its storage host, and return a map from names on the CD to local
+        paths.
 
-        Their size counts toward the VM's limit. Raises ``Failed`` if the path is not allowed or
-        exceeds a limit.
+        A directory's name ends in a slash, and maps to "". The size counts toward the VM's limit.
+        Raises ``Failed`` if the path is not allowed or exceeds a limit.
         """
         if source["refusal"]:
             raise Failed(source["refusal"])
@@ -126,10 +127,11 @@ class Copies:
         return copy
 
     async def _from_cd(self, pattern: str, taken: set[str]) -> dict[str, str]:
-        """Extract the present CD's entries whose top-level name matches ``pattern``.
+        """Extract the present CD's entries whose top-level name matches ``pattern``, except those
+        in ``taken``.
 
-        Return the copies by name on the CD, without the names in ``taken``. OpenNebula passes a
-        path to a shell, so an imported one may have wildcards.
+        Return a map from names on the CD to the extracted files, with "" for a directory.
+        ``pattern`` may have wildcards, because OpenNebula passed such paths to a shell.
         """
         copies: dict[str, str] = {}
         for name, part in (await iso.contents(partial(self._transfers.read, self._cd))).items():
