@@ -1,6 +1,8 @@
 """The API methods of datastores, ``one.datastore.*``.
 
 Images store their datastore's name too: their package updates it after a ``rename``.
+
+A *draft* collects the writes of one transaction.
 """
 
 from __future__ import annotations
@@ -82,7 +84,10 @@ def _check_level(call: Call, datastore: Datastore) -> None:
 
 
 def _places(datastore: Datastore) -> dict[str, str]:
-    """Return the settings that tell hosts where to connect with their own credentials."""
+    """Return the datastore's connection settings, such as a backup server or Ceph's monitors.
+
+    Only administrators may change these, because hosts use their own credentials to connect.
+    """
     if datastore.is_backup:
         return repositories.places(datastore)
     return datastore.backend.read_settings(datastore)
@@ -95,7 +100,10 @@ def _fixed(datastore: Datastore) -> tuple[object, ...]:
 
 
 def _check_place_rights(call: Call, datastore: Datastore, former: dict[str, str]) -> None:
-    """Refuse non-administrators if the connection settings (``_places``) differ from ``former``."""
+    """Refuse a change of the datastore's connection settings, unless an administrator makes it.
+
+    These are settings such as a backup server or Ceph's monitors. ``former`` has their old values.
+    """
     changed = _places(datastore).items() ^ former.items()
     if changed and not call.caller.is_admin:
         name, _ = min(changed)
@@ -161,8 +169,9 @@ def _check_no_dependents(call: Call, datastore: Datastore) -> None:
 def _check_move(call: Call, datastore: Datastore, *, is_confirmed: bool) -> None:
     """Refuse to point a datastore with images to other storage, unless that is safe.
 
-    It needs a way to reach the storage, an administrator's confirmation that the files were copied,
-    and no pending host action on the former storage.
+    The datastore needs a BRIDGE_LIST, unless it is shared or for backups. An administrator must
+    have confirmed that the files were copied (``is_confirmed``), and no pending host action may use
+    the former storage.
     """
     path = datastore.base_path
     if not (datastore.bridge or datastore.backend.shares_directories or datastore.is_backup):

@@ -107,9 +107,9 @@ class Datastore(Member):
 
     @property
     def has_own_space(self) -> bool:
-        """Whether the datastore's space is measured as one.
+        """Whether the datastore has a single capacity for the entire zone.
 
-        False for a local system datastore, of which each host reports its own part.
+        False for a local system datastore, which has separate space on each host.
         """
         return not self.is_system or self.backend.shares_volumes
 
@@ -131,7 +131,10 @@ class Datastore(Member):
 
     @property
     def storage_host(self) -> str:
-        """The host from which others copy its images; empty when each host has them."""
+        """The host from which other hosts copy the datastore's images.
+
+        Empty for shared, dummy and backup datastores, and if BRIDGE_LIST is not set.
+        """
         return "" if self.backend.shares_volumes or self.is_dummy or self.is_backup else self.bridge
 
     @property

@@ -93,12 +93,15 @@ def check(datastore: Datastore) -> None:
 
 
 def has_backup_files(datastore: Datastore) -> bool:
-    """Whether it is a backup datastore with a driver that stores files."""
+    """Return True for a restic or rsync backup datastore, which stores real files."""
     return datastore.is_backup and datastore.ds_mad in _ADDRESSES
 
 
 def places(datastore: Datastore) -> dict[str, str]:
-    """Return the settings that direct hosts to a machine or a directory."""
+    """Return the template's settings for the backup server, login, S3 bucket and temporary files.
+
+    Empty settings are left out.
+    """
     return checks.given({name: datastore.template.get(name) for name in PLACES})
 
 
@@ -134,7 +137,10 @@ def repository(datastore: Datastore, name: str = "") -> Repository:
 
 
 def scratch(datastore: Datastore) -> str:
-    """Return the directory in which increments are merged."""
+    """Return the temporary directory in which a host merges incremental backups.
+
+    That is RESTIC_TMP_DIR or RSYNC_TMP_DIR, or else the datastore's base path.
+    """
     path = datastore.template.get(f"{datastore.ds_mad.upper()}_TMP_DIR")
     return _DIRECTORY.read(path, datastore.base_path)
 
@@ -142,7 +148,8 @@ def scratch(datastore: Datastore) -> str:
 def with_password(call: Call, given: Repository) -> Repository:
     """Return a copy of a restic repository with its password and S3 keys in clear text.
 
-    The result must never be written to the log. Other repositories are returned unchanged.
+    The result must never be written to the log. ``given`` is returned unchanged if it has another
+    driver, or if its datastore is gone.
     """
     datastore = Datastore.load(call.reader, given["datastore"])
     if datastore is None or given["driver"] != "restic":

@@ -64,12 +64,15 @@ def survey_new(draft: Draft, datastore: Datastore) -> None:
 
 @DELETED.of(Datastore)
 def end(draft: Draft, datastore: Datastore) -> None:
-    """Stop surveying a datastore."""
+    """Delete the datastore's pending survey, so that it no longer holds any backups.
+
+    Backups that were found to differ stay held.
+    """
     _AWAITED.put(draft, datastore.oid, None)
 
 
 def is_unsurveyed(reader: Reader, *, datastore: int, image: int) -> bool:
-    """Whether nobody has checked yet that the files of a backup image still exist."""
+    """Return True if the backup ``image`` still awaits the survey of its datastore."""
     survey = load(reader, datastore)
     if survey is None or image > survey.last_image:
         return False
@@ -77,5 +80,5 @@ def is_unsurveyed(reader: Reader, *, datastore: int, image: int) -> bool:
 
 
 def differs(reader: Reader, image: int) -> bool:
-    """Whether the survey has found other files than a backup image lists."""
+    """Return True if the survey found that the files of backup ``image`` do not match the image."""
     return bool(DIFFERING.get(reader, image))

@@ -49,7 +49,10 @@ def of_number(disk_type: int) -> Backend:
 
 
 def of_order(disk: Disk) -> Backend:
-    """Return the first backend that matches a disk in an order for a host."""
+    """Return the backend for ``disk``, a disk's description as it is sent to a host.
+
+    If several backends share that disk type, the first is returned: ``LOCAL`` for any file.
+    """
     name = disk_types.backend_of(disk.get("volume"))
     return next(it for it in ALL if it.disk_type.backend == name)
 

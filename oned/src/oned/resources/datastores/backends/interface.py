@@ -165,13 +165,17 @@ class Backend(ABC):
     prompts: tuple[Prompt, ...] = ()
 
     def of_image(self, source: str) -> Backend:  # noqa: ARG002
-        """Return the backend of this disk type that handles an image with this SOURCE."""
+        """Return the backend that handles an image with this SOURCE; by default this one.
+
+        Backends that share a disk type, such as thick and thin LVM, override this to choose.
+        """
         return self
 
     def of_disk(self, disk: Mapping[str, str]) -> Backend:  # noqa: ARG002
-        """Return the backend of this disk type that handles this DISK.
+        """Return the backend that handles this DISK; by default this one.
 
-        It may have other capabilities than the backend of the disk's datastore.
+        Backends that share a disk type override this to choose. The result may have other
+        capabilities than the backend of the disk's datastore.
         """
         return self
 
@@ -185,7 +189,7 @@ class Backend(ABC):
             raise internal_error(f"DS_MAD and TM_MAD must both be {driver}, or neither.")
 
     def read_settings(self, datastore: Settings) -> dict[str, str]:
-        """Return the ``settings`` that a datastore has, in canonical form."""
+        """Return the non-empty backend-specific attributes of a datastore, in canonical form."""
         texts = {name: types.bare(datastore.template.get(name)) for name in self.settings}
         return {name: self.settings[name].canonical(text) for name, text in texts.items() if text}
 
@@ -219,7 +223,10 @@ class Backend(ABC):
         return None
 
     def vm_of(self, orphan: str) -> str:
-        """Return the ID of the VM that a reported orphan is named after; else any other text."""
+        """Return the ID of the VM that an orphan's name refers to, or non-numeric text if none.
+
+        The default returns the name itself, since a VM's directory is named by its ID.
+        """
         return orphan
 
     def locate(self, datastore: Settings, name: str) -> Location:  # noqa: ARG002
@@ -267,10 +274,17 @@ class Backend(ABC):
     def bind(
         self, disk: MutableMapping[str, str], vm_id: int, system: Settings, image: Source | None
     ) -> None:
-        """Update ``disk`` for its place in datastore ``system``, and set its ``volume_item``."""
+        """Record in ``disk`` how it is stored when VM ``vm_id`` uses the datastore ``system``.
+
+        A backend with named volumes writes the name to the attribute that ``self.volume_item``
+        names. ``image`` describes the disk's image, and is None for a volatile or imported disk.
+        """
 
     def bind_volatile(self, disk: MutableMapping[str, str], system: Settings) -> None:
-        """For ``bind``: record that a volatile DISK is a volume of this system datastore."""
+        """Copy the system datastore's name, ID and backend settings into a volatile DISK.
+
+        Also sets DISK_TYPE, and the format if the backend supports only one. ``bind`` calls this.
+        """
         disk.update(self.read_settings(system), DATASTORE=system.name, DATASTORE_ID=str(system.oid))
         disk["DISK_TYPE"] = self.disk_type.name
         if self.only_format:
@@ -289,9 +303,10 @@ class Backend(ABC):
         disk["DISK_TYPE"] = "FILE"
 
     def plan_creation(self, disk: Mapping[str, str], snapshots: list[int], order: Disk) -> None:  # noqa: ARG002
-        """Set in ``order`` how the host creates a bound DISK: as a thin clone or as a copy.
+        """Set whether the host creates a bound DISK as a thin clone or as a copy.
 
-        ``snapshots`` are those of the disk's image.
+        Changes ``order``, the disk's description that is sent to the host. ``snapshots`` has the
+        IDs of the image's snapshots.
         """
         order["kind"] = "thin" if order["source"] and self.thin_formats else "copy"
 

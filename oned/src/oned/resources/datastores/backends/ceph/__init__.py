@@ -106,7 +106,11 @@ class CephBackend(Backend):
             disk["DISK_TYPE"] = "RBD"
 
     def bind_imported(self, disk: MutableMapping[str, str], vm_id: int, system: Settings) -> None:
-        """Run ``bind`` for an imported DISK, but keep a volatile one in its original pool."""
+        """Set an imported DISK's RBD_NAME to the volume that OpenNebula has created for it.
+
+        A volatile disk also gets the system datastore's settings, but its name keeps the original
+        pool.
+        """
         pool = disk.get("POOL_NAME") or settings.pool(system)
         if is_volatile := "IMAGE_ID" not in disk:
             self.unbind(disk)

@@ -108,6 +108,7 @@ def location(datastore: Settings, name: str) -> Location:
 
 
 def is_same_cluster(one: Settings, other: Settings) -> bool:
+    """Return True if two datastores name the same Ceph monitors and configuration file."""
     first = connection(one)
     second = connection(other)
     return (set(first["monitors"]), first["config"]) == (set(second["monitors"]), second["config"])

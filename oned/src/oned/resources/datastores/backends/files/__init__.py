@@ -91,7 +91,11 @@ class FileBackend(Backend):
         """Do nothing, because ``bind`` adds no items to a volatile disk."""
 
     def plan_creation(self, disk: Mapping[str, str], snapshots: list[int], order: Disk) -> None:
-        """Mark ``order`` as a thin clone if the DISK is one, or else add the image's snapshots."""
+        """Complete ``order``, the description from which a host creates the DISK.
+
+        A thin disk gets the kind "thin". Any other gets ``snapshots``, the IDs of its image's
+        snapshots, if there are any.
+        """
         # A stored DISK may have a VOLUME_TYPE that its user wrote, but then not this LN_TARGET.
         if disk.get("LN_TARGET") == "NONE" and disk.get("VOLUME_TYPE") == "THIN":
             order["kind"] = "thin"
