@@ -149,9 +149,10 @@ def _pairs(content: Content, link: Link) -> set[tuple[int, int]]:
 
 
 def _check_link(content: Content, link: Link, rows: set[tuple[int, int]]) -> Iterator[Finding]:
-    """Yield findings for the link's dangling references, and where targets list wrong sources.
+    """Yield findings for references to missing targets, and for wrong lists of sources.
 
-    ``rows`` has the (target ID, source ID) pairs that are stored in ``object_references``.
+    ``link.may_dangle`` may allow a missing target. ``rows`` has the link's (target ID, source ID)
+    pairs from the table ``object_references``.
     """
     targets = content.pools[link.target]
     path = link.relation.partition("/")[2]
@@ -190,9 +191,10 @@ def _check_link(content: Content, link: Link, rows: set[tuple[int, int]]) -> Ite
 
 
 def _forget(content: Content, link: Link, source: Key, target: int) -> Iterator[Fix]:
-    """Yield the fix that removes a reference to a missing target, or points it to a fallback.
+    """Yield the fix for a reference from ``source`` to the missing object ``target``.
 
-    Yield nothing if the source object is of no use without its target.
+    An ID in a list is removed, and a single ID is replaced by ``link.fallback``. Yield nothing if
+    neither applies, because the source is then of no use without its target.
     """
     if isinstance(link.named_in, str):
         if target in content.pools[source.table][source.oid].ids(link.named_in):
@@ -212,7 +214,11 @@ def _check_vdcs(content: Content, groups: set[tuple[int, int]]) -> Iterator[Find
 
 
 def _check_accounts(content: Content) -> Iterator[Finding]:
-    """Yield findings for users' missing or unlisted groups, and group admins who are no members."""
+    """Yield findings for inconsistent group memberships.
+
+    These are a user's group that does not exist, a primary group that is absent from the user's
+    GROUPS, and a group administrator who is not a member.
+    """
     users = content.pools[USER]
     groups = content.pools[GROUP]
     for user in users.values():

@@ -23,8 +23,8 @@ def disk_mb(disk: Items) -> int:
 
 
 def disk_type(disk: Items) -> disk_types.DiskType:
-    """Return the storage backend's description of a disk, by its DISK_TYPE and TM_MAD.
+    """Return the ``DiskType`` for a disk's DISK_TYPE and TM_MAD, which says how it is stored.
 
-    Only this description is shared with the checked code. All counting is fsck's own.
+    fsck shares only this lookup with the code that it checks. It does all counting itself.
     """
     return disk_types.named(disk.text("DISK_TYPE")).with_driver(disk.text("TM_MAD"))

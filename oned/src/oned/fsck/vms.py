@@ -1,4 +1,7 @@
-"""Checks the rows that belong to a VM: operation, history, groups and its form in lists."""
+"""Checks the rows that belong to a VM: operation, history, groups and abridged XML for lists.
+
+An *operation* is the stored progress of a life cycle action, such as a migration.
+"""
 
 from __future__ import annotations
 
@@ -69,7 +72,10 @@ def _group_members(content: Content) -> Iterator[tuple[int, int, str, int, int]]
 
 
 def _check_operations(content: Content) -> Iterator[Finding]:
-    """Yield findings for ended VMs with an open operation, and VMs in transition without one."""
+    """Yield findings for ended VMs with an open operation, and VMs in transition without one.
+
+    A VM that is marked READ_ONLY needs no operation.
+    """
     kinds = dict(content.select("operations", "vm, kind"))
     for oid, vm in content.pools[VM].items():
         state = vm.state

@@ -1,8 +1,11 @@
 """Stores a restored zone's progress in comparing its database with what its hosts really run.
 
-A *source* is a host or shared datastore that has yet to be compared. A VM's *standing* is its
-result so far. A VM's *record* is the description of it that is kept on its host or datastore. While
-the comparison is *open*, calls that could collide with an unknown VM wait or are refused.
+A *source* is a host or shared datastore that has yet to be compared. It is *awaited* unless it was
+fenced, given up by an administrator, or added after the restore. A VM's *standing* is its result so
+far: CONFIRMED if it matches the database. A VM's *record* is the description of it that is kept on
+its host or datastore. While the comparison is *open*, calls that could collide with an unknown VM
+wait or are refused. A *draft* collects the writes of one API call, which are committed later as one
+transaction.
 
 ``oned.resources.zone.restores`` does the comparing. The rows are written at every zone level,
 because a backup may be of any: a server that does not know them ignores them.
@@ -147,17 +150,20 @@ def put_source(draft: Draft, host: Source) -> None:
 
 
 def sources(reader: Reader) -> list[Source]:
-    """Return the hosts that are not compared, sorted by name."""
+    """Return the hosts and shared datastores that have yet to be compared, sorted by name."""
     return sorted(SOURCES.values(reader), key=lambda host: host.name)
 
 
 def awaited(reader: Reader) -> list[Source]:
-    """Return the hosts that are neither compared, fenced nor given up."""
+    """Return the sources that the comparison still waits for, sorted by name."""
     return [host for host in sources(reader) if host.status is Status.AWAITED]
 
 
 def is_at_rest(reader: Reader) -> bool:
-    """Whether the comparison has ended, or each source that it awaits has failed to answer."""
+    """Return True if the comparison is not open, or is stalled.
+
+    It is stalled if at least one source is awaited, and all awaited sources have failed to answer.
+    """
     if not is_open(reader):
         return True
     hosts = awaited(reader)
@@ -205,7 +211,12 @@ def set_standing(draft: Draft, vm_id: int, new: Standing) -> None:
 
 
 def may_write_record(reader: Reader, vm_id: int, hostname: str) -> bool:
-    """Whether a VM's record on a host may be replaced: the comparison needs it no more."""
+    """Return True if a VM's record on the host ``hostname`` may be overwritten.
+
+    For a confirmed VM, the host must not be an awaited or fenced source. For an undecided VM, the
+    comparison must have ended, and the host must not be a source at all. The comparison still needs
+    all other records.
+    """
     current = standing(reader, vm_id)
     if current is Standing.CONFIRMED:
         return not holds_orders(reader, hostname)
@@ -214,13 +225,20 @@ def may_write_record(reader: Reader, vm_id: int, hostname: str) -> bool:
 
 
 def wait_for_answers(call: Call) -> None:
-    """Delay a client's call while hosts are being compared. The call is then decided again."""
+    """Suspend a client's call while the comparison is open, until it ends or stalls.
+
+    The call's handler is aborted by an exception, and runs again after the wait. This function then
+    returns normally. The server's own calls never wait.
+    """
     if call.author is not SERVER and is_open(call.reader):
         call.reader.ask(Target(SSH, ""), cast("Query", {"query": AWAIT_QUERY}))
 
 
 def describe_wait(hosts: Sequence[Source]) -> str:
-    """Say what the zone waits for, and which command ends the wait."""
+    """Return a message that names the awaited ``hosts`` and the command that ends the wait.
+
+    Without hosts, the message only advises to try again shortly.
+    """
     if not hosts:
         return "The restored zone is finishing the comparison with its hosts: try again shortly"
     names = ", ".join(host.name for host in hosts[:_HOSTS_NAMED])
@@ -233,16 +251,21 @@ def describe_wait(hosts: Sequence[Source]) -> str:
 
 
 def refusal(call: Call, risk: str, hosts: Sequence[Source]) -> Failure:
-    """Build the failure that refuses a call because of ``risk``, naming the awaited ``hosts``.
+    """Return the failure that refuses a call: the text ``risk``, and the awaited ``hosts``.
 
-    A client's call is first delayed and retried, as in ``wait_for_answers``.
+    While the comparison is open, a client's call is first suspended and run again, so it is refused
+    only if waiting did not help.
     """
     wait_for_answers(call)
     return action_error(f"{risk}. {describe_wait(hosts)}")
 
 
 def require_compared(call: Call, clusters: Collection[int], risk: str) -> None:
-    """Raise ``Failure`` while a hypervisor of one of these clusters is awaited."""
+    """Raise ``Failure`` if the open comparison awaits a hypervisor that may be in ``clusters``.
+
+    The message begins with ``risk``. Before it fails, a client's call waits for the comparison and
+    is run again.
+    """
     if is_open(call.reader):
         hosts = [host for host in awaited(call.reader) if host.may_run(clusters)]
         if hosts:

@@ -1,6 +1,7 @@
-"""Records *leaps*: periods in which the zone's time was behind, until it jumped forward.
+"""Records *leaps*: periods in which the zone's clocks were slow, until they were set forward.
 
-Timestamps from such a period are not rewritten. Billing and retention convert them on reading.
+A leap is *undone* if the clocks were later set back again. Timestamps from a leap are not
+rewritten. Billing and retention convert them on reading.
 """
 
 from __future__ import annotations
@@ -21,10 +22,10 @@ class Leaps:
     """The stored leaps and the latest one, without those that the clocks have taken back."""
 
     def __init__(self, call: Call) -> None:
-        """Read the leaps into ``stored``, and compute those that are ``valid``.
+        """Load the stored leaps into ``self.stored``, and those not undone into ``self.valid``.
 
-        These include this server's latest leap, and exclude those undone by setting the clocks
-        back.
+        ``self.valid`` also gets the latest leap that this server has observed, if it began after
+        all the others.
         """
         text = attributes.read(call.reader, NAME) or "[]"
         self.stored = [Leap(*fields) for fields in json.loads(text)]
@@ -51,9 +52,10 @@ class Leaps:
 
 
 def record_leaps(call: Call) -> None:
-    """Set the call's change to store the latest leap and drop undone ones, if there are any.
+    """Make ``call`` store the latest leap and delete undone ones, if that changes anything.
 
-    An undone leap must be dropped before its date comes, or it would count again.
+    Only the last ``KEPT`` leaps are kept. An undone leap must be deleted before its date comes, or
+    it would count again.
     """
     leaps = Leaps(call)
     if leaps.valid != leaps.stored:

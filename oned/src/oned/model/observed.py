@@ -40,7 +40,11 @@ class Observed:
     """Reads this server's ``one_key``, which may be newer than the key that it has loaded."""
 
     def end_term(self) -> None:
-        """Clear order progress, host reports and unwritten records, which only a leader updates."""
+        """Clear the data that only a leader updates, when this server stops leading.
+
+        That is the progress of work sent to hosts, the hosts' last reports, and the IDs of VMs
+        whose recovery records could not be written. Monitoring samples stay.
+        """
         self.orders.clear()
         self.hosts.clear()
         self.unwritten_records.clear()

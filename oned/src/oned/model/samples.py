@@ -1,4 +1,9 @@
-"""Monitoring samples. Every server keeps them outside the log, and no decision depends on them."""
+"""Holds the monitoring samples of hosts and VMs.
+
+Every server keeps them outside the Raft log, and no replicated change depends on them. An object's
+*current* sample is its latest, held in memory. *Saved* samples are on disk. An argument ``kind`` is
+``HOST`` or ``VM``.
+"""
 
 from __future__ import annotations
 
@@ -166,19 +171,23 @@ class Samples:
 
     def expire(self, before: int) -> None:
         """Drop the current samples that were taken before the time ``before``."""
-        self.hosts = {oid: it for oid, it in self.hosts.items() if it.time >= before}
-        self.vms = {oid: it for oid, it in self.vms.items() if it.time >= before}
+        self.hosts = {oid: sample for oid, sample in self.hosts.items() if sample.time >= before}
+        self.vms = {oid: sample for oid, sample in self.vms.items() if sample.time >= before}
 
     def current(self, kind: int, oid: int) -> Sample | None:
         """Return the current sample of a host or VM, or None. ``kind`` is ``HOST`` or ``VM``."""
         return self.vms.get(oid) if kind == VM else self.hosts.get(oid)
 
     def ids(self, kind: int, after: int) -> list[int]:
-        """List the objects that have a current sample, or one that was saved after a time."""
+        """Return the sorted IDs of objects with a current sample, or a saved one newer than
+        ``after``.
+        """
         return sorted({*(self.vms if kind == VM else self.hosts), *self.saved_ids(kind, after)})
 
     def newest(self, kind: int, oid: int, after: int) -> Sample | None:
-        """Return the current sample, or else the last one that was saved after a time."""
+        """Return an object's current sample, else its last saved one newer than ``after``, else
+        None.
+        """
         return self.current(kind, oid) or self.last_saved(kind, oid, after)
 
     def series(self, kind: int, oid: int, after: int) -> Iterator[list[Sample]]:

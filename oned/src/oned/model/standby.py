@@ -75,7 +75,10 @@ class Standby(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def knows_primary(self) -> bool:
-        """Whether the primary's oneadmin user and ENDPOINT are both recorded."""
+        """Whether this state has copies of the primary zone's ENDPOINT and of its user oneadmin.
+
+        They are kept here because the standby has its own endpoint and administrator's password.
+        """
         return self.admin is not None and self.endpoint is not None
 
     def row(self) -> attributes.Attribute:
@@ -100,7 +103,10 @@ def was_promoted(reader: Reader) -> bool:
 
 
 def has_handed_over(reader: Reader) -> bool:
-    """Whether this zone has handed over. Its standbys and restored copies have not."""
+    """Return True if this zone is a primary that has handed over to its standby.
+
+    A standby or restored copy that merely has a copy of the handover's row gets False.
+    """
     history = attributes.read(reader, HANDOVER)
     return history is not None and history == zone_history.read(reader)
 

@@ -136,9 +136,9 @@ class State(Enum):
 
     @property
     def without_backup(self) -> State:
-        """RUNNING or POWEROFF for the corresponding backup state; otherwise this state.
+        """RUNNING for BACKUP, POWEROFF for BACKUP_POWEROFF, and otherwise the state itself.
 
-        Other operations go by this state, because they take precedence over a backup.
+        Other VM operations check this value, because they take precedence over a backup.
         """
         if self.is_backup:
             return State.RUNNING if self is State.BACKUP else State.POWEROFF
@@ -146,7 +146,7 @@ class State(Enum):
 
     @property
     def is_changing(self) -> bool:
-        """Whether an operation is under way that will end by itself."""
+        """Whether the state is transient: ACTIVE, but not RUNNING, UNKNOWN or a failure."""
         return self.value[0] == ACTIVE and not (
             self.is_failure or self in (State.RUNNING, State.UNKNOWN)
         )

@@ -75,7 +75,7 @@ class Zone(PoolObject):
         self.servers[server_id] = {"ENDPOINT_GRPC": "", **attributes, "ID": str(server_id)}
 
     def normalize_template(self) -> None:
-        """After an update, drop the SERVER vectors, and make sure that ENDPOINT is not empty."""
+        """Remove SERVER from the template, and set a missing or empty ENDPOINT to "-"."""
         self.template.remove("SERVER")
         if not self.template.get("ENDPOINT"):
             self.template.set("ENDPOINT", NO_ENDPOINT)
@@ -118,7 +118,7 @@ def server_fault(attributes: Mapping[str, str], zone: Zone) -> str | None:
 
 
 def with_scheme(endpoint: str, scheme: str) -> str:
-    """Return the URL of the same port with another scheme."""
+    """Return the URL ``endpoint`` with another ``scheme``. An implied port is made explicit."""
     url = urlsplit(endpoint)
     implied = "" if url.port else f":{443 if url.scheme == 'https' else 80}"
     return url._replace(scheme=scheme, netloc=url.netloc + implied).geturl()

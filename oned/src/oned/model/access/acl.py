@@ -90,7 +90,7 @@ class Rule:
         return replace(self, oid=oid)
 
     def is_individual(self, kind: ObjectType) -> bool:
-        """Whether the rule is about single objects of ``kind``."""
+        """Return True if the rule covers the type ``kind``, and selects an object by its ID."""
         return bool(self.resource & kind and self.resource & INDIVIDUAL)
 
     def is_within(self, groups: frozenset[int]) -> bool:
@@ -98,9 +98,10 @@ class Rule:
         return bool(self.resource & GROUP) and self.resource & ID in groups
 
     def reaches(self, other: Rule) -> bool:
-        """Return True if this rule's object selector and zone each equal ``other``'s, or are "all".
+        """Return True if this rule selects at least the objects and the zone that ``other`` does.
 
-        Users, object types and rights are not compared.
+        The object selector and the zone must each be "all", or the same as in ``other``. Users,
+        object types and rights are not compared.
         """
         objects = KINDS | ID
         same_or_all = self.resource & objects in (ALL, other.resource & objects)
