@@ -2,6 +2,10 @@
 
 While a host has this row it gets no placements, and its orders are held back.
 ``oned.resources.reactions.fencing`` makes the decisions.
+
+To *fence* a failed host is to power it off, or to put it on the storage's blocklist. Each is a
+*job*, which other hosts attempt in turn. An *order* is a stored action that the leader sends to a
+host after the commit.
 """
 
 from __future__ import annotations
@@ -130,7 +134,10 @@ def is_off(reader: Reader, host_id: int) -> bool:
 
 
 def save(draft: Draft, fence: Fence) -> None:
-    """Store a fencing state and apply it to its host with ``show``, unless it is unchanged."""
+    """Store a fencing state, and update the host's FENCE_STATE and FENCE_ERROR.
+
+    A MONITORED host goes to ERROR. Does nothing if the same state is already stored.
+    """
     row = _Row(fence.host_id, msgspec.json.encode(fence).decode())
     if draft.get(FENCES, fence.host_id) != row:
         draft.put(FENCES, row)

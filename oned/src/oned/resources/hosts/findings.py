@@ -70,7 +70,10 @@ def record(call: Call, oid: int, found: Findings, reported: Sequence[str]) -> No
 
 
 def show(host: Host, found: Findings, reported: Sequence[str]) -> None:
-    """Set or remove a host's WARNING: the ``reported`` warnings, followed by the findings."""
+    """Set or remove a host's WARNING: the ``reported`` warnings, followed by the findings.
+
+    A dummy host shows only the ``reported`` warnings.
+    """
     if host.vm_mad == DUMMY:  # It may have been a real host when it was checked.
         found = Findings()
     lines = [*xml.printable("\n".join(reported)).splitlines()]

@@ -1,6 +1,9 @@
 """A host's NUMA nodes and PCI devices, and what VMs have booked of them.
 
 They have their own tables, because a host's body is written again for every VM that it gets.
+
+The nodes and devices are the host's *inventory*. A *cell* is the CPUs and memory of one host node
+that back one NUMA node of a guest.
 """
 
 from __future__ import annotations
@@ -146,7 +149,11 @@ def load(call: Call, oid: int) -> str:
 
 
 def record(call: Call, oid: int, reported: Inventory) -> None:
-    """Store a host's inventory if it has changed."""
+    """Store a host's inventory if it has changed.
+
+    Invalid devices are dropped, as are nodes and devices beyond the limits. Does nothing until all
+    servers support inventories.
+    """
     devices = list(filter(_is_valid, reported["devices"][:DEVICES_MAX]))
     kept = Inventory(nodes=reported["nodes"][:NODES_MAX], devices=devices)
     body = msgspec.json.encode(kept).decode()
@@ -169,7 +176,7 @@ def _is_valid(device: Device) -> bool:
 
 
 def device_items(device: Device) -> dict[str, str]:
-    """The items that describe a device in the PCI vectors of both hosts and VMs."""
+    """Return a device's attributes, such as ADDRESS and VENDOR, for a host's or VM's ``PCI``."""
     address = device["address"].replace(".", ":")
     return {
         **dict(zip(("DOMAIN", "BUS", "SLOT", "FUNCTION"), address.split(":"), strict=True)),

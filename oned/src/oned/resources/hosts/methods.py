@@ -70,7 +70,11 @@ def _cascade(draft: Draft, host: Host) -> None:
 
 
 def _updated(call: Call, host: Host, old: Template) -> None:
-    """Validate a host's new template, restore its fencing state, and recompute its capacity."""
+    """Validate a host's new template, and recompute its capacity.
+
+    FENCE_STATE and FENCE_ERROR are reset from the stored fencing state, so an update cannot change
+    them.
+    """
     defaults.check(call, host, old)
     ha_settings.check_host(call, host.template, old)
     dedication_settings.check_level(call, host.template, old)

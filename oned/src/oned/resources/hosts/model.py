@@ -55,7 +55,7 @@ _DRIVER = types.Choice(*DRIVERS)
 
 
 def target_of(name: str, vm_mad: str) -> Target | None:
-    """Return where a host's orders go; None if there is no driver for its VM_MAD."""
+    """Return the driver and name by which the leader reaches a host; None for an unknown VM_MAD."""
     driver = DRIVERS.get(vm_mad)
     return Target(driver, name) if driver else None
 
@@ -149,8 +149,9 @@ class Host(PoolObject):
         self.share["VMS_THREAD"] = VMS_THREAD.read(per_thread, 1) or 1
 
     def normalize_template(self) -> None:
-        """Take the drivers from the template's IM_MAD and VM_MAD, and restore any that is
-        missing.
+        """Set ``im_mad`` and ``vm_mad`` from the template, and write them back in canonical form.
+
+        A driver that the template omits keeps its current value.
         """
         self.im_mad = _DRIVER.canonical(self.template.get("IM_MAD") or self.im_mad)
         self.vm_mad = _DRIVER.canonical(self.template.get("VM_MAD") or self.vm_mad)

@@ -42,6 +42,6 @@ def parse(body: str) -> Outline:
 
 
 def load(reader: Reader, oid: int) -> Outline | None:
-    """Return the outline of host ``oid``, or None if it does not exist."""
+    """Return the name, state, driver and cluster of host ``oid``, or None if it is missing."""
     row = Host.KIND.rows.read(reader, (oid,))
     return parse(str(row[2])) if row else None

@@ -45,8 +45,8 @@ ADDRESSES_MAX = 256
 def record_addresses(call: Call, oid: int, reported: list[str]) -> None:
     """Store a host's IP addresses, if they have changed.
 
-    If there are too many, or one is invalid, none is stored: blocklisting only some of them would
-    not fence the host.
+    If there are too many, or one is invalid, an empty list is stored: blocklisting only some of
+    them would not fence the host. Does nothing until all servers support this table.
     """
     row = Addresses(call.load(Host, oid).oid, "")
     if len(reported) <= ADDRESSES_MAX:

@@ -77,7 +77,10 @@ def record(call: Call, oid: int, report: Report) -> None:
 
 
 def record_error(call: Call, oid: int, reason: str) -> None:
-    """Record that the host cannot be reached."""
+    """Put an unreachable host in state ERROR, with ``reason`` as its ERROR attribute.
+
+    A disabled host keeps its state, and an offline host is not changed.
+    """
     host = call.load(Host, oid)
     _write(call, host, host.body(), reason)
 
@@ -149,9 +152,10 @@ def _list_strays(call: Call, host: Host, report: Report) -> None:
 
 
 def _write(call: Call, host: Host, before: str, error: str) -> None:
-    """Set a host's ERROR and state from ``error``, and save it if it differs from ``before``.
+    """Set the host's ERROR attribute, and save the host if its XML differs from ``before``.
 
-    Does nothing for an offline host. A disabled one stays disabled.
+    The state becomes ERROR if ``error`` is not empty or the host is being fenced, and otherwise
+    MONITORED. A disabled host keeps its state. Does nothing for an offline host.
     """
     if host.state == OFFLINE:
         return

@@ -88,8 +88,10 @@ class _Volumes(Backend):
         return THIN_COPIES if checks.is_yes(disk, THIN) else THICK_COPIES
 
     def plan_creation(self, disk: Mapping[str, str], snapshots: list[int], order: Disk) -> None:
-        """Set in ``order`` whether the disk is cloned or copied, and its thin pool if it has
-        one.
+        """Complete ``order``, the description from which a host creates the DISK.
+
+        Sets whether the disk is a thin clone or a copy, and names the VM's thin pool unless the
+        disk is thick. ``snapshots`` is unused.
         """
         super().plan_creation(disk, snapshots, order)
         if self.can_snapshot:
@@ -103,9 +105,12 @@ class _Volumes(Backend):
         etree.SubElement(node, "backingStore")
 
     def recognize(self, disk: MutableMapping[str, str]) -> None:
-        """Normalize the items of a DISK from OpenNebula, if its TM_MAD selects this backend.
+        """Normalize the attributes of a DISK imported from OpenNebula, if it has this backend's
+        TM_MAD.
 
-        Only TM_MAD is reliable: Sunstone sets DISK_TYPE=FILE, and 7.2 has other targets.
+        Sets DISK_TYPE and related attributes, and removes LV_NAME. Only TM_MAD is reliable:
+        Sunstone sets DISK_TYPE=FILE, and OpenNebula 7.2 has other values for LN_TARGET and
+        CLONE_TARGET.
         """
         if (driver := disk.get("TM_MAD", "").lower()) not in self.tm_mads:
             return
@@ -120,9 +125,9 @@ class _Volumes(Backend):
             disk["TYPE"] = kinds.get(disk["TYPE"].upper(), disk["TYPE"])
 
     def bind_imported(self, disk: MutableMapping[str, str], vm_id: int, system: Settings) -> None:
-        """Record an imported DISK's volume with ``bind``, but keep its LVM_THIN_ENABLE.
+        """Set an imported DISK's LV_NAME and other volume attributes, but keep its LVM_THIN_ENABLE.
 
-        A volatile disk stays thin or thick, whatever its datastore says today.
+        So a volatile disk stays thin or thick, regardless of its datastore's current setting.
         """
         is_thin = disk.get(THIN, "")
         self.bind(disk, vm_id, system, None)
@@ -140,7 +145,8 @@ class _Clones(_Volumes):
     def measure(self, datastore: Settings) -> Measure:
         """Build the query by which a host measures the datastore's volume group.
 
-        A system datastore falls back to its directory. An image datastore also lists orphans.
+        For a system datastore without a group, the host measures its directory. For an image
+        datastore, the host also lists the volumes that belong to no live VM.
         """
         query = super().measure(datastore)
         if datastore.is_system:  # It needs a group only for VMs without an image.

@@ -1,4 +1,7 @@
-"""Compares the logical volumes that hosts see, and have active, with OpenNebula's database."""
+"""Compares the logical volumes that hosts see, and have active, with OpenNebula's database.
+
+This runs before an imported zone is activated. A *remark* is a finding for the administrator.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +33,8 @@ Listing = Mapping[str, _Lv]
 def _judge(volumes: Sequence[OldVolume], answers: Mapping[str, Sequence[str]]) -> Iterator[Remark]:
     """Yield remarks on missing or wrongly active volumes, and on hosts that cannot use LVM.
 
-    ``volumes`` come from the database, and ``answers`` has each host's output of ``_SCRIPT``.
+    ``volumes`` come from the database. ``answers`` has each host's output of ``_SCRIPT``, which
+    lists its logical volumes.
     """
     listings = {host: _parse(lines) for host, lines in answers.items() if "listed" in lines}
     for host in sorted({it.adopter for it in volumes} & answers.keys()):
@@ -71,7 +75,11 @@ def _parse(lines: Sequence[str]) -> Listing:
 
 
 def _compare(volume: OldVolume, found: Listing) -> Iterator[Remark]:
-    """Yield remarks if a disk links elsewhere, or a host's listing lacks it or a snapshot."""
+    """Yield remarks on how ``volume`` differs from ``found``, the volumes that a host sees.
+
+    Reports a VM's disk file that is not a link to the volume, or else a missing volume, or else
+    each missing snapshot.
+    """
     device = f"/dev/{volume.name}"
     if volume.link not in (None, device):
         yield Remark(
@@ -89,9 +97,11 @@ def _compare(volume: OldVolume, found: Listing) -> Iterator[Remark]:
 
 
 def _strays(host: str, found: Listing, volumes: Sequence[OldVolume]) -> Iterator[Remark]:
-    """Yield remarks, with remedies, for those ``volumes`` that are active on ``host``.
+    """Yield remarks, with remedies, for volumes that are wrongly open or active on ``host``.
 
-    None of them belongs there. Hosts activate thick volumes at boot.
+    ``volumes`` are those that do not belong on that host, and ``found`` is the host's listing. An
+    active thin pool of theirs is reported too, unless one of its volumes is open. Hosts activate
+    thick volumes at boot.
     """
     idle: list[str] = []
     pools: dict[str, OldVolume] = {}
@@ -122,9 +132,11 @@ def _strays(host: str, found: Listing, volumes: Sequence[OldVolume]) -> Iterator
 
 
 def _discard(pool: str, members: Sequence[str], *, has_device: bool) -> str:
-    """Build the command that drops a pool's devices.
+    """Return the shell command that removes a thin pool's device-mapper devices from a host.
 
-    It avoids lvchange, because a pool writes its outdated metadata when it is deactivated.
+    ``members`` are the pool's active volumes, and ``has_device`` says that the pool itself is
+    active. The command avoids lvchange, because a pool writes its outdated metadata when it is
+    deactivated.
     """
     base = mapped_name(pool)
     devices = list(map(mapped_name, members))
