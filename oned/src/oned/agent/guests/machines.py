@@ -1,7 +1,8 @@
 """The basic actions on VMs: prepare, boot, stop, restart, save and clean up.
 
-``work`` holds the arguments of the leader's order, and ``attempt`` is this agent's run of it. Each
-action inspects the host first, so it can continue an interrupted attempt.
+``work`` holds the arguments of the leader's order, and ``attempt`` is this agent's run of it. The
+host's *journal* keeps notes about the order across crashes. Each action inspects the host first, so
+it can continue an interrupted attempt.
 """
 
 from __future__ import annotations
@@ -216,8 +217,8 @@ async def destroy(attempt: Attempt, work: Control) -> Result:
 async def restart(attempt: Attempt, work: Control) -> Result:
     """Reboot or reset a guest, as the order says, after resuming it if it is paused or asleep.
 
-    Raises ``Failed`` if it is not running, and ``Uncertain`` if an interrupted attempt may have
-    done it.
+    Raises ``Failed`` if the guest is off or cannot be resumed, and ``Uncertain`` if an interrupted
+    attempt may already have restarted it.
     """
     system = attempt.system
     machine = work["machine"]
@@ -268,7 +269,10 @@ async def save(attempt: Attempt, work: Save) -> Result:
 async def save_disk(
     attempt: Attempt, machine: Machine, name: str, image: Location, disk_format: str = ""
 ) -> None:
-    """Replace a persistent image with a copy of a disk that no guest has open."""
+    """Replace the persistent ``image`` and its snapshots with a copy of the VM's disk ``name``.
+
+    No guest may have the disk open. A disk that this order has already saved is skipped.
+    """
     if attempt.noted(f"saved {name}"):
         return
     if disk := _volumes(machine).get(name):
@@ -308,10 +312,11 @@ def require_not_issued(attempt: Attempt) -> None:
 
 
 async def note_issued(attempt: Attempt) -> None:
-    """Record in the journal that a command which must not be repeated is about to be sent.
+    """Record in the journal that a command which must not be repeated, such as a boot, is about to
+    be sent.
 
-    Then call ``attempt.check``. If that raises ``Stale``, the note is withdrawn, so that the next
-    leader's attempt can send the command.
+    Then raise if this attempt may no longer act. If the cause is a newer leader (``Stale``), the
+    note is withdrawn, so that the new leader's attempt can send the command.
     """
     await attempt.note("issued", True)
     try:

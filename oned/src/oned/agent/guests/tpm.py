@@ -34,7 +34,10 @@ async def stop(attempt: Attempt, machine: Machine) -> None:
 
 @asynccontextmanager
 async def started(attempt: Attempt, machine: Machine) -> AsyncIterator[None]:
-    """Start the emulator, and stop it again if the block fails to start the domain."""
+    """Start the emulator if the VM needs one, for a block that starts the VM's domain.
+
+    If the block raises ``Failed`` and leaves no domain, the emulator is stopped again.
+    """
     await start(attempt, machine)
     try:
         yield
@@ -44,7 +47,10 @@ async def started(attempt: Attempt, machine: Machine) -> AsyncIterator[None]:
 
 
 async def _is_unused(attempt: Attempt, machine: Machine) -> bool:
-    """Whether the VM has a TPM, and no domain on this host."""
+    """Return True if the VM has a TPM and no domain on this host.
+
+    It is always False for the stored files of a stopped or undeployed VM.
+    """
     if TPM_STATE not in machine.get("state_files", ()) or machine.get("is_stored"):
         return False
     return machine["uuid"] not in (await attempt.system.domains()).values()

@@ -15,7 +15,11 @@ class DomainWatch:
         self._due: float | None = clock()
 
     async def may_have_changed(self) -> bool:
-        """Return True at first, and if the domains may have changed since it last did so."""
+        """Return True if the caller should list the domains again, because they may have changed.
+
+        That is so on the first call, after each change, and once more a second later. If changes
+        cannot be detected, it is so every second.
+        """
         version = await self._system.domains_version()
         if version != self._version:
             # The version may be a moment ahead of libvirt's list: look now, and once more.

@@ -27,16 +27,20 @@ def is_confined(domain: ET.Element) -> bool:
 
 
 def granted_socket(name: str) -> str:
-    """Return a path for a socket that only the domain with this name may use; empty if none.
+    """Return a socket path that AppArmor lets only the domain ``name`` use, for its TPM emulator.
 
-    The profile omits the socket of an external TPM. It has this one, which libvirt no longer uses.
+    Return "" if the agent cannot write to libvirt's state directory. The profile omits the socket
+    of an external TPM, but allows this former monitor socket, which libvirt no longer uses.
     """
     is_ours = os.access(_LIBVIRT_STATE, os.W_OK)
     return f"{_LIBVIRT_STATE}/domain-{name}/monitor.sock" if is_ours else ""
 
 
 def reopens_mirror(disk: ET.Element) -> bool:
-    """Whether QEMU opens the mirror of a disk again, by its path, when it switches to it."""
+    """Return True if QEMU reopens the target of this disk's block copy by its path when it pivots.
+
+    That is so if the disk is read-only or not qcow2. The profile must then still allow that path.
+    """
     return disk.find("driver[@type='qcow2']") is None or disk.find("readonly") is not None
 
 
@@ -44,7 +48,7 @@ async def renew_profile(domain: ET.Element, lock: Lock) -> None:
     """Make libvirt regenerate a confined domain's profile for the current paths of its disks.
 
     libvirt has no call for that. So this starts a block copy that QEMU refuses, and libvirt's
-    clean-up rewrites the profile.
+    clean-up rewrites the profile. Nothing happens if every disk already has a block copy.
     """
     idle = [disk for disk in domain.iterfind("devices/disk[source]") if disk.find("mirror") is None]
     devices = [target.attrib["dev"] for disk in idle for target in disk.iterfind("target")]

@@ -1,6 +1,7 @@
 """Backs up disks: through libvirt's backup job while a guest runs, and otherwise with qemu-img.
 
 A *checkpoint* is a dirty bitmap in a qcow2 file. A *chain* is a full copy and its increments.
+Programs inherit ``lock``, so that it stays held for as long as they run.
 """
 
 from __future__ import annotations
@@ -34,7 +35,10 @@ _BACKUP = "9"
 
 class _Backups:
     async def checkpoints(self, file: DiskFile) -> dict[str, bool] | None:
-        """Return by name whether each checkpoint is valid, or None if the file supports none."""
+        """Return a map from the name of each checkpoint in ``file`` to whether it is valid.
+
+        Return None if the file's format does not support checkpoints.
+        """
         details = (await disk_files.image_info(file.path, file.format)).get("format-specific", {})
         if details.get("data", {}).get("compat") != "1.1":
             return None
@@ -76,10 +80,11 @@ class _Backups:
     async def start_job(
         self, copies: Mapping[DiskFile, str], since: str, checkpoint: str, lock: Lock
     ) -> None:
-        """Start a running domain's job that copies each disk, as it is now, to its given path.
+        """Start a backup job that copies a running domain's disks as they are now.
 
-        If ``since`` names a checkpoint, only the changes after it are copied. A new checkpoint is
-        added unless ``checkpoint`` is empty.
+        ``copies`` maps each disk to the path of the qcow2 file to create. If ``since`` names a
+        checkpoint, only the changes after it are copied. A new checkpoint is added unless
+        ``checkpoint`` is empty.
         """
         backup = ET.Element("domainbackup", mode="push")
         (uuid,) = {file.uuid for file in copies}

@@ -65,13 +65,16 @@ class _Bridges:
         return [info["local"] for link in links for info in link.get("addr_info", ()) if info]
 
     async def ports(self, bridge: str) -> list[str]:
+        """Return the sorted names of a Linux bridge's ports."""
         return sorted(path.name for path in (_INTERFACES / bridge).glob("brif/*"))
 
     async def create_bridge(self, name: str, lock: Lock) -> None:
         await _link(lock, "add", "name", name, "type", "bridge")
 
     async def create_uplink(self, uplink: Uplink, lock: Lock) -> None:
-        """Create the VLAN or VXLAN device of an uplink."""
+        """Create the VLAN or VXLAN device that ``uplink`` describes, which connects a bridge to
+        other hosts.
+        """
         phydev = uplink["phydev"]
         if uplink["kind"] == "vlan":
             device = ["link", phydev, "type", "vlan"]
@@ -113,7 +116,12 @@ class _Bridges:
         await vsctl(lock, "--may-exist", "add-port", bridge, name)
 
     async def reserve_port(self, bridge: str, tap: str, lock: Lock) -> None:
-        """Add a switch port that passes no traffic, unless it exists, for a future tap to use."""
+        """Add a port named ``tap`` to a switch before that tap device exists.
+
+        The port passes no traffic.
+
+        An existing port is left as it is.
+        """
         closed = f"trunks={CLOSED_VLAN}", "vlan_mode=trunk"
         await vsctl(lock, "--may-exist", "add-port", bridge, tap, *closed)
 
@@ -122,7 +130,10 @@ class _Bridges:
         await vsctl(lock, "--if-exists", "del-port", name)
 
     async def tag_port(self, name: str, tags: Tags, lock: Lock) -> None:
-        """Replace all VLAN settings of a switch port atomically."""
+        """Replace all VLAN settings of a switch port atomically, if the port exists.
+
+        For QinQ, this also sets Open vSwitch's global ``vlan-limit`` to 2.
+        """
         columns = {"tag": tags["vlan"] or "", "trunks": tags["trunks"], "cvlans": tags["inner"]}
         words = [f"{column}=[{value}]" for column, value in columns.items()]
         if tags["inner"]:

@@ -22,7 +22,9 @@ _PAGES_MAX = 1000
 
 
 async def names(store: ObjectStore, prefix: str) -> list[str]:
-    """List the first objects below a prefix, in alphabetical order and without the prefix."""
+    """Return the keys of the first ``_KEYS_MAX`` objects below ``prefix``, sorted and without
+    the prefix.
+    """
     answer = await _list(store, {"prefix": prefix, "max-keys": str(_KEYS_MAX)})
     return [key.removeprefix(prefix) for key in s3.values(answer, "Key")]
 
@@ -55,7 +57,7 @@ async def delete(store: ObjectStore, key: str) -> None:
 def _request(store: ObjectStore, method: str, key: str, query: Mapping[str, str]) -> bytes:
     """Send a signed, blocking request to S3, and return up to 1 MB of the response's body.
 
-    Raises ``Unavailable`` for an error that may pass, and ``Failed`` for any other.
+    Raises ``Unavailable`` for a transient error, and ``Failed`` for any other.
     """
     url = urlsplit(signed_url(store["bucket"], method, key, query, now=time.time()))
     connection = (

@@ -18,7 +18,10 @@ _RECONNECT_SECONDS = (0, 0.2, 0.4, 0.8)
 
 class _Checkpoints:
     async def save(self, uuid: str, path: str, lock: Lock) -> None:
-        """Write a domain to an existing file, and stop it. After a failure it still runs."""
+        """Save a domain's memory to the existing file ``path``, and stop the domain.
+
+        If saving fails, the domain keeps running.
+        """
         await libvirt.change("save", uuid, path, lock=lock, outlives_agent=True)
 
     async def is_complete(self, path: str) -> bool:
@@ -26,10 +29,11 @@ class _Checkpoints:
         return await files.in_thread(_header, path, len(_COMPLETE)) == _COMPLETE
 
     async def restore(self, path: str, lock: Lock) -> None:
-        """Start a domain paused from a checkpoint, with its disks' paths brought up to date.
+        """Start a domain, paused, from the checkpoint at ``path``, with its disks' paths brought up
+        to date.
 
-        If the file names OpenNebula's emulator and that is missing, the name is blanked in the
-        file.
+        If the checkpoint names OpenNebula's QEMU binary and this host lacks it, that name is first
+        erased from the checkpoint.
         """
         await migrations.drop_missing_emulator(path)
         command = ["restore", "--paused", path]

@@ -1,4 +1,8 @@
-"""Hotplug, through virsh."""
+"""Hotplugs the devices of a running libvirt domain, through virsh.
+
+``xml`` is one element of the domain's ``<devices>``. Programs inherit ``lock``, so that it stays
+held for as long as they run.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +22,12 @@ class _Devices:
         return await libvirt.query("dumpxml", "--domain", uuid)
 
     async def attach(self, uuid: str, xml: str, lock: Lock) -> None:
-        """Add a device. Never cancelled: libvirt might still add it later."""
+        """Hotplug the device ``xml`` into a domain.
+
+        For a NIC, vhost-net is turned off if AppArmor forbids it.
+
+        Do not cancel this call, because libvirt might still add the device later.
+        """
         if xml.startswith("<interface"):
             xml = apparmor.fit_nic(ET.fromstring(await self.domain_xml(uuid)), xml)  # noqa: S314
         await _change("attach-device", uuid, text=xml, lock=lock, outlives_agent=True)
@@ -28,7 +37,9 @@ class _Devices:
         await _change("detach-device", uuid, text=xml, lock=lock, seconds=_ANSWER_SECONDS)
 
     async def change_media(self, uuid: str, xml: str, lock: Lock) -> None:
-        """Insert the ``<source>`` of a CD-ROM drive, or eject the CD if there is none."""
+        """Insert the CD that the ``<source>`` in a drive's ``xml`` names, or eject the CD if it
+        has no source.
+        """
         # A guest that has mounted the CD keeps the tray locked.
         await _change(
             "update-device", uuid, "--force", text=xml, lock=lock, seconds=_ANSWER_SECONDS

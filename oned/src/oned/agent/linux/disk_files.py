@@ -47,7 +47,12 @@ class _DiskFiles:
         await edit(lock, "resize", "-f", disk_format, path, f"{size_mb}M")
 
     async def allocate(self, path: str, disk_format: str, lock: Lock, *, is_open: bool) -> None:
-        """Reserve the space that a guest can fill, without changing data. May be cancelled."""
+        """Preallocate the space for a disk file's full virtual size, without changing its data, or
+        raise ``Failed``.
+
+        ``is_open`` means that a guest has the file open, which rules out the fallback of writing
+        zeros. The call is safe to cancel.
+        """
         size = str((await image_info(path, disk_format))["virtual-size"])
         options = ("--output=json", "-O", disk_format, "--size", size)
         full = json.loads(await programs.run("qemu-img", "measure", *options))["fully-allocated"]
