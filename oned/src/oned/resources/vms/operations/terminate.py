@@ -2,6 +2,8 @@
 
 A ``@step`` method builds the request for a host, and its docstring says what the host does. To
 continue, commit, abort or fail is to return a step, ``COMMIT``, ``ABORT`` or ``FAIL``.
+
+The *teardown* is the steps that destroy the VM's domain and delete its disks on each of its hosts.
 """
 
 from __future__ import annotations
@@ -47,17 +49,21 @@ class Terminate(Teardown):
     hard: bool = False
 
     def may_begin(self, run: Run) -> bool:
-        """Return True if the VM's state allows it, also after most failed operations.
+        """Return True if the VM's state allows it.
 
-        A hard terminate may replace one that waits for the guest's shutdown.
+        That includes all failure states but PROLOG_FAILURE.
+
+        A hard terminate may also replace a terminate that waits for the guest's shutdown.
         """
         is_forced = self.hard and run.state is State.SHUTDOWN
         return is_forced or run.state in _FAILED or super().may_begin(run)
 
     def begin(self, run: Run) -> Next:
-        """Record the reason, and stop a running guest, or else save and delete the disks.
+        """Record the action in the history, and return the first step.
 
-        Commit immediately if the VM has no files.
+        That is ``shutdown`` or ``destroy`` for a running guest. Otherwise it is ``save`` if
+        persistent disks must be copied back, or else the teardown. Commit immediately if the VM has
+        no files. Raises ``Failure`` if its persistent disks cannot be saved now.
         """
         if not run.has(Role.HOME):
             return COMMIT
@@ -77,22 +83,27 @@ class Terminate(Teardown):
 
     @step(State.SHUTDOWN)
     def destroy(self, run: Run) -> Work:
-        """With `--hard`: cut its power."""
+        """With `--hard`, cut the guest's power."""
         return run.control("destroy")
 
     @shutdown.result
     @destroy.result
     def stopped(self, run: Run, result: Result) -> Next:
-        """Continue to save and delete the disks if the guest has stopped, and otherwise abort."""
+        """Abort unless the guest has stopped.
+
+        Then continue with ``save`` if needed, or the teardown.
+        """
         if not power.has_stopped(run, result):
             return ABORT
         run.stamp("estime")
         return self._epilog(run)
 
     def _epilog(self, run: Run) -> Next:
-        """Return ``save`` if persistent disks must be copied back, or else start the teardown.
+        """Return ``save`` if persistent disks must be copied back, or else the teardown's first
+        step.
 
-        Sets ``role`` to the placement that the step works on.
+        A VM that never booted has nothing to save. Sets ``self.role``, which selects the host or
+        stored copy that the step works on.
         """
         # While a resumed VM has its stored copy, the one on its host may be incomplete.
         is_arriving = run.has(Role.SOURCE) and run.placement(Role.SOURCE).is_stored
@@ -135,5 +146,9 @@ class Terminate(Teardown):
         return State.RUNNING
 
     def retry(self, run: Run) -> Next:
-        """Repeat the shutdown, or after that start again with saving and deleting the disks."""
+        """Repeat the step that stops the guest, if the VM is still in SHUTDOWN.
+
+        Otherwise go back to ``save`` if persistent disks are unsaved, or else to the teardown's
+        first step.
+        """
         return self.STEPS[run.step] if run.state is State.SHUTDOWN else self._epilog(run)

@@ -2,6 +2,9 @@
 
 A ``@step`` method builds the request for a host, and its docstring says what the host does. To
 continue, commit, abort or fail is to return a step, ``COMMIT``, ``ABORT`` or ``FAIL``.
+
+The files then form the *stored copy*, on a storage host or in a shared directory. ``stop`` adds a
+*checkpoint*, a file with the guest's memory.
 """
 
 from __future__ import annotations
@@ -38,8 +41,9 @@ class _Leave(Operation):
     has_checkpoint: bool = False
 
     def plan(self, run: Run, reason: int) -> Next:
-        """Record ``reason`` in the history, choose where the files go, and return the first
-        step.
+        """Choose where the VM's files will be stored, and return the first step.
+
+        ``reason`` is OpenNebula's number for the action, which becomes the history record's ACTION.
         """
         run.set_reason(reason)
         self.has_checkpoint = run.began_in is State.SUSPENDED
@@ -49,13 +53,13 @@ class _Leave(Operation):
         return self.reserve if run.placement(Role.TARGET).directory else self._proceed(run)
 
     def halt(self) -> Next:
-        """Return the step that stops a running guest."""
+        """Return the step that stops a running guest. Each subclass implements this."""
         raise NotImplementedError
 
     def _proceed(self, run: Run) -> Next:
-        """Return the step that stops a running guest.
+        """Return the step that stops the guest, if it still runs.
 
-        Else start the epilog and return ``store``.
+        Otherwise record the start of the epilog in the history, and return the step ``store``.
         """
         if self.is_running:
             return self.halt()
@@ -74,7 +78,10 @@ class _Leave(Operation):
 
     @reserve.result
     def reserved(self, run: Run, result: Result) -> Next:
-        """Continue to stop the guest or store the files, or inspect the guest after an error."""
+        """Continue with stopping a running guest, or else with ``store``.
+
+        After an error, continue with ``inspect``.
+        """
         return self._proceed(run) if result["outcome"] == "done" else self.inspect
 
     @step(None, seconds=COPY_SECONDS)
@@ -84,9 +91,11 @@ class _Leave(Operation):
 
     @store.result
     def stored(self, run: Run, result: Result) -> Next:
-        """Make the stored copy the valid one, and delete the host's, or commit on shared storage.
+        """Make the stored copy the valid one, and continue with ``delete`` to remove the host's
+        copy.
 
-        Inspect the guest if it was found running, and fail after an error.
+        On shared storage there is only one copy, so free the host and commit. If the guest was
+        found running, only continue with ``inspect``. After any other error, fail.
         """
         if result.get("running"):
             return self.inspect
@@ -111,7 +120,7 @@ class _Leave(Operation):
 
     @step(None, on=Role.SOURCE)
     def delete(self, run: Run) -> Work:
-        """Delete the host's copy."""
+        """Delete the VM's files from the host that it has left."""
         return run.control("delete", Role.SOURCE)
 
     @delete.result
@@ -123,7 +132,7 @@ class _Leave(Operation):
 
     @step(None, seconds=COPY_SECONDS)
     def inspect(self, run: Run) -> Work:
-        """After an error or `recover --failure`: the VM stays on its host, as it is found there."""
+        """After an error or `recover --failure`, find the guest's state. It keeps its host."""
         return suspend.checkpoint(run.call, run.vm, "inspect")
 
     @inspect.result
@@ -155,15 +164,17 @@ class _Leave(Operation):
         return State.SUSPENDED if self.has_checkpoint else State.POWEROFF
 
     def may_change_host(self, run: Run) -> bool:
-        """Return True if another host can continue: not in ``delete``, nor with a local
-        checkpoint.
+        """Return True if another host can take over the current step.
+
+        None can delete the former host's copy, or reach a checkpoint that is not on shared storage.
         """
         return run.step != "delete" and (storage.is_shared(run) or not self.has_checkpoint)
 
     def redirect(self, run: Run, _fenced: set[Role], _is_portable: bool) -> Next | None:
-        """After the host is fenced, commit if only its deletion is left.
+        """Return how to continue after the VM's host was fenced (forced off).
 
-        Else return None to wait.
+        Commit if only the deletion of that host's copy is left. Otherwise return None to keep
+        waiting.
         """
         return COMMIT if run.step == "delete" else None
 
@@ -172,11 +183,11 @@ class _Leave(Operation):
         return False
 
     def recover(self, run: Run, *, success: bool) -> Next:
-        """Repeat the step for ``--success``, or inspect the guest.
+        """Repeat the current step for ``--success``, or continue with ``inspect`` for
+        ``--failure``.
 
-        Commit if only ``delete`` is left.
-
-        The copy is never skipped, since that would lose the disks.
+        Either commits if only ``delete`` is left. The copy is never skipped, since that would lose
+        the disks.
         """
         if run.step == "delete":
             return COMMIT
@@ -209,13 +220,16 @@ class Stop(_Leave):
 
     @step(State.SAVE_STOP, seconds=COPY_SECONDS)
     def save(self, run: Run) -> Work:
-        """Before `store`: write the memory of a running guest to a checkpoint."""
+        """Before `store`, write a running guest's memory to a checkpoint, and stop it."""
         self.has_checkpoint = True  # until the host says otherwise: a boot would outdate it
         return suspend.checkpoint(run.call, run.vm, "save")
 
     @save.result
     def saved(self, run: Run, result: Result) -> Next:
-        """Record that the guest has stopped, and store its files. After an error, inspect it."""
+        """Record that the guest has stopped, and continue with ``store``.
+
+        After an error, continue with ``inspect`` instead.
+        """
         if result["outcome"] != "done":
             return self.inspect
         self.is_running = False
@@ -240,7 +254,10 @@ class Undeploy(_Leave):
     hard: bool = False
 
     def may_begin(self, run: Run) -> bool:
-        """Return True if the VM's state allows it, or a hard undeploy replaces a waiting one."""
+        """Return True if the VM's state allows an undeploy.
+
+        A hard undeploy may also replace an undeploy whose guest has not shut down yet.
+        """
         is_forced = self.hard and run.state is State.SHUTDOWN_UNDEPLOY and run.step != "inspect"
         return is_forced or super().may_begin(run)
 

@@ -72,9 +72,10 @@ def register(registry: Registry) -> None:
 
 
 def _update(call: Call, oid: int, given: TemplateArgument, how: int) -> int:
-    """Replace or merge (``how``) a VM's configuration, and return the VM's ID.
+    """Apply the machine settings, CONTEXT and BACKUP_CONFIG in ``given``, and return the VM's ID.
 
-    If a running guest's CONTEXT changes, begin to replace its context CD.
+    ``how`` is 0 to replace the VM's settings, or 1 to merge into them. If a running guest's CONTEXT
+    changes, begin to replace its context CD.
     """
     vm = call.load_authorized(Vm, oid, lifecycle.right(call, "updateconf"))
     if how not in (verbs.REPLACE, verbs.APPEND):

@@ -1,4 +1,10 @@
-"""Builds a VM's *record*, the copy of its rows that hosts keep, from a database of any level."""
+"""Builds a VM's *record*: a copy of its database rows, which hosts keep beside its disks.
+
+A record is stamped with the Raft log index at which it was built. It has a ``Reference``, with ID,
+name and owner, for each object that the VM uses. A ``Key`` names such an object by its root XML
+element and its ID. A *placement* is the row that reserves capacity for a VM on a host. The database
+may have the format of any release.
+"""
 
 from __future__ import annotations
 
@@ -75,7 +81,10 @@ class Builder:
         self._images.clear()
 
     def load(self, oid: int) -> VmRecord:
-        """Build a stored VM's record without rendering its body again, or raise ``Failure``."""
+        """Build the record of the VM ``oid`` from its stored XML.
+
+        Raise ``Failure`` if it is missing.
+        """
         row = Vm.KIND.rows.read(self._call.reader, (oid,))
         if row is None:
             raise not_found(Vm.KIND.word, oid)
@@ -188,7 +197,10 @@ def _parse_reference(root: str, body: str) -> Reference:
 
 
 def placements_of(call: Call, vm: Vm) -> list[Placement]:
-    """Return a VM's placements, also if it was deployed before they had rows."""
+    """Return a VM's placements.
+
+    For a VM that an old release deployed, derive one from the VM itself.
+    """
     stored = PLACEMENTS.find(call.reader, vm=vm.oid) if call.has(PLACEMENTS.level) else []
     return [compat.placement(vm)] if vm.lifecycle_state.is_on_host and not stored else stored
 

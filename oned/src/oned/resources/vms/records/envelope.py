@@ -1,6 +1,7 @@
-"""Seals and opens records: compressed JSON under AES-SIV, with a key derived from ``one_key``.
+"""Encrypts (*seals*) and decrypts *VM records*, the copies of a VM's rows that hosts keep.
 
-AES-SIV needs no nonce, so sealing is pure. The header is authenticated too.
+A sealed record is compressed JSON under AES-SIV, with a key derived from ``one_key``, the zone's
+secret. AES-SIV needs no nonce, so sealing is deterministic. The header is authenticated too.
 """
 
 from __future__ import annotations
@@ -32,7 +33,10 @@ class TooLarge(OnedError):
 
 
 def seal(cipher: AttributeCipher, record: VmRecord) -> str:
-    """Return a record as one line of ASCII, or raise ``TooLarge``."""
+    """Return a record encrypted, as one line of ASCII.
+
+    Raise ``TooLarge`` if hosts cannot return it.
+    """
     header = Header(VERSION, record.subject, record.stamp).render()
     packed = zlib.compress(msgspec.json.encode(record), 1)
     encrypted = _aead(cipher.keys[0]).encrypt(packed, [header.encode()])
@@ -46,10 +50,13 @@ def seal(cipher: AttributeCipher, record: VmRecord) -> str:
 
 
 def unseal(cipher: AttributeCipher | None, sealed: str, subject: str = "") -> VmRecord:
-    """Verify and decode a record, with the zone's present key or a former one.
+    """Verify and decrypt a record, with the zone's present key or a former one.
+
+    ``subject``, if given, names the VM that the record must belong to, as ``vm-<ID>-<creation
+    time>``.
 
     Raises:
-        Unreadable: also if a ``subject`` is given, and the record has another.
+        Unreadable: the record is damaged, too new or of another VM, or no key fits.
     """
     header = header_of(sealed)
     if header is None:

@@ -1,4 +1,8 @@
-"""The content of a VM's record. Hosts keep it across upgrades: add only fields with defaults."""
+"""Defines a VM's *record*: a copy of its database rows, which hosts keep beside its disks.
+
+A *placement* is the row that says on which host, or in which storage, the VM is. Hosts keep records
+across upgrades, so add only fields with defaults.
+"""
 
 from __future__ import annotations
 
@@ -58,7 +62,7 @@ class VmRecord(Struct, frozen=True, omit_defaults=True, kw_only=True):
     references: tuple[Reference, ...] = ()
 
     def vm(self) -> Vm:
-        """Parse the body into a new object."""
+        """Return a new ``Vm``, parsed from the XML in the record."""
         return Vm.parse(self.body)
 
     @property

@@ -47,7 +47,11 @@ class Site(NamedTuple):
 
 
 def of_vm(call: Call, oid: int) -> Site | None:
-    """Return the current site of a VM's record; None if it is read-only or has no real disks."""
+    """Return the site where the record of VM ``oid`` belongs now, or None if it needs no record.
+
+    It needs none if it has no files or is on a dummy host, or if it or its datastore is missing or
+    read-only.
+    """
     placements = PLACEMENTS.find(call.reader, vm=oid)
     home = next((place for place in placements if place.role == Role.HOME), None)
     if not placements and (vm := call.peek(Vm, oid)) and vm.lifecycle_state.is_on_host:
@@ -85,7 +89,11 @@ def may_carry(row: OpenOrder) -> bool:
 
 
 def of_order(call: Call, row: OpenOrder) -> Site | None:
-    """Return where an order that ``may_carry`` a record writes it, if anywhere."""
+    """Return the site to which an order writes its VM's record, or None if it writes none.
+
+    The order must have passed ``may_carry``. One that deletes the VM's directory writes only a
+    detached record.
+    """
     work = row.order["work"]
     if work["action"] in CARRIERS:
         return Site(row.target.host, work["machine"]["directory"])
@@ -95,7 +103,10 @@ def of_order(call: Call, row: OpenOrder) -> Site | None:
 
 
 def live_vms(call: Call) -> list[int]:
-    """Return the IDs of all VMs that are not terminated, with those of a host together."""
+    """Return the IDs of the VMs that have a host or stored files, grouped by host, then the others.
+
+    Terminated VMs are left out, unless a host has yet to clean up after them.
+    """
     placed = call.reader.rows("SELECT vm FROM placements ORDER BY hostname, vm")
     live = call.reader.rows(f"SELECT oid FROM {Vm.KIND.live_rows}")  # noqa: S608
     return [int(oid or 0) for (oid,) in dict.fromkeys(placed + live)]
@@ -113,7 +124,10 @@ def detaching_datastores(call: Call) -> list[str]:
 
 
 def vm_of_detached(call: Call, path: str) -> int | None:
-    """Return the VM whose detached record a host has listed; None if the zone does not know it."""
+    """Return the ID of the VM whose detached record is in the directory ``path``.
+
+    Returns None unless the zone has a VM with the ID and creation time that the path names.
+    """
     match = _DETACHED_PATH.fullmatch(path)
     vm = call.peek(Vm, int(match[2])) if match else None
     return vm.oid if match and vm and subject_of(vm) == match[1] else None

@@ -1,4 +1,8 @@
-"""Adds, changes and deletes the scheduled actions of a VM in a draft."""
+"""Adds, changes and deletes the scheduled actions of a VM in a draft.
+
+A *draft* collects the changes of one transaction. A *vector* is a compound attribute, such as
+``DISK = [ ... ]``, and its *items* are its key-value pairs.
+"""
 
 from __future__ import annotations
 
@@ -80,6 +84,7 @@ def _warn_of_datastore(call: Call, action: ScheduledAction) -> None:
 
 
 def delete(draft: Draft, vm: Vm, *ids: int) -> None:
+    """Delete the rows of the scheduled actions ``ids``, and remove them from the VM's list."""
     for action_id in sorted(ids):
         vm.sched_actions -= {action_id}
         draft.delete(SCHEDULES, vm.oid, action_id)

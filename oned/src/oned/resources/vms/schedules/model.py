@@ -60,7 +60,9 @@ class ScheduledAction(NamedTuple):
 
     @property
     def is_pending(self) -> bool:
-        """Whether it has yet to run at ``time``."""
+        """Whether the action has a run ahead: ``time`` is after its last run, and it has not
+        ended.
+        """
         has_ended = (self.end_type == End.COUNT and self.end_value <= 0) or (
             self.end_type == End.DATE and self.end_value < self.time
         )
@@ -111,7 +113,10 @@ _LISTED = BodyFields(Vm.KIND, "SCHED_ACTIONS")
 
 
 def to_xml(reader: Reader, oid: int, body: str) -> str:
-    """Render the scheduled actions of the VM with this body."""
+    """Return the SCHED_ACTION elements of the VM ``oid``.
+
+    ``body`` is the VM's stored XML. If that lists no actions, return "" without a query.
+    """
     if not _LISTED.read(body)[0]:
         return ""
     return "".join(row.to_xml() for row in SCHEDULES.find(reader, vm=oid))

@@ -1,4 +1,7 @@
-"""Skips overdue scheduled actions that start or stop a guest, so that they undo no later change."""
+"""Skips overdue scheduled actions that start or stop a guest, so that they undo no later change.
+
+These are *power actions*. They also include reboot, hold and release.
+"""
 
 from __future__ import annotations
 
@@ -25,19 +28,24 @@ def is_needless(name: str, state: State) -> bool:
 
 
 def can_lapse(name: str) -> bool:
-    """Return True if an action starts, stops or reboots a guest, so that it can become obsolete."""
+    """Return True if ``name`` is a power action, so that a later one can make it obsolete."""
     return name.removesuffix("-hard") in _GOALS
 
 
 def overrules(name: str) -> bool:
-    """Return True if an action starts or stops a guest, and so makes earlier ones obsolete."""
+    """Return True for a power action other than a reboot.
+
+    It makes earlier power actions obsolete.
+    """
     return can_lapse(name) and not name.startswith("reboot")
 
 
 def lapse(draft: Draft, vm: Vm, name: str, refused: Iterable[ScheduledAction]) -> None:
-    """Skip the overdue power actions among ``refused``, if the action ``name`` starts or stops.
+    """Skip the overdue runs of the power actions in ``refused``, now that ``name`` has been
+    performed.
 
-    Updates their rows, and adds a line to the VM's log for each.
+    Updates their rows, and adds a line to the VM's log for each. Does nothing unless ``name`` is
+    itself a power action other than a reboot.
     """
     for action in refused if overrules(name) else ():
         if can_lapse(action.action):

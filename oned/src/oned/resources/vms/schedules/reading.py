@@ -1,4 +1,8 @@
-"""Validates a SCHED_ACTION vector, and translates it into an API call."""
+"""Validates a SCHED_ACTION vector, and translates it into an API call.
+
+A *vector* is a compound attribute, such as ``DISK = [ ... ]``, and its *items* are its key-value
+pairs.
+"""
 
 from __future__ import annotations
 

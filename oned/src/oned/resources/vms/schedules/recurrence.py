@@ -16,7 +16,7 @@ LATE_SECONDS = 10
 
 
 def following(action: ScheduledAction, now: int) -> int:
-    """Return the first time after ``now`` of a repeated action that is due."""
+    """Return the time of a repeated action's first run after ``now``, ignoring its end."""
     last, step = _grid(action, now)
     return next(_matching(action, count(last + step, step)))
 

@@ -25,10 +25,11 @@ def repair(call: Call, table: Table[ScheduledAction], oid: int) -> None:
 
 
 def repaired(action: ScheduledAction, now: int) -> ScheduledAction:
-    """Return an action rescheduled from ``now`` if it ran or ended in the future, else unchanged.
+    """Return the action rescheduled from ``now``, if a wrong clock made it run or expire early.
 
-    A backup or snapshot that ran early will run again. Any other one-time action stays done: a
-    second run could destroy data.
+    A repeated action continues at its next time after ``now``, if its series allows another run. A
+    one-time backup or snapshot runs again if its time is still ahead. Any other action is returned
+    unchanged: a second run could destroy data.
     """
     runs_again = action.action in timing.HARMLESS and is_future(action.done, now)
     if runs_again and action.period == Repeat.NONE and action.time > now:

@@ -1,4 +1,7 @@
-"""Chooses the time for scheduled actions after the clocks have jumped and the date is uncertain."""
+"""Chooses the time for scheduled actions after the clocks have jumped and the date is uncertain.
+
+The *zone's time* is ``call.now``. It stays behind the servers' clocks until their jump is accepted.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,7 @@ HELD = -1
 
 
 def latest_now(call: Call) -> int:
-    """Return the zone's time, or that of the clocks if they have leapt ahead of it."""
+    """Return the later of the zone's time and the time of the servers' clocks, in Unix seconds."""
     return call.now + call.clock_offsets().ahead
 
 
@@ -30,10 +33,11 @@ def now_for(call: Call, action: str) -> int:
 
 
 def origin(call: Call, action: str, created: int) -> int:
-    """Return the time from which a relative TIME counts, for a VM with this STIME.
+    """Return the time from which a relative TIME, such as "+3600", counts for ``action``.
 
-    A destructive action counts from the later of the possible dates. Otherwise, accepting a jump
-    of the clocks could terminate a new VM.
+    That is ``created``, the VM's creation time, corrected for jumps of the clocks. A destructive
+    action counts from the later of the possible dates. Otherwise, accepting a jump could terminate
+    a new VM.
     """
     if is_future(created, call.now):
         return call.now
