@@ -52,7 +52,11 @@ class Caller:
 
     @property
     def is_admin(self) -> bool:
-        """Whether the session has oneadmin's rights, which only locks restrict."""
+        """Whether the session has full administrator rights.
+
+        It has them if the group oneadmin counts in this session, or if the user is oneadmin and the
+        session is not limited to one group. Locks on objects still apply.
+        """
         return ONEADMIN in self.groups or (self.uid == ONEADMIN and not self.restricted)
 
 

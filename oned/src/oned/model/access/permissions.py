@@ -53,10 +53,13 @@ class Permissions:
         return cls(mode)
 
     def changed(self, bits: Sequence[int]) -> Permissions:
-        """Return the permissions after a chmod with nine numbers, each ``KEEP``, 0 or 1.
+        """Return new permissions with a chmod applied.
+
+        ``bits`` has nine numbers: use, manage and admin for the owner, the group and others. Each
+        is 1 to set the bit, 0 to clear it, or -1 to keep it.
 
         Raises:
-            ValueError: another number, with OpenNebula's text.
+            ValueError: any other number. The message is OpenNebula's.
         """
         mode = self.mode
         for position, bit in enumerate(bits):
@@ -126,6 +129,7 @@ class Lock:
     request: int = -1
 
     def blocks(self, right: Right) -> bool:
+        """Return True if this lock's level forbids operations that need ``right``."""
         return bool(_LOCK_RIGHTS[self.level] & right)
 
     def to_xml(self) -> str:

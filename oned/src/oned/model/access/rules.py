@@ -90,7 +90,9 @@ class Rules:
         return [rule for rule in self.rules if rule.names_user(uid)]
 
     def include(self, caller: Caller, given: Rule) -> bool:
-        """Whether the caller has every right that ``given`` gives, by one rule or by several."""
+        """Return True if the caller's rules together grant everything that the rule ``given``
+        grants.
+        """
         if given.zone != ALL and (there := self.in_zone(given.zone & ID)) is not self:
             return there.include(caller, given)
         wider = [rule for rule in self._of(caller) if rule.reaches(given)]
@@ -112,11 +114,11 @@ class Rules:
         *,
         clusters: Iterable[int] | None = (),
     ) -> bool:
-        """Return True if a rule grants the caller ``right`` on an object, or without IDs on its
-        type.
+        """Return True if a rule grants the caller ``right`` on an object of the type ``kind``.
 
-        ``oid``, ``gid`` and ``clusters`` describe the object. ``clusters`` is None for a private
-        object, which only rules on its ID or group cover.
+        ``oid``, ``gid`` and ``clusters`` are the IDs of the object, its group and its clusters.
+        With their defaults, only rules on all objects of the type count. ``clusters`` is None for a
+        private object, which only rules on its ID or group cover.
         """
         targets = _targets(oid, gid, clusters)
         return any(
@@ -129,8 +131,10 @@ class Rules:
     def giving(
         self, right: Right, kind: ObjectType, oid: int, gid: int, clusters: Iterable[int] | None
     ) -> list[Rule]:
-        """Return this zone's rules that grant anybody ``right`` on an object, given as in
-        ``allow``.
+        """Return this zone's rules that grant ``right`` on one object, no matter to whom.
+
+        ``oid``, ``gid`` and ``clusters`` are the IDs of the object, its group and its clusters.
+        ``clusters`` is None for a private object, which only rules on its ID or group cover.
         """
         targets = _targets(oid, gid, clusters)
         return [
@@ -142,7 +146,9 @@ class Rules:
         ]
 
     def visible(self, caller: Caller, kind: ObjectType) -> Visible:
-        """Return the objects of ``kind`` that rules let the caller use."""
+        """Return which objects of ``kind`` the rules let the caller use: all, or by ID, group or
+        cluster.
+        """
         ids: dict[int, set[int]] = {each: set() for each in (INDIVIDUAL, GROUP, CLUSTER, ALL)}
         for rule in self._of(caller):
             if not (rule.rights & Right.USE and rule.resource & kind):
@@ -188,5 +194,5 @@ def row(rule: Rule) -> RuleRow:
 
 
 def insert(rule: Rule) -> Statement:
-    """Render an INSERT for a bootstrap entry."""
+    """Return the INSERT statement that stores ``rule`` when a new zone is created."""
     return ROWS.insert(row(rule))

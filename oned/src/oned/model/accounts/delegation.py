@@ -27,11 +27,11 @@ def refusal(caller: Caller, right: Right, kind: ObjectType, target: object, rule
     """Return the reason why ``caller`` may not exercise a granted right on an account, or "".
 
     Args:
-        caller: not in group oneadmin.
-        right: what rules or permissions give.
-        kind: of the object.
-        target: the object as a model; None when the right is on the whole type.
-        rules: all of the zone.
+        caller: a user who is not in the group oneadmin.
+        right: the right that ACL rules or permissions have already granted.
+        kind: the target's type. Only users and groups are restricted.
+        target: the ``User`` or ``Group``; None if the right is on the whole type.
+        rules: all ACL rules of the zone.
     """
     if kind is ObjectType.USER and caller.restricted and right & (_CHANGES | Right.CREATE):
         return RESTRICTED
@@ -69,9 +69,10 @@ def may_set_driver(caller: Caller, driver: str) -> bool:
 
 
 def may_limit(caller: Caller, uid: int, rules: Rules) -> bool:
-    """Whether ``caller`` may set a user's quotas.
+    """Return True if ``caller`` may set the quotas of the user ``uid``.
 
-    Not its own, nor those of others who set quotas: two of them could lift each other's.
+    The group oneadmin always may. Other callers may not set their own quotas, nor those of a user
+    who has a personal ACL rule with ADMIN on users: two such users could lift each other's limits.
     """
     if caller.is_admin:
         return True
@@ -82,5 +83,5 @@ def may_limit(caller: Caller, uid: int, rules: Rules) -> bool:
 
 
 def _reaches(caller: Caller, gid: int, rules: Rules) -> bool:
-    """Whether the caller is in the group, or may join it at any time."""
+    """Return True if the caller is in the group ``gid``, or could join it with a MANAGE rule."""
     return gid in caller.groups or rules.allow(caller, Right.MANAGE, ObjectType.GROUP, gid, gid)

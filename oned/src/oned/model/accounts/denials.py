@@ -59,18 +59,22 @@ class Denial(NamedTuple):
             user.enabled = False
 
     def apply(self, user: User) -> None:
-        """Revoke the tokens or the account in ``user``, and add the ID to ``user.denied``.
+        """Remove the denied tokens from ``user``, and add the denial's ID to ``user.denied``.
 
-        Denying the account also replaces ``user.stamp``. Nothing happens if the denial concerns
-        another user, or was already applied.
+        If the account is denied, also disable the user and replace ``user.stamp``, which
+        invalidates its logins. The oldest IDs in ``user.denied`` may be dropped. Nothing happens if
+        the denial concerns another user, or was already applied.
         """
         if not self.is_due(user):
             return
         self.revoke(user)
         if self.subject == ACCOUNT:
             user.stamp = self.id
-        alike = [it for it in user.denied if it[0] == self.id[0]]
-        user.denied = (*(it for it in user.denied if it not in alike[: 1 - NOTED_MAX]), self.id)
+        alike = [denial_id for denial_id in user.denied if denial_id[0] == self.id[0]]
+        user.denied = (
+            *(denial_id for denial_id in user.denied if denial_id not in alike[: 1 - NOTED_MAX]),
+            self.id,
+        )
 
 
 DENIALS = Table(
@@ -92,7 +96,7 @@ def of_token(token: str) -> str:
 
 
 def add_to(reader: Reader, user: User) -> User:
-    """Apply this zone's denials to a user, and return it."""
+    """Apply this zone's denials to ``user`` in place, and return the user. Nothing is stored."""
     for denial in DENIALS.find(reader, uid=user.oid):
         denial.apply(user)
     return user

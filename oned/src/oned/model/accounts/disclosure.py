@@ -28,9 +28,10 @@ _MASK = "****"
 
 
 def without_records(body: str) -> str:
-    """Return the body without the console's second factor and the revocation bookkeeping.
+    """Return a user's XML without SECOND_FACTOR, STAMP, DENIED and the tokens' SERIAL.
 
-    OpenNebula's schema lacks these elements.
+    These hold the web console's second factor and track revocations. OpenNebula's schema lacks
+    them.
     """
     for path in _RECORDS:
         if path.may_be_in(body):
@@ -74,9 +75,11 @@ def shows_tokens_of_another(caller: Caller, oid: int, body: str) -> bool:
 
 
 def keep_hidden(caller: Caller, oid: int, old: Template, new: Template) -> None:
-    """Copy the secrets that were hidden from ``caller`` from the template ``old`` into ``new``.
+    """Restore hidden secrets from ``old`` in ``new``, the updated template of the user ``oid``.
 
-    Otherwise a caller who sends back an edited template would erase them.
+    This covers second factors that are still masked, and a missing TOKEN_PASSWORD if the caller is
+    neither that user nor an administrator. Otherwise a caller who sends back an edited template
+    would erase them.
     """
     secret = old.get(TOKEN_PASSWORD)
     if secret and not caller.is_admin and oid != caller.uid and not new.get(TOKEN_PASSWORD):

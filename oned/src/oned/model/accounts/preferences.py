@@ -14,9 +14,10 @@ from oned.template.schema import Schema, lenient
 
 class _Operations(types.ListOf[str]):
     def canonical(self, text: str) -> str:
-        """Return the list unchanged if splitting at commas and spaces reads it correctly.
+        """Return the form in which to store ``text``, a list of VM operation names.
 
-        Otherwise return its standard spelling.
+        That is ``text`` itself if splitting it at commas and spaces gives the right names, ignoring
+        case. Otherwise it is the list in standard spelling.
         """
         is_plain = list(self.read(text, ())) == text.lower().replace(",", " ").split()
         return text if is_plain else super().canonical(text)

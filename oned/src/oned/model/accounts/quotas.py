@@ -96,7 +96,8 @@ class Section:
     ) -> tuple[dict[str, str], list[str]]:
         """Validate a quota vector, and return its limits by metric, and a list of warnings.
 
-        ``stored`` has the current limits, which are not refused again.
+        ``stored`` has the current limits. A value that is already stored is accepted even if it is
+        invalid.
 
         Raises:
             InvalidAttribute: a limit is invalid, or its name is misspelt.
@@ -268,7 +269,10 @@ class Quotas:
                 self.used[metric] = total
 
     def needs(self, usage: Usage, defaults: Quotas) -> Iterator[Need]:
-        """Yield the limit, current usage and increase of each quota to which ``usage`` adds."""
+        """Yield the limit, current usage and increase of each quota to which ``usage`` adds.
+
+        ``defaults`` supplies the limits that are set to -1.
+        """
         for item, single, metric in usage:
             keys = self.limits.get(item, ()) if item == "VM" else ()
             key = next((each for each in keys if single in each.split(",")), single)
@@ -310,7 +314,10 @@ class Quotas:
         return f"<{_USAGE}>{''.join(used)}</{_USAGE}>" if used else ""
 
     def _keys(self, section: Section) -> list[str]:
-        """Return a section's keys that have limits or usage. A cluster needs limits."""
+        """Return the keys to render in a section: those that have limits or usage.
+
+        A cluster that has usage but no limits is left out.
+        """
         limited = self.limits.get(section.item, {})
         used = {key for item, key, _ in self.used if item == section.item and key not in limited}
         if section.key == _CLUSTERS:

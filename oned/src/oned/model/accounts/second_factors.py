@@ -125,19 +125,26 @@ def is_required(reader: Reader, user: User) -> bool:
 
 
 def is_asked(reader: Reader, user: User) -> bool:
-    """Whether a login to the console needs a code."""
+    """Return True if a console login needs a code: the user has a factor, or a group requires
+    one.
+    """
     return has_one(user) or is_required(reader, user)
 
 
 def needs_token(reader: Reader, user: User) -> bool:
-    """Return True if the API accepts only a verified login token from this user.
+    """Return True if this user must log in to the API with a token, because of a second factor.
 
-    That is so if a group requires a second factor, except for oneadmin and serveradmin. The
-    password is then refused, and so are the tokens that could have been obtained with it.
+    That is so if one of the user's groups requires a factor. The users oneadmin and serveradmin are
+    exempt. The API then refuses the password, and any token that the password alone could have
+    obtained.
     """
     return user.oid != ONEADMIN and user.name != services.NAME and is_required(reader, user)
 
 
 def is_verified(token: LoginToken) -> bool:
-    """Return True if the token was issued while its user's password alone could not obtain one."""
+    """Return True if the login token is marked as satisfying a required second factor.
+
+    A token gets the mark if, when it was issued, its user's password alone could not obtain a
+    token.
+    """
     return token.serial.startswith(VERIFIED)

@@ -29,7 +29,7 @@ def kept(password: str) -> Statement:
 
 
 def password(reader: Reader) -> str:
-    """Return the services' password; empty if somebody has set another one since."""
+    """Return the stored password of serveradmin; "" if there is none, or it is no longer valid."""
     known = attributes.read(reader, ATTRIBUTE) or ""
     return known if known and is_right(reader, known) else ""
 

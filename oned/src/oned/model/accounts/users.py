@@ -169,7 +169,7 @@ class User(PoolObject):
         return self.enabled and (token.egid == NO_EGID or token.egid in self.groups)
 
     def set_password(self, password: str) -> None:
-        """Store ``password`` in the driver's form, and revoke all tokens."""
+        """Set the password, hashed if the auth driver is ``core``, and remove all login tokens."""
         self.password = stored_password(self.driver, password)
         self.tokens = []
 
