@@ -33,7 +33,10 @@ class Supervisor:
         self._unfinished: dict[asyncio.Task[None], None] = {}
 
     def keep(self, name: str, work: Callable[[], Awaitable[None]]) -> asyncio.Task[None]:
-        """Start a task that calls ``work``, and again after each failure, until it returns."""
+        """Start and return a task that calls ``work`` until one call ends without an exception.
+
+        Each exception is logged, and followed by a pause.
+        """
         return self.awaited(name, _restart_until_done(name, work))
 
     def essential(self, name: str, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:

@@ -18,6 +18,7 @@ class KubeError(OperatorError):
     """
 
     def __init__(self, text: str, said: str = "") -> None:
+        """Create the error. ``said`` is the API server's own message, and defaults to ``text``."""
         super().__init__(text)
         self.said = said or text
 
@@ -77,6 +78,10 @@ class ZoneFailure(ZoneError):
     """
 
     def __init__(self, text: str, code: int = 0, attribute: str = "") -> None:
+        """Create the error from a server's message and OpenNebula's error ``code``.
+
+        ``attribute`` is the template attribute or the parameter at fault, if the server names one.
+        """
         super().__init__(text)
         self.code = code
         self.attribute = attribute

@@ -274,6 +274,7 @@ def peers_secret_name(zone: str) -> str:
 
 
 def config_secret_name(zone: str) -> str:
+    """Return the name of the Secret with the zone's oned.conf."""
     return f"{zone}-oned-conf"
 
 
@@ -337,6 +338,7 @@ def leader_slice_name(zone: str) -> str:
 
 
 def scheduled_backup_name(zone: str, stamp: str) -> str:
+    """Return the name of a scheduled OneZoneBackup. ``stamp`` is its time, as text."""
     return f"{zone}-{stamp}"
 
 
