@@ -56,8 +56,9 @@ class Domains:
     async def halted(self, uuid: str = "") -> dict[str, str]:
         """Return the states of the paused, sleeping and crashed domains, by name.
 
-        While a mount hangs or libvirt is blocked, only the domain ``uuid`` is queried, or without
-        it the unaffected domains. The others keep their last known state.
+        While a mount hangs or libvirt is blocked, not all domains are queried. If ``uuid`` is
+        given, only that domain is; otherwise only those with no files on the suspect mounts. The
+        others keep their last known state.
         """
         text, left_out = await self._statistics(("--state", "--list-active"), uuid)
         kept = {name: state for name, state in self._halted.items() if name in left_out}
@@ -69,10 +70,13 @@ class Domains:
         return (await self._statistics(options, ""))[0]
 
     async def _statistics(self, options: tuple[str, ...], wanted: str) -> tuple[str, set[str]]:
-        """Run ``virsh domstats``. Return its output, and the names of the domains left out.
+        """Run ``virsh domstats`` with ``options``.
 
-        While a mount hangs or libvirt is blocked, it covers only the UUID ``wanted``, or without
-        one the unaffected domains.
+        Return its output, and the names of the domains left out.
+
+        Domains are left out only while a mount hangs or libvirt is blocked. If ``wanted`` is a
+        UUID, all other domains are left out then; if it is "", those with files on the suspect
+        mounts are.
         """
         command = ("domstats", "--nowait", *options)
         if not ((hanging := await self._hanging()) or self._blocked):
@@ -91,6 +95,7 @@ class Domains:
         """Return the mount points of the network file systems that do not answer in time."""
 
         async def hangs(point: str) -> bool:
+            """Return True if the file system mounted at ``point`` does not answer in time."""
             try:
                 await self._mounts.read(files.space, point)
             except (Failed, Stalled) as error:
@@ -142,7 +147,11 @@ def _read_processes(status_files: str) -> dict[str, _Process]:
 
 
 def _users_of(running: dict[str, _Process], points: list[str]) -> set[str]:
-    """Name the domains that have files open on these mounts, or may have."""
+    """Return the names of the ``running`` domains that have a file open under one of the mount
+    ``points``.
+
+    A domain whose open files cannot be listed is included too.
+    """
     users = set()
     for name, process in running.items():
         paths = []

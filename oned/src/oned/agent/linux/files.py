@@ -69,14 +69,21 @@ class Reserve:
     _BYTES = 2 * MB
 
     def __init__(self, path: str) -> None:
+        """Use ``path`` as the reserve file, which holds spare space for writes on a full disk."""
         self._path = path
 
     async def write(self, path: str, content: bytes) -> None:
-        """Write a file. On a full disk, delete the reserve file to make room, and retry."""
+        """Write ``content`` to ``path``, even if the disk is full.
+
+        On a full disk, this deletes the reserve file, which only holds spare space, and retries
+        once. A missing reserve file is created afterwards if there is room.
+        """
         await in_thread(self._write, path, content)
 
     def _write(self, path: str, content: bytes) -> None:
-        """Write a file, deleting the reserve file if the disk is full.
+        """Write ``content`` to ``path``.
+
+        On a full disk, delete the reserve file of spare space, and retry once.
 
         Afterwards, create a missing reserve file if there is enough space.
         """
@@ -163,7 +170,10 @@ async def real_path(path: str) -> str:
 
 
 async def real_user_path(path: str) -> str:
-    """Resolve the links in a user's path, in a process, which unlike a thread can be killed."""
+    """Return a user's path with its symbolic links and ``..`` resolved.
+
+    This uses a subprocess, which unlike a thread can be killed if a mount hangs.
+    """
     return (await programs.run("realpath", "-mz", "--", path)).removesuffix("\0")
 
 

@@ -30,10 +30,12 @@ def attributes(root: str = "/") -> dict[str, str]:
 
 
 def firmware(root: str = "/") -> dict[str, list[str]]:
-    """List each firmware with its machine families, which are empty if no descriptor has them.
+    """Return a map from each installed UEFI firmware to the machine families (such as q35) that it
+    supports.
 
-    First come those that libvirt can select by itself, such as x86_64 and x86_64-secure, and then
-    the paths of loaders.
+    The first keys are the names that libvirt can select by itself, such as x86_64 and
+    x86_64-secure. The others are the paths of loader files. A list is empty if no QEMU firmware
+    descriptor covers the file.
     """
     named: defaultdict[str, set[str]] = defaultdict(set)
     loaders: defaultdict[str, set[str]] = defaultdict(set)

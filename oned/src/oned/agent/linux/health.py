@@ -98,7 +98,7 @@ class _Health:
         return await files.in_thread(inspect_directory, path)
 
     async def stamp(self, path: str) -> Stamp:
-        """Return a directory's change time and whether it is mounted.
+        """Return a directory's change time, and whether it is mounted or marked as shared.
 
         The leader compares these to tell whether hosts share the directory.
         """
@@ -115,6 +115,7 @@ class _Health:
         await _TOOLS[program]()
 
     async def require_qemu_protocol(self, protocol: str) -> None:
+        """Raise ``Failed`` if qemu-img does not know a storage protocol, such as ``rbd``."""
         try:  # A name without a volume connects to nothing.
             await programs.run("qemu-img", "info", f"{protocol}:", seconds=_SECONDS)
         except programs.ProgramFailed as error:

@@ -1,7 +1,8 @@
-"""The calls of libvirt's C library that virsh lacks, or only takes as public arguments.
+"""Calls libvirt's C library where virsh has no command, or would show secrets in the process list.
 
-They block, so they run in processes of their own. As a script, this file passes its input to the
-guest agent of the domain whose UUID is its argument, and prints the reply or ``{"error": text}``.
+The calls block, so they run in processes of their own. As a script, this file passes its input to
+the guest agent of the domain whose UUID is its argument, and prints the reply or ``{"error":
+text}``.
 """
 
 from __future__ import annotations
@@ -25,6 +26,9 @@ class Domain:
     """A running domain. Methods raise ``OSError``; all is freed when the process ends."""
 
     def __init__(self, uuid: str) -> None:
+        """Load libvirt's library, connect to the daemon, and look up the domain, or raise
+        ``OSError``.
+        """
         self._library = ctypes.CDLL("libvirt-qemu.so.0")  # also resolves libvirt.so.0's symbols
         self._library.virSetErrorFunc(None, _IGNORE_ERROR)  # by default they are also printed
         self._library.virGetLastErrorMessage.restype = c_char_p
@@ -32,7 +36,9 @@ class Domain:
         self._domain = self._pointer("virDomainLookupByUUIDString", self._connection, uuid.encode())
 
     def open_graphics(self) -> socket.socket:
-        """Connect to its VNC server, whichever address that listens on."""
+        """Return a blocking socket connected to the domain's VNC server, whichever address that
+        listens on.
+        """
         connection = socket.socket(
             fileno=self._call("virDomainOpenGraphicsFD", c_int, self._domain, 0, 0)
         )
@@ -40,7 +46,10 @@ class Domain:
         return connection
 
     def open_console(self) -> c_void_p:
-        """Return a stream for its serial port. An earlier client is disconnected."""
+        """Return a libvirt stream for the domain's serial console.
+
+        An earlier client is disconnected.
+        """
         stream = self._pointer("virStreamNew", self._connection, 0)
         self._call("virDomainOpenConsole", c_int, self._domain, None, stream, _CONSOLE_FORCE)
         return stream
@@ -52,6 +61,7 @@ class Domain:
         return buffer.raw[:count]
 
     def send(self, stream: c_void_p, data: bytes) -> None:
+        """Write all of ``data`` to a console's stream."""
         while data:
             data = data[self._call("virStreamSend", c_int, stream, data, c_size_t(len(data))) :]
 

@@ -31,7 +31,12 @@ class _Marketplaces:
             await programs.run(*command)
 
     async def upload(self, path: str, bucket: Bucket, key: str, lock: Lock) -> None:
-        """Create or replace an S3 object atomically from a file. An empty ``path`` deletes it."""
+        """Upload the file ``path`` atomically as the S3 object ``key``.
+
+        If ``path`` is "", delete the object instead.
+
+        Unfinished multipart uploads of that key are discarded.
+        """
         request = json.dumps({"path": path, "bucket": bucket, "key": key})
         await programs.run(sys.executable, "-IS", "-c", _S3, *sys.path, text=request, lock=lock)
 

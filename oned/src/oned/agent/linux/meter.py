@@ -49,7 +49,12 @@ class Meter:
         )
 
     def _collect(self) -> _Reading | None:
-        """Return and clear the finished background reading, or return None if there is none."""
+        """Return the result of the background task that reads the domains' counters, and drop that
+        task.
+
+        The result is the time of the reading and the counters by domain name. Return None if there
+        is no task, or it is still running.
+        """
         if self._reading is None or not self._reading.done():
             return None
         finished = self._reading
@@ -82,7 +87,10 @@ def _domain(text: str) -> DomainUsage:
     """Parse the counters in one domain's section of ``virsh domstats``."""
 
     def total(key: str, unit: int = 1) -> int:
-        """Sum the counters that match the regex ``key``, in ``unit``, modulo ``_WRAP``."""
+        """Return the sum of the counters whose names match the regex ``key``, divided by ``unit``.
+
+        The result wraps at 2**53, because the leader rejects larger numbers.
+        """
         return sum(map(int, re.findall(rf" {key}=(\d+)", text))) // unit % _WRAP
 
     return DomainUsage(
