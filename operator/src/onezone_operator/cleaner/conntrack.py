@@ -1,5 +1,9 @@
 """Reads the kernel's conntrack table, deletes entries and resets connections.
 
+A *flow* is one TCP connection in the table. Its client connected to the *service* address, and the
+node forwards its packets to the *server*. A ``Conntrack`` covers one address family and the given
+server ports.
+
 To reset a connection without knowing its sequence numbers, we connect to the client's own port,
 with a NAT entry that makes the SYN appear to come from the service. The client's kernel already has
 that connection, and replies with an ACK that carries the numbers. Our kernel does not expect it,
@@ -58,11 +62,17 @@ class Conntrack:
         self._socket.close()
 
     async def flows(self) -> set[Flow]:
-        """List all connections. This includes closed ones, so a busy node has thousands."""
+        """List the connections to the servers' ports, except those that were reset.
+
+        This includes closed ones, so a busy node has thousands.
+        """
         return await self._list()
 
     async def attempts(self) -> set[Flow]:
-        """List unanswered connections. Kernels before 5.15 return the others too."""
+        """List the connections to the servers' ports that have had no reply yet.
+
+        Kernels before 5.15 ignore this filter, and return answered connections too.
+        """
         return await self._list(status=0, status_mask=ANSWERED)
 
     async def _list(self, **filters: int) -> set[Flow]:
@@ -109,7 +119,10 @@ class Conntrack:
                 return
 
     async def _disguise(self, own: Address, flow: Flow) -> None:
-        """Add a NAT entry, so that our next connection appears to come from the service."""
+        """Add a NAT entry for a connection from the local address ``own`` to ``flow.client``.
+
+        The client then sees that connection as coming from ``flow.service``.
+        """
         client = flow.client
         service = flow.service
         ports = {

@@ -1,4 +1,8 @@
-"""Decides which connections are dead, from conntrack entries and probe results. Pure."""
+"""Decides which connections are dead, from conntrack entries and probe results. Does no I/O.
+
+A *flow* is one TCP connection in the node's conntrack table, and an *attempt* is a flow that has
+had no reply yet. A *probe* is a test connection from this node to a server.
+"""
 
 from __future__ import annotations
 
@@ -99,10 +103,11 @@ class Cleaner:
         return [flow for flow, since in self._attempts.items() if now - since >= UNANSWERED_SECONDS]
 
     def _is_direct(self, flow: Flow) -> bool:
-        """Whether the client connects to the server's own address, so that no other route exists.
+        """Return True if the client connected to a known server's own address, not to a Service.
 
-        Probes do that. An untranslated address is not proof: an attempt to reach a floating IP
-        before kube-proxy's rule exists is untranslated too, as are its retransmissions.
+        Such a connection, a probe for example, cannot be routed elsewhere. The absence of NAT would
+        be a wrong test: an attempt to reach a floating IP before kube-proxy's rule exists has no
+        NAT either, nor have its retransmissions.
         """
         return flow.service in self._servers
 
@@ -112,7 +117,10 @@ class Cleaner:
         return bool(self._attempts)
 
     def learn(self, flows: Iterable[Flow], now: float) -> None:
-        """Record the servers that have answered clients, and drop those that are long unused."""
+        """Add the servers of the answered connections in ``flows`` to the servers to probe.
+
+        Drop the servers that have had no such connection for ``FORGET_SECONDS``.
+        """
         for address in {flow.server for flow in flows if flow.state is not State.ATTEMPT}:
             self._servers.setdefault(address, _Server(now)).seen = now
         self._servers = {

@@ -49,7 +49,11 @@ class Entry(dict[str, Any]):
         self._body = data[offset + _MESSAGE.size : offset + length]
 
     def decode(self) -> None:
-        """Do nothing. The socket calls this even for requests quoted in errors; ``flow`` parses."""
+        """Do nothing, because parsing is deferred to ``flow``.
+
+        pyroute2's socket calls this method on every message, even on a request that is quoted in an
+        error.
+        """
 
     def flow(self, family: socket.AddressFamily) -> Flow | None:
         """Parse the entry. Return None if it is not TCP, or if the connection was reset."""

@@ -1,4 +1,9 @@
-"""The loops of the connection cleaner: one frees stuck attempts, the other watches servers."""
+"""Runs the connection cleaner, which keeps a node's clients from hanging on a dead server.
+
+One loop deletes unanswered connection attempts from the node's conntrack table, so that the
+client's retransmission is routed again. The other probes the servers, and resets the connections to
+dead ones.
+"""
 
 from __future__ import annotations
 
@@ -51,10 +56,11 @@ log = structlog.get_logger()
 
 
 async def clean(ports: Collection[int]) -> None:
-    """Clean this node's connections to servers on these ports, until cancelled.
+    """Run both loops for this node's connections to servers on ``ports``, until cancelled.
 
     Raises:
-        OSError: this process may not do it, or the node has no table of connections.
+        ExceptionGroup: a loop failed, for example with ``OSError`` because the node has no
+            conntrack table or this process may not access it.
     """
     async with asyncio.TaskGroup() as tasks:
         for family in _families():

@@ -1,7 +1,8 @@
-"""Asks Kubernetes, with a dry run, whether it would admit the object that a step relies on.
+"""Checks with a dry run that Kubernetes would admit the pod or StatefulSet that a step needs.
 
-Otherwise a quota or a policy would show only after a healthy server was stopped, or a new one
-registered. Repairs are never checked: a broken server has nothing to lose.
+A *step* is the action that a reconciliation has planned, such as deleting a pod so that it is
+recreated. Without the check, a quota or a policy would be noticed only after a healthy server was
+stopped, or a new one registered. Repairs are never checked: a broken server has nothing to lose.
 """
 
 from __future__ import annotations
@@ -24,10 +25,12 @@ from onezone_operator.resources.admission import build_server_pod, fits_only_in_
 
 
 async def check_admission(kube: KubeApi, zone: OneZone, observed: ObservedZone, step: Step) -> None:
-    """Check that the pod or StatefulSet which must follow a step can be created.
+    """Dry-run the creation of the pod or StatefulSet that is needed after ``step``, if any.
+
+    The check is skipped if the OneZone's ``SKIP_DRY_RUN_ANNOTATION`` is "true".
 
     Raises:
-        Forbidden: Kubernetes would refuse it.
+        Forbidden: the dry run was refused, and the real creation would be too.
     """
     manifest = _build_needed(zone, observed, step)
     if manifest is None or zone.metadata.annotations.get(naming.SKIP_DRY_RUN_ANNOTATION) == "true":
@@ -69,7 +72,11 @@ def _stays(zone: OneZone, server: str) -> bool:
 
 
 async def _is_conclusive(kube: KubeApi, zone: OneZone, manifest: Manifest) -> bool:
-    """Whether a refused dry run means that the real creation would be refused too."""
+    """Return True if a refused dry run of ``manifest`` means that its real creation would fail too.
+
+    Return False if a quota has room for the object only once its predecessor is deleted, or if the
+    operator may not read quotas.
+    """
     try:
         quotas = await kube.list_objects("ResourceQuota", zone.namespace, selector="")
     except Forbidden:

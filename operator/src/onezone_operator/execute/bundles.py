@@ -82,6 +82,9 @@ class Bundles:
 
     @execute.register
     async def _update_deposit(self, _: WriteDeposit) -> None:
+        """Encrypt the current bundle and write it to the servers' Secret, without starting a
+        backup.
+        """
         await self._write_deposit()
 
     async def _write_deposit(self, backup_uid: str = "") -> None:
@@ -140,7 +143,10 @@ class Bundles:
         return Bundle(zone=zone.name, spec=saved_spec.saved_part(spec), own=own, objects=objects)
 
     async def _read_named_objects(self, spec: OneZoneSpec) -> AsyncIterator[SavedObject]:
-        """Yield the existing, allowed Secrets and ConfigMaps that ``spec`` refers to."""
+        """Yield the Secrets and ConfigMaps that ``spec`` refers to.
+
+        Skip those that do not exist, or that the operator's allowlist forbids.
+        """
         for kind, name in sorted({key for _, key in saved_spec.named_objects(spec)}):
             # A zone keeps running if its spec.config names a Secret that is not allowed.
             use = Use("", name, "secrets" if kind == "Secret" else "config_maps")
@@ -186,9 +192,11 @@ class Bundles:
 
     @execute.register
     async def _restore_addresses(self, _: RestoreAddresses) -> None:
-        """Add the fields that were postponed until activation to the OneZone's spec.
+        """Add the bundle's address fields to the OneZone's spec, now that the restored zone is
+        active.
 
-        The same patch removes them from the annotation that held them.
+        The restore had held them back in an annotation, because the original zone might still use
+        them. The same patch removes them from that annotation.
         """
         record = self.zone.unsealed
         assert record is not None
@@ -252,7 +260,10 @@ class Bundles:
         )
 
     async def _create_named_objects(self, final: OneZone, bundle: Bundle) -> list[str]:
-        """Create the bundle's missing Secrets and ConfigMaps that the spec refers to, unowned.
+        """Create those of the bundle's Secrets and ConfigMaps that ``final.spec`` names, if
+        missing.
+
+        They get no owner reference. ``final`` is the OneZone with the restored spec.
 
         Returns:
             "KIND NAME" for each one that already exists with other values, and is left as it is.
@@ -279,7 +290,10 @@ class Bundles:
     async def _write_spec(
         self, live: Manifest, spec: Manifest, record: Unsealed | None = None
     ) -> Manifest:
-        """Patch the OneZone to have ``spec`` and ``record``'s annotation, and return the result.
+        """Replace the OneZone's spec by ``spec``, and return the updated OneZone.
+
+        If ``record``, the outcome of the restore, is given, the same patch stores it in an
+        annotation.
 
         Raises:
             FactsChanged: the OneZone has changed since ``live`` was read.
@@ -316,7 +330,10 @@ class Bundles:
 
 
 def _saved_data(live: Manifest | None) -> dict[str, str]:
-    """Return an object's data, without a recovery key that a user keeps beside other values."""
+    """Return the ``data`` of a Secret or ConfigMap for the bundle, or {} if ``live`` is None.
+
+    The entry ``RECOVERY_KEY``, the key that decrypts sealed backups, is left out.
+    """
     data = (live or {}).get("data") or {}
     return {key: value for key, value in data.items() if key != RECOVERY_KEY}
 

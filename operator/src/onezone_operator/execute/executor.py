@@ -1,9 +1,12 @@
 """Executes one planned step of a OneZone's reconciliation, through Kubernetes or the zone's API.
 
+A *zone* is a Raft cluster of OpenNebula servers, and a *step* describes one action on it. In names,
+*authority* is the zone's CA. The *peers' Secret* holds the certificates with which the servers
+authenticate each other.
+
 The observed state may have changed since the step was planned. Critical writes therefore have
 preconditions (uid, resourceVersion), and the membership is read again from the leader right before
-it is changed. A failed precondition raises ``FactsChanged``. In names, *authority* is the zone's
-CA.
+it is changed. A failed precondition raises ``FactsChanged``.
 """
 
 from __future__ import annotations
@@ -167,6 +170,7 @@ class Executor:
 
     @_do.register
     async def _issue_peer_certificates(self, step: IssueCertificates) -> None:
+        """Issue new certificates for ``step.servers``, and store them in the peers' Secret."""
         await self._issue_certificates(step.servers)
 
     @_do.register
@@ -184,7 +188,11 @@ class Executor:
 
     @_do.register
     async def _use_bundle(self, step: BundleStep) -> None:
-        """Delegate a step that saves or restores a sealed backup's settings to ``Bundles``."""
+        """Execute a step that saves the zone's spec and Secrets for encrypted backups, or restores
+        them.
+
+        ``Bundles`` does the work. For a ``StartSealedBackup``, it also creates the backup's Job.
+        """
         await Bundles(self.kube, self.zone, self.observed).execute(step)
 
     @_do.register
@@ -200,6 +208,7 @@ class Executor:
 
     @_do.register
     async def _set_replicas(self, step: SetReplicas) -> None:
+        """Scale the servers' StatefulSet, by applying ``step.manifest``."""
         await apply_objects(self.kube, (step.manifest,), seen=self.observed.objects)
 
     @_do.register
@@ -218,6 +227,7 @@ class Executor:
 
     @_do.register
     async def _expand_volume(self, step: ExpandVolume) -> None:
+        """Raise the storage request of a server's PVC to ``step.after``."""
         await expand_volume(
             self.kube,
             self.zone,
@@ -245,7 +255,11 @@ class Executor:
 
     @_do.register
     async def _keep_volume(self, step: KeepVolume) -> None:
-        """Make a server's volume outlive its PVC, and mark the replacement task as started."""
+        """Make a server's volume outlive its PVC, and mark the ReplaceServer task as started.
+
+        If Kubernetes refuses to keep the volume, mark the task as failed and raise
+        ``FactsChanged``.
+        """
         await start_with_kept_volume(self.kube, self.zone, step)
 
     @_do.register
@@ -287,6 +301,7 @@ class Executor:
 
     @_do.register
     async def _create_ssh_key(self, step: CreateSshKey) -> None:
+        """Generate an SSH key pair for oneadmin, and store it in the zone's new SSH Secret."""
         zone = self.zone
         name = naming.ssh_secret_name(zone.name)
         values = create_ssh_files(f"oneadmin@{zone.name}.{zone.namespace}")
@@ -294,6 +309,9 @@ class Executor:
 
     @_do.register
     async def _write_config_secret(self, step: WriteConfigSecret) -> None:
+        """Write the Secret with the configuration that spec.config takes from the user's
+        Secrets.
+        """
         await write_config_secret(self.kube, self.zone, step.version)
 
     @_do.register
@@ -345,11 +363,12 @@ class Executor:
         await replace_secret(self.kube, zone, peers_name, values, live=secret)
 
     async def _one_key(self, peers: dict[str, bytes]) -> bytes:
-        """Return the key that encrypts attributes, and save it with the credentials if possible.
+        """Return ``one_key``, the key with which the zone encrypts attributes in its database.
 
-        If the credentials' Secret lacks it, it is taken from ``peers`` or from the import's source,
-        or else generated. It is saved there because retained volumes need it, and it cannot be
-        recreated.
+        The key is read from the credentials Secret. If it is not there, it is taken from ``peers``
+        (the values of the peers' Secret) or from the installation being imported, or else
+        generated. It is then added to the credentials Secret, if that exists and is mutable:
+        retained volumes need the key, and it cannot be recreated.
         """
         name = self.zone.auth_secret_name
         secret = await read_secret(self.kube, self.zone, name)
@@ -367,6 +386,9 @@ class Executor:
 
     @_do.register
     async def _issue_api_certificate(self, step: IssueApiCertificate) -> None:
+        """Issue a certificate for ``step.hosts`` from the zone's CA, and write the API's TLS
+        Secret.
+        """
         _, authority, _ = await self._read_authority()
         name = naming.tls_secret_name(self.zone.name)
         secret = await read_secret(self.kube, self.zone, name)
@@ -381,7 +403,14 @@ class Executor:
     async def _change_authority(
         self, step: AnnounceAuthority | PromoteAuthority | RetireAuthority
     ) -> None:
-        """Advance the CA rotation by one stage, unless the Secret has changed since the plan."""
+        """Write one stage of a CA rotation to the CA's Secret.
+
+        The stages add a new CA (announce), make it the signer (promote), and drop the old one
+        (retire).
+
+        Raises:
+            FactsChanged: the CA has changed since the step was planned.
+        """
         secret, values, zone_uuid = await self._read_authority()
         annotations: dict[str, str | None] = {}
         match step:
@@ -419,9 +448,10 @@ class Executor:
 
     @_do.register
     async def _remove_member(self, step: RemoveMember) -> None:
-        """Ask the leader to remove the server.
+        """Ask the leader to remove ``step.server`` from the Raft membership.
 
-        Raise ``FactsChanged`` unless its ID still matches.
+        Raise ``FactsChanged`` if that server is no longer the member with the ID
+        ``step.server_id``.
         """
         address, session, report = await self._confirm_leader(step.leader)
         names = {member.id: member.name for member in report.members}
@@ -455,7 +485,12 @@ class Executor:
 
     @_do.register
     async def _replace_pod(self, step: ReplacePod) -> None:
-        """Delete the pod, unless the server has become the leader since the plan."""
+        """Delete a server's pod, so that the StatefulSet recreates it.
+
+        Raises:
+            FactsChanged: the server has become the leader of other servers since the step was
+                planned.
+        """
         if not step.is_leader:
             pod = self.observed.pod(step.server)
             address = pod.address if pod is not None else None
@@ -467,10 +502,11 @@ class Executor:
 
     @_do.register
     async def _hand_over(self, step: HandOver) -> None:
-        """Ask the leader to transfer leadership, and with ``step.despite`` to pin the new leader.
+        """Ask the leader to transfer leadership to the server ``step.server_id``.
 
-        If the zone reports a failure, write it to the status of the step's task, if any, and raise
-        ``FactsChanged``.
+        If ``step.despite`` names faults, the new leader is pinned: it keeps leading despite those
+        faults. If the zone reports a failure, write it to the status of the step's OneZoneTask, if
+        any, and raise ``FactsChanged``.
         """
         address, session, _ = await self._confirm_leader(step.leader)
         try:
@@ -491,7 +527,9 @@ class Executor:
 
     @_do.register
     async def _release_leader(self, step: ReleaseLeader) -> None:
-        """Tell the zone to stop keeping a server as its leader despite that server's faults."""
+        """Unpin the leader, so that the zone may again move leadership away from a faulty
+        server.
+        """
         address, session, _ = await self._confirm_leader(step.leader)
         await self.zone_api.release_leader(address, session)
 
@@ -503,12 +541,15 @@ class Executor:
 
     @_do.register
     async def _hold_level(self, step: HoldLevel) -> None:
-        """Tell the leader to hold or release the zone level, the version of its stored formats."""
+        """Tell the leader to block (``step.is_held``) or allow upgrades of the zone's storage
+        formats.
+        """
         address, session, _ = await self._confirm_leader(step.leader)
         await self.zone_api.hold_level(address, session, held=step.is_held)
 
     @_do.register
     async def _set_zone_endpoint(self, step: SetZoneEndpoint) -> None:
+        """Ask the leader to store ``step.endpoint`` as the API URL that the zone advertises."""
         address, session, _ = await self._confirm_leader(step.leader)
         await self.zone_api.set_endpoint(address, session, endpoint=step.endpoint)
 
@@ -531,12 +572,19 @@ class Executor:
 
     @_do.register
     async def _promote_standby(self, step: PromoteStandby) -> None:
+        """Ask the leader to turn this standby zone, a replica of another zone, into an active
+        one.
+        """
         address, session, _ = await self._confirm_leader(step.leader)
         await self.zone_api.promote_standby(address, session, mode=step.mode)
 
     @_do.register
     async def _delete_volume(self, step: DeleteVolume) -> None:
-        """Delete the PVC and the pod, unless the server has become a member again."""
+        """Delete the PVC of a server that is not a Raft member, and its pod if the step names one.
+
+        Raises:
+            FactsChanged: the server has become a member again.
+        """
         _, _, report = await self._confirm_leader(step.leader)
         if any(member.name == step.server for member in report.members):
             raise FactsChanged(f"{step.server} is a member")
@@ -551,9 +599,10 @@ class Executor:
 
     @_do.register
     async def _reset_route(self, step: ResetRoute) -> None:
-        """Point the leader Service at the leader, although it was written in a later term.
+        """Point the leader Service at the leader, even if its EndpointSlice records a later Raft
+        term.
 
-        The servers are asked again first, and a quorum must confirm that leader.
+        The servers are polled first. Raise ``FactsChanged`` unless a quorum confirms that leader.
         """
         await confirm_quorum(self.zone_api, self.zone, self.observed, step.repair)
         seen = self.observed.objects["EndpointSlice", naming.leader_slice_name(self.zone.name)]
@@ -561,9 +610,10 @@ class Executor:
 
     @_do.register
     async def _repair_route(self, step: RepairRoute, obsolete_version: str = "") -> None:
-        """Point the leader Service's EndpointSlice at the leader, unless it has a later term.
+        """Point the leader Service's EndpointSlice at ``step.leader``.
 
-        A slice whose resourceVersion is ``obsolete_version`` is replaced whatever its term.
+        A slice that records a later Raft term than ``step.term`` is not overwritten, unless its
+        resourceVersion is ``obsolete_version``.
         """
         await write_route(
             self.kube,
