@@ -1,4 +1,7 @@
-"""The attributes of an image's template."""
+"""The attributes of an image's template.
+
+The *zone level* is the version of the stored formats that all servers support.
+"""
 
 from __future__ import annotations
 
@@ -64,7 +67,11 @@ TEMPLATE = Schema(
 
 
 def check_level(call: Call, values: checks.Values, stored: checks.Values) -> None:
-    """Refuse changed attributes that servers of zone level 3 ignore, until all are upgraded."""
+    """Refuse attributes that older servers would ignore, until all servers are upgraded.
+
+    These are MD5, SHA1, PERSISTENT_TYPE, ARCHIVE_MEMBER and UPLOAD_BYTES. A value in ``values`` is
+    accepted if it is empty, or equals the one in ``stored``.
+    """
     for name in ("MD5", "SHA1", "PERSISTENT_TYPE", MEMBER, UPLOAD):
         if types.bare(text := values.get(name, "")) and text != stored.get(name, ""):
             call.require(Level.OPERATIONS, name)

@@ -30,7 +30,10 @@ _OF_VM = rows.search(
 
 
 def of_vm(tables: Reader, vm: int) -> set[int]:
-    """Search for the complete backups of a VM. For one that exists, use its own list instead."""
+    """Search the database for the finished backup images of VM ``vm``, and return their IDs.
+
+    If the VM still exists, read ``Vm.backups.images`` instead.
+    """
     used = Image.load_all(tables, {int(oid or 0) for (oid,) in tables.rows(*_OF_VM(vm))})
     return {image.oid for image in used if image.is_backup and image.source}
 
@@ -84,7 +87,11 @@ def worker(call: Call, image: Image) -> Target:
 
 
 def chain(image: Image, last: int = -1) -> list[Link]:
-    """List the complete backups of an image, up to the increment ``last`` unless that is -1."""
+    """Return the ID and source of each finished increment in a backup image, oldest first.
+
+    A non-incremental backup gives one entry. Increments after ``last`` are left out, unless
+    ``last`` is -1.
+    """
     links = [Link(id=each.id, source=each.source) for each in image.increments]
     if not links and image.source:
         links = [Link(id=0, source=image.source)]
@@ -114,7 +121,10 @@ def load_readable(call: Call, oid: int, increment: int) -> Image:
 
 
 def reader(call: Call, image: Image) -> str:
-    """Return "image N" or "VM N" if that is being restored from this backup, else ""."""
+    """Name an object that is being restored from this backup, as "image N" or "VM N".
+
+    Returns "" if no restore is in progress.
+    """
     if image.clones:
         return f"image {min(image.clones)}"
     restoring = call.reader.rows(*_RESTORING(f'%"image_id":{image.oid},%'))

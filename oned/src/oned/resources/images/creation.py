@@ -119,8 +119,9 @@ def _ask_size(call: Call, target: Target, origin: Origin) -> int:
 def _app_size(call: Call, target: Target, origin: Origin, export: exports.Export) -> int:
     """Return the size in MB of a marketplace app's disk.
 
-    Unless OneZone has published the app, a host is asked, because the app may state only the size
-    of its file. If that fails, the stated size is used, if there is one.
+    The app's stated size is used if OneZone has published it, or if ``target`` is a dummy.
+    Otherwise ``target`` is asked, because the app may state only the size of its file. If that
+    fails, the stated size is used; without one, the failure is raised.
     """
     if export.is_exact or target.driver == DUMMY:
         return export.app.size
@@ -202,9 +203,11 @@ def reserve_for_disk(
     *,
     persistent: bool | None = None,
 ) -> Image:
-    """Create and return a locked image, to which a VM will save its disk of image ``oid``.
+    """Create and return a locked image, into which a VM's disk will be saved.
 
-    It is in the same datastore, and is charged to the caller's quotas.
+    ``oid`` is the image that the disk was made from. The new image is in the same datastore, and
+    has the same type if ``type_name`` is empty. Checks rights, name and space, and charges the
+    caller's quotas. No order is stored.
     """
     call = draft.call
     original = draft.call.load(Image, oid)
@@ -236,10 +239,10 @@ def reserve_for_disk(
 
 
 def insert_copy(draft: Draft, image: Image, original: Image, datastore_id: int) -> None:
-    """Check rights, name and space, and insert ``image`` as the caller's clone of ``original``.
+    """Insert ``image`` into a datastore, as the caller's clone of ``original``.
 
-    That keeps ``original`` from being deleted until the image's order, which is not stored here,
-    ends.
+    Checks rights, name and space, and charges quotas. ``original`` cannot be deleted until the copy
+    ends. The order that copies the data must be stored separately.
     """
     call = draft.call
     datastore = draft.edit(Datastore, datastore_id)
@@ -262,7 +265,10 @@ def _is_copy_persistent(call: Call, original: Image) -> bool:
 
 
 def _check_quotas(call: Call, datastore: Datastore, size_mb: int) -> None:
-    """Refuse a caller who is over quota before any host is asked. Nothing is charged."""
+    """Refuse if a new image of ``size_mb`` would exceed the caller's quotas. Charge nothing.
+
+    This lets a call fail before any host is asked.
+    """
     wanted = Image(name="", datastore_id=datastore.oid, size=size_mb).usage()
     usage.charge(Draft(call), call.caller.uid, call.caller.gid, wanted)
     if call.charges:  # A dry run would show the image twice.

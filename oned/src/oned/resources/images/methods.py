@@ -54,7 +54,7 @@ def register(registry: Registry) -> None:
 
 @RENAMED.of(Datastore)
 def _rename_in_images(draft: Draft, datastore: Datastore) -> Steps[None]:
-    """Copy a renamed datastore's name into all its images."""
+    """Return a generator that copies a renamed datastore's name into all its images."""
 
     def rename(image: Image) -> None:
         """Store the datastore's new name in one image."""
@@ -76,7 +76,11 @@ def _clone(call: Call, oid: int, name: str, datastore_id: int) -> int:
 
 
 def _delete(call: Call, oid: int, force: bool) -> int:
-    """Start deleting an image and its file, and return ``oid``. See ``files.delete``."""
+    """Start deleting image ``oid`` and its file, and return ``oid``. Refuse an image in use.
+
+    A file that was registered by SOURCE, or that another image shares, is kept. ``force`` needs
+    ADMIN, and also deletes a locked image or one whose file cannot be deleted.
+    """
     with Draft(call) as draft:
         files.delete(draft, oid, force=force)
     return oid
@@ -127,7 +131,11 @@ def _persistent(call: Call, oid: int, persistent: bool) -> int:
 
 
 def _change_type(call: Call, oid: int, name: str) -> int:
-    """Change an image's type within the disk types or the file types, and return ``oid``."""
+    """Change an image's type to ``name``, and return ``oid``.
+
+    Refuses backups, and a change between a disk type (OS, CDROM, DATABLOCK) and a file type
+    (KERNEL, RAMDISK, CONTEXT). Some changes are also refused while the image has VMs or snapshots.
+    """
     image = call.load_authorized(Image, oid, Right.MANAGE)
     was_file = image.is_file
     former = image.type
