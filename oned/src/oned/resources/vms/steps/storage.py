@@ -2,6 +2,10 @@
 
 Like a placement on a host, it has a role: *home* if it is the current one, and *target* or *source*
 while the files move. The *keeper* is the datastore that gets the files of a VM on local storage.
+
+A *placement* is the row that reserves ("books") capacity for a VM on a host. Its *epoch* is its
+unique, increasing number. A *checkpoint* is a file with the guest's memory, and *work* is a request
+to a host's agent.
 """
 
 from __future__ import annotations
@@ -26,9 +30,11 @@ def is_shared(run: Run) -> bool:
 
 
 def plan(run: Run, *, keeps_memory: bool) -> None:
-    """Add a stored placement as the VM's target. Raise ``Failure`` if the files have no keeper.
+    """Add a stored placement as the VM's target.
 
-    ``keeps_memory`` says that they include a checkpoint.
+    ``keeps_memory`` means that there will be a checkpoint.
+
+    Raises ``Failure`` if the files cannot stay in their system datastore, and there is no keeper.
     """
     new = _renewed(run, run.placement(Role.HOME))._replace(hostname="")
     if needs_keeper(run, keeps_memory=keeps_memory):
@@ -68,7 +74,10 @@ def required_mb(run: Run) -> int:
 
 
 def move_in(run: Run) -> None:
-    """Make the stored target the VM's home, and its host the source."""
+    """Make the stored placement the VM's home, and the placement on its host the source.
+
+    GRAPHICS/PORT is removed, unless the VM's template named that port.
+    """
     home = run.placement(Role.HOME)
     if not vnc_ports.was_requested(run.draft, run.vm, home.port):
         vnc_ports.show(run.vm, 0)
@@ -77,9 +86,10 @@ def move_in(run: Run) -> None:
 
 
 def move_back(run: Run) -> None:
-    """Make the stored source the VM's home again, with a new epoch, and its host the source.
+    """Undo a resume: make the stored placement the VM's home again, with a new epoch.
 
-    This reverses a resume. The history record gets the stored placement's datastore back.
+    The placement on the host becomes the source. The history record gets the stored placement's
+    datastore back.
     """
     stored = run.placement(Role.SOURCE)
     record = run.vm.current_history
@@ -91,7 +101,10 @@ def move_back(run: Run) -> None:
 
 
 def drop(run: Run, role: Role) -> None:
-    """End a stored placement. Its copy of the files is deleted in the background."""
+    """End the stored placement that has this ``role``.
+
+    If it has its own copy of the files in a keeper, that copy is first deleted in the background.
+    """
     works = [run.control("delete", role)] if run.placement(role).directory else []
     run.retire(role, *works)
 

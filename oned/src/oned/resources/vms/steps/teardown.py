@@ -5,6 +5,8 @@ cleaned up in the background.
 
 A ``@step`` method builds the request for a host, and its docstring says what the host does. To
 continue, commit, abort or fail is to return a step, ``COMMIT``, ``ABORT`` or ``FAIL``.
+
+A *fenced* host has been powered off or cut off from storage.
 """
 
 from __future__ import annotations
@@ -51,9 +53,10 @@ class Teardown(Operation):
 
     @release.result
     def released(self, run: Run, result: Result) -> Next:
-        """Release the next host, or continue with ``delete`` after the last. Fail after an error.
+        """Repeat ``release`` for the next host, or continue with ``delete`` after the last one.
 
-        If the home is fenced, retire the released placement and start again.
+        Fail after an error, or if the domain still runs. If the home is fenced, retire the
+        placement that was just released, and start the teardown again.
         """
         if not is_confirmed(result):
             return FAIL
@@ -97,10 +100,12 @@ class Teardown(Operation):
         return self.tear_down(run)
 
     def redirect(self, run: Run, fenced: set[Role], is_portable: bool) -> Next | None:
-        """Return the step that continues when the awaited host is fenced, or None to keep waiting.
+        """Return the next step if a VM with two placements waits for a fenced host, or None to wait
+        on.
 
-        The placement that is not the home gets retired. If the home is fenced, HA_POLICY then
-        applies.
+        If the placement other than the home is fenced, retire it, and start the teardown again. If
+        only the home is, continue with ``release`` on the other one, provided that another host can
+        take over the VM's files (``is_portable``). HA_POLICY then applies to the home.
         """
         if run.awaited is None or self.role not in fenced:
             return None
@@ -115,7 +120,12 @@ class Teardown(Operation):
         return self.release
 
     def _retire(self, run: Run, role: Role, *works: Work) -> Next:
-        """Retire a placement, with ``works`` and the deletion of its own files, and start again."""
+        """Retire the placement ``role``, and return the first step of the teardown for the
+        remaining one.
+
+        In the background, its host performs ``works``, and deletes the VM's files unless the home
+        shares them.
+        """
         if not orders.is_same_directory(run, role):
             works = (*works, run.control("delete", role))
         run.retire(role, *works)

@@ -1,4 +1,7 @@
-"""Decides whether the blocklists of storage backends can fence a VM's host, and which ones."""
+"""Decides whether storage can *fence* a VM's host, that is, stop all its writes to the VM's disks.
+
+A storage cluster, such as Ceph, does that by putting the host on its *blocklist*.
+"""
 
 from __future__ import annotations
 
@@ -20,9 +23,9 @@ def covers(call: Call, vm: Vm) -> bool:
 
 
 def clusters(call: Call, vm: Vm) -> list[dict[str, Any]]:
-    """Return the settings of each storage cluster that can blocklist a host and has a VM's disk.
+    """Return the settings of the storage clusters that hold the VM's disks and have a blocklist.
 
-    CD-ROMs do not count.
+    There is one entry for each such datastore. CD-ROMs do not count.
     """
     by_datastore = {
         disk["DATASTORE_ID"]: backend

@@ -1,4 +1,8 @@
-"""Adds one DISK, NIC or PCI device to a deployed VM, or removes one."""
+"""Adds one DISK, NIC or PCI device to a deployed VM's TEMPLATE (``vm.spec``), or removes one.
+
+No host is contacted here. A device's *items* are its key-value pairs. Its *spellings* record how
+the client wrote values that are stored in canonical form.
+"""
 
 from __future__ import annotations
 
@@ -45,7 +49,12 @@ def get(vm: Vm, name: Name, number: int) -> Vector:
 
 
 def add_disk(draft: Draft, vm: Vm, given: Vector, origin: Origin) -> int:
-    """Add a validated DISK to the VM, acquire its image and space, and return its DISK_ID."""
+    """Add a validated DISK to the VM, acquire its image and space, and return its DISK_ID.
+
+    The current boot disks are recorded, so that the new one does not replace them. References to a
+    former disk with the same ID, such as scheduled actions, are deleted. Warnings go into
+    ``origin``. Raises ``Failure`` if the disk cannot be used or does not fit.
+    """
     call = draft.call
     _check_count(vm, "DISK", attributes.DISKS_MAX)
     disk = disks.resolve_another(draft, vm, given, origin)
@@ -104,7 +113,11 @@ def update_nic(vm: Vm, number: int, items: Mapping[str, str]) -> None:
 
 
 def remove_disk(draft: Draft, vm: Vm, number: int) -> None:
-    """Remove a DISK, and release its image unless another disk has the same one."""
+    """Remove a DISK, and release its image unless another disk has the same one.
+
+    Also delete the VM's record of its snapshots, its scheduled actions, and its entries in OS/BOOT
+    and the backups' DISK_IDS.
+    """
     vm.snapshots.pop(number, None)
     reused_ids.forget_disk(draft, vm, number)
     image = _remove(draft.call, vm, "DISK", number).get("IMAGE_ID")
@@ -113,7 +126,11 @@ def remove_disk(draft: Draft, vm: Vm, number: int) -> None:
 
 
 def remove_nic(draft: Draft, vm: Vm, number: int) -> None:
-    """Remove an alias, or a NIC with its aliases. Their context and leases go with them."""
+    """Remove an alias, or a NIC with its aliases, from the VM.
+
+    Their leases and router ports are released, and their context variables and OS/BOOT entry are
+    removed.
+    """
     if find(vm, "NIC_ALIAS", number):
         nic = _remove(draft.call, vm, "NIC_ALIAS", number)
         _list_aliases(vm, nic["PARENT_ID"])
@@ -129,9 +146,11 @@ def remove_nic(draft: Draft, vm: Vm, number: int) -> None:
 
 
 def mark(vm: Vm, name: Name, number: int | None) -> None:
-    """Set ATTACH=YES on one device, and clear it on the others of its kind, or on all for None.
+    """Set ATTACH=YES on the device of kind ``name`` with the ID ``number``, and clear it on the
+    others.
 
-    Clients show the marked device as being attached or detached.
+    A ``number`` of None clears it on all devices of that kind. Clients show the marked device as
+    being attached or detached.
     """
     vectors = vm.spec.vectors(name)
     vm.spec.remove(name)
@@ -153,7 +172,7 @@ def check_hotpluggable(vm: Vm, disk: Mapping[str, str]) -> None:
 
 
 def _id_key(name: Name) -> str:
-    """Return the item with a device's ID, such as DISK_ID. An alias has a NIC_ID."""
+    """Return the name of the item that holds a device's ID, such as DISK_ID. Aliases use NIC_ID."""
     return f"{name.removesuffix('_ALIAS')}_ID"
 
 

@@ -80,5 +80,9 @@ def context(run: Run) -> ChangeContext:
 
 
 def is_attached(found: Result, *, default: bool) -> bool:
-    """Return whether a "find" result shows the device attached, or ``default`` without a domain."""
+    """Return whether the guest has the device, according to the result ``found`` of a "find"
+    request.
+
+    Returns ``default`` if the result does not say, because the domain was not running.
+    """
     return bool(found.get("details", {}).get("attached", default))

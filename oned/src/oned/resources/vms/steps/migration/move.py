@@ -6,6 +6,9 @@ home.
 
 A ``@step`` method builds the request for a host, and its docstring says what the host does. To
 continue, commit, abort or fail is to return a step, ``COMMIT``, ``ABORT`` or ``FAIL``.
+
+The *route* is the row that names a migration's two hosts for the scheduler. A *fenced* host has
+been forced off.
 """
 
 from __future__ import annotations
@@ -41,10 +44,11 @@ class Move(Operation):
     has_checkpoint: bool = False
 
     def reserve(self, run: Run, *, keeps_memory: bool) -> None:
-        """Validate the target host and datastore, add the target placement, and record the route.
+        """Validate the target host and datastore, add the target placement, and store the route.
 
-        ``keeps_memory`` says that the guest moves without a reboot. Raises ``Failure`` if it cannot
-        move there.
+        The disks' size is also deducted from the free space of a new shared datastore.
+        ``keeps_memory`` means that the guest moves without a reboot. Raises ``Failure`` if the VM
+        cannot move there.
         """
         call = run.call
         vm = run.vm
@@ -72,7 +76,7 @@ class Move(Operation):
         self.is_running = run.began_in is State.RUNNING
 
     def hand_over(self, run: Run) -> None:
-        """Make the target the VM's home. There is no way back from here."""
+        """Make the target the VM's home, and open a history record there. This is never undone."""
         run.switch()
         self.has_moved = True
 
@@ -95,9 +99,10 @@ class Move(Operation):
         return self.leave(run)
 
     def leave(self, run: Run) -> Next:
-        """Start to remove the spare placement, delete the route, and return the next step.
+        """Delete the route, start to remove the spare placement, and return how to continue.
 
-        On the same host that is ``clean_up``. Another host cleans up in the background.
+        If the spare is on the home's host, continue with ``clean_up``. Otherwise its host stops any
+        domain and deletes its own files in the background, and the migration goes on to its end.
         """
         run.draft.delete(ROUTES, run.vm.oid)
         if orders.is_same_host(run, self._spare):
@@ -106,10 +111,10 @@ class Move(Operation):
         return self.finish(run)
 
     def give_up_guest(self, run: Run) -> Next:
-        """Treat the guest and its memory as lost, retire the spare placement, and return the
-        outcome.
+        """End a migration whose home is fenced, treating the guest and its memory as lost.
 
-        This ends a migration whose home is fenced. The VM's HA_POLICY then applies.
+        Deletes the route, and has the spare's host clean up in the background. Commit after the
+        handover, and abort before it. The VM's HA_POLICY then applies.
         """
         self.is_running = self.has_checkpoint = False
         self.abandon(run)
@@ -136,15 +141,16 @@ class Move(Operation):
         return self.finish(run)
 
     def finish(self, _run: Run) -> Next:
-        """Return the next step once the VM has a single placement again: by default, the
-        outcome.
+        """Return how to continue once the spare placement is dealt with.
+
+        By default, commit after the handover, and abort before it.
         """
         return self.ending
 
     def commit(self, run: Run) -> State:
-        """Return RUNNING if the guest runs.
+        """Return RUNNING if the guest runs, SUSPENDED if its memory is saved, or else POWEROFF.
 
-        Else record its end, and return SUSPENDED or POWEROFF.
+        Unless it runs, record the end of its run time in the history.
         """
         if self.is_running:
             return State.RUNNING
@@ -153,8 +159,9 @@ class Move(Operation):
         return State.SUSPENDED if self.has_checkpoint else State.POWEROFF
 
     def abort(self, run: Run) -> State:
-        """Delete the migration's route, and return the state that matches the guest, as
-        ``commit``.
+        """Delete the route, and return RUNNING, SUSPENDED or POWEROFF to match the guest.
+
+        Unless it runs, record the end of its run time in the history.
         """
         self.abandon(run)
         return self.commit(run)

@@ -102,7 +102,8 @@ def _add_files(order: Receive, by_device: dict[str, Disk], mirrors: dict[str, Di
 def _mirrors(run: Run) -> dict[str, Disk]:
     """Return the disks that QEMU itself copies in a live migration, by device name.
 
-    To another host, it can copy only writable ones.
+    There are none if both placements share a directory. To another host, QEMU can copy only
+    writable disks.
     """
     if is_same_directory(run, Role.TARGET):
         return {}

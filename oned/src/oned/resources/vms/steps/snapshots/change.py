@@ -63,7 +63,11 @@ class DiskChange(Operation):
 
     @settle.result
     def settled(self, run: Run, result: Result) -> Next:
-        """Pass the host's findings to ``conclude``, or abort without any. Repeat if interrupted."""
+        """After the clean-up, let ``conclude`` choose how to continue from the disk's reported
+        state.
+
+        Abort if the host has reported no state. Repeat ``settle`` if it was interrupted.
+        """
         if result["outcome"] not in ("done", "failed"):
             return self.settle
         return self.conclude(run, result) if "details" in result else ABORT
@@ -82,7 +86,7 @@ class DiskChange(Operation):
     def recover(self, run: Run, *, success: bool) -> Next:
         """Repeat the current step for ``--success``, or continue with ``settle`` for ``--failure``.
 
-        An administrator's verdict cannot replace the work.
+        No step is skipped: a change counts as done only when the host confirms it.
         """
         return self.retry(run) if success else self.settle
 

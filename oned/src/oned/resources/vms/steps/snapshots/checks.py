@@ -1,4 +1,4 @@
-"""Refuses changes of disks and snapshots before anything is ordered."""
+"""Validates changes of disks and snapshots, before any request is sent to a host."""
 
 from __future__ import annotations
 

@@ -1,6 +1,8 @@
-"""Keeps the sizes and snapshots of a VM's disks, and its system snapshots.
+"""Updates the recorded sizes and snapshots of a VM's disks, and its system snapshots.
 
-A persistent image gets each change of its disk at once, so that its owner's quota is enforced.
+A *system snapshot* covers the guest's memory and all its writable disks. A persistent image's row
+gets each change of its disk immediately, so that its owner's quota is enforced. The disk is *saved*
+when its data is copied back to that image. *Work* is a request to a host's agent.
 """
 
 from __future__ import annotations
@@ -79,7 +81,10 @@ def discard_unsaved(draft: Draft, vm: Vm) -> None:
 
 
 def _restore_image(draft: Draft, vm: Vm, disk_id: int, disk: Mapping[str, str]) -> None:
-    """Reset an unsaved persistent disk and its image to the original size, less new snapshots."""
+    """Undo the recorded changes of a persistent disk whose data was not saved to its image.
+
+    The disk and the image get their original size back, and lose the snapshots that this VM took.
+    """
     if disk["SIZE"] != disk["ORIGINAL_SIZE"]:
         set_size(draft, vm, disk_id, int(disk["ORIGINAL_SIZE"]))
     if saved := vm.snapshots.get(disk_id):
