@@ -51,21 +51,24 @@ _ACCOUNTS = ("user_pool", "group_pool", rules.TABLE)
 
 @cache
 def types() -> dict[str, Kind | None]:
-    """Map each type name, such as "vnet", to its ``Kind``; to None if its objects have no owner."""
+    """Return a dict from each audited type name, such as "vnet", to its ``Kind``.
+
+    The value is None for types whose objects have no owner.
+    """
     kinds = (model.KIND for model in MODELS.values())
-    return {_ACL: None} | {type_of(it): it if "UID" in it.tags else None for it in kinds}
+    return {_ACL: None} | {type_of(kind): kind if "UID" in kind.tags else None for kind in kinds}
 
 
 def type_of(kind: Kind) -> str:
-    """Return a kind's type name in audit records, which is that of its command, such as "vnet"."""
+    """Return a kind's name in audit records, which follows its CLI tool: "vnet" for ``onevnet``."""
     name = str(kind.type.name).lower()
     return _RENAMED.get(name, name)
 
 
 def type_in(method: str) -> str:
-    """Return the type name in a method's name, such as "vnet" for ``one.vn.info``.
+    """Return the object type that a method's name refers to, such as "vnet" for ``one.vn.info``.
 
-    It need not be one of ``types``.
+    The result is not checked against the known types.
     """
     noun = method.removeprefix("one.").partition(".")[0]
     return _SYNONYMS.get(noun, noun)
@@ -212,5 +215,8 @@ def action(name: str, *parameters: Parameter) -> Method:
 
 
 def by_leader(name: str) -> AuditEvent:
-    """Return a ``Call.audit_event`` that records the leader's own change as ``name``."""
+    """Return an ``AuditEvent`` that attributes the action ``name`` to the server itself.
+
+    A handler assigns it to ``call.audit_event`` to have its change audited under that name.
+    """
     return AuditEvent(SERVER, action(name))

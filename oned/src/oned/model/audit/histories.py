@@ -26,13 +26,14 @@ _FIRST = "SELECT MIN(id) FROM audit_records WHERE id >= ?"
 
 
 def begin(reader: Reader, cause: str, now: int) -> tuple[Statement, ...]:
-    """Return the INSERT of a new history's first record, for a stopped zone.
+    """Return the INSERT of a new history's first audit record, for use while the zone is stopped.
 
-    The result is empty if the zone's level has no audit table.
+    The result is empty if the zone's storage format is too old to have an audit table.
 
     Args:
-        reader: the restored content. It must not remain a standby, which copies its primary's IDs.
-        cause: such as "backup" or "lost quorum".
+        reader: the restored database. It must not stay a standby zone, because a standby copies its
+            primary's record IDs.
+        cause: why the zone was restored, such as "backup" or "lost quorum".
         now: seconds since 1970.
     """
     if levels.of(reader) < RECORDS.level:
@@ -54,10 +55,11 @@ def begin_in(call: Call, cause: str) -> tuple[Statement, ...]:
 
 
 def resume_after(reader: Reader, cursor: int) -> int:
-    """Return the ID after which a collector's feed continues; normally its ``cursor``.
+    """Return the record ID after which to continue a collector's feed.
 
-    A cursor far beyond the trail's end is from a history that began later, or under a faster clock.
-    That collector gets all of this history.
+    Normally that is ``cursor``, the last ID that the collector has received. In a restored zone, a
+    cursor far above all stored IDs comes from another history, which began later or had a faster
+    clock. The feed then restarts just before this history's first record.
     """
     if cursor < records.last_id(reader) + IDS_PER_SECOND // 2:
         return cursor

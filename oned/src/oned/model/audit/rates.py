@@ -38,7 +38,11 @@ class Rates:
         self._left_out: Counter[Source] = Counter()
 
     def admit(self, source: Source) -> bool:
-        """Count a record, and return whether it is within the limits."""
+        """Count one audit record of ``source``, and return True if it may be written.
+
+        Each kind of record has limits per time window: in total, per group, and per user or
+        address. A record beyond a limit is counted as left out.
+        """
         limits: dict[object, int] = {
             source.kind: NOTES_MAX,
             (source.kind, source.uid, source.address): NOTES_EACH,

@@ -92,7 +92,7 @@ def last_id(reader: Reader) -> int:
 def insert(call: Call, record: Record) -> Statement:
     """Allocate the next record ID in ``call.ids``, and return the INSERT for ``record``.
 
-    Only a leader's first record needs to read the table.
+    The table is read only if this leader has not allocated a record ID before.
     """
     name = RECORDS.name
     last = call.ids.get(name) or call.reader.last_id(name) or last_id(call.reader)
@@ -101,9 +101,10 @@ def insert(call: Call, record: Record) -> Statement:
 
 
 def hide_from_tenants(draft: Draft) -> None:
-    """Store a marker in the draft that limits all existing records to administrators.
+    """Add a write to ``draft`` that makes all existing records visible only to administrators.
 
-    This is needed when user IDs get another meaning.
+    This is needed when user IDs are renumbered. Nothing is written if the zone has no audit table
+    yet.
     """
     reader = draft.call.reader
     if draft.call.has(RECORDS.level):

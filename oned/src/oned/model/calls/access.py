@@ -59,7 +59,10 @@ class AccessCheck(Struct, frozen=True):
 def needs(
     right: Right, target: PoolObject | Header, kind: Kind, *, lock: bool = True
 ) -> AccessCheck:
-    """Build the check of a right on one object. ``lock=False`` ignores the object's lock."""
+    """Build an ``AccessCheck`` for ``right`` on the object ``target``, without evaluating it.
+
+    ``lock=False`` ignores the object's lock, and also a read-only mark left by an import.
+    """
     return AccessCheck(
         right,
         kind.type,
@@ -173,7 +176,11 @@ class Condition(NamedTuple):
 def visible(
     caller: Caller, kind: Kind, rules: Rules, reader: Reader, *, only_own: bool = False
 ) -> Condition:
-    """Build the SQL condition for the objects on which the caller has the USE right."""
+    """Build the SQL condition that selects the objects of ``kind`` that the caller may list.
+
+    These are the caller's own objects and, unless ``only_own``, those on which permissions or ACL
+    rules grant USE. An empty condition selects all rows. Administrators always get that one.
+    """
     if caller.is_admin:
         return Condition()
     # A session restricted to one group has no owner rights in other groups.

@@ -62,7 +62,7 @@ class AuditEvent(NamedTuple):
 
 
 def _unrecorded() -> None:
-    """Do nothing. This is the default of ``Call.reveal``."""
+    """Do nothing. This is the default for ``Call.reveal``, which audits the read of a secret."""
 
 
 class Servers(Protocol):
@@ -110,7 +110,10 @@ class Facts(Reader, Protocol):
 
     @property
     def observed(self) -> Observed:
-        """The leader's unreplicated monitoring data. For display only, not for decisions."""
+        """The leader's unreplicated monitoring data.
+
+        It may be shown, but no change may depend on it.
+        """
         ...
 
     def ask(self, target: Target, query: Query) -> Result:
@@ -131,7 +134,12 @@ class LongWork(Protocol):
     def result(
         self, call: Call, key: Hashable, work: Callable[[Call], Steps[V]], *, is_exclusive: bool
     ) -> V:
-        """Return the result cached under ``key``, or start ``work``: see ``Call.sliced``."""
+        """Return the result of the generator ``work``, which is cached under ``key``.
+
+        Start the work if there is no result yet. If it needs a pause, raise ``Unfinished``: the
+        server then completes the work and repeats the decision. With ``is_exclusive``, other calls
+        with exclusive work wait until this call has ended.
+        """
 
 
 class Call:
@@ -194,6 +202,11 @@ class Call:
         is_time_sure: Callable[[], bool] = lambda: True,
         clock_offsets: Callable[[], ClockOffsets] = lambda: NO_OFFSETS,
     ) -> None:
+        """Create the context for one decision of ``method``, with no change yet.
+
+        ``facts`` reads the database, and ``fresh`` supplies random hexadecimal digits. ``level``
+        and ``member``, the zone's role in a federation, are read on demand if they are None.
+        """
         self.is_time_sure = is_time_sure
         self.clock_offsets = clock_offsets
         self._level = level
@@ -219,12 +232,17 @@ class Call:
 
     @property
     def fresh(self) -> str:
-        """The call's 64 random hexadecimal digits, for one secret. Most calls never need them."""
+        """64 random hexadecimal digits, from which a handler can make one secret, such as a token.
+
+        The server supplies them, because handlers must be deterministic.
+        """
         return self._fresh if isinstance(self._fresh, str) else self._fresh()
 
     @fresh.setter
     def fresh(self, digits: str) -> None:
-        """Replace the call's random digits."""
+        """Set the random hexadecimal digits that a handler uses to make a secret, such as a
+        token.
+        """
         self._fresh = digits
 
     def again(self) -> Call:
@@ -347,6 +365,8 @@ class Call:
     def load_authorized(self, model: type[T], oid: int, right: Right, *, lock: bool = True) -> T:
         """Load an object, and check that the caller has ``right`` on it.
 
+        ``lock=False`` ignores the object's lock, and a read-only mark left by an import.
+
         Raises:
             Failure: NO_EXISTS or AUTHORIZATION. A negative id is checked against the whole type
                 before it is reported as missing.
@@ -378,9 +398,9 @@ class Call:
         return not access.refusal(self.caller, check, self.rules)
 
     def new_id(self, table: str) -> int:
-        """Allocate and return a table's next ID.
+        """Allocate a table's next ID in ``self.ids``, and return it.
 
-        Use ``Draft.new_id``, which also stores the counter.
+        This does not store the raised counter. Handlers should use ``Draft.new_id``, which does.
 
         Raises:
             Failure: no ID is left.

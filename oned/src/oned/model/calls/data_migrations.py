@@ -1,8 +1,9 @@
-"""Data migrations: they convert stored rows to the format of a new level, through the log.
+"""Data migrations: they convert stored rows to a new format, in batches, through the Raft log.
 
-The entry that raises the level adds a progress row for each of them. A batch moves that row in
-the same entry as the rows that it converts, so the next leader, or a restored backup, resumes at
-the right place. The last batch deletes it. A new zone has none.
+The zone's *level* is a version number that determines which features and stored formats it may use.
+The log entry that raises the level adds a *progress row* for each migration. A batch updates that
+row in the same entry as the rows that it converts, so the next leader, or a restored backup,
+resumes at the right place. The last batch deletes the row. A new zone has none.
 """
 
 from __future__ import annotations
@@ -76,7 +77,7 @@ class DataMigration:
         return call.has(self.level) and not call.reader.rows(*_UNFINISHED(self.name))
 
     def start(self, reader: Reader) -> Progress | None:
-        """Return the first progress row; None if there is nothing to convert."""
+        """Return the initial progress row, for the caller to store; None if the table is empty."""
         ((total,),) = reader.rows(f"SELECT COUNT(*) FROM {self.table.name}")  # noqa: S608
         return Progress(self.name, "", 0, int(total)) if total else None
 

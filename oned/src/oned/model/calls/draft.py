@@ -4,6 +4,10 @@ The statements become the call's *change*, which is replicated as one log entry 
 returns. A *reaction* is a callback by which one resource responds to an event of another, in the
 same draft. A *derived* row is computed from an object whenever the object is written. Generators of
 type ``Steps`` yield the cost of each step, so that the server can pause them.
+
+A change is *pending* from when it is proposed until it is applied. A handler that reads a row with
+a pending change waits for it, and runs again. The zone's *level* is a version number that
+determines which features and stored formats it may use.
 """
 
 from __future__ import annotations
@@ -142,18 +146,18 @@ class Draft:
     def changes(self) -> list[Write]:
         """Serialize the edited objects, and return the draft's row writes so far.
 
-        Writes that change nothing are omitted. If that leaves none, one may be kept: see
-        ``_changed``.
+        Writes that change nothing are omitted. If that leaves none, one redundant update may be
+        kept, so that the call still goes through the Raft log.
         """
         for _ in self._write_objects():
             pass
         return self._changed()
 
     def _write_objects(self) -> Steps[None]:
-        """Turn the edited objects, and the values of ``row``, into row writes of this draft.
+        """Turn the edited objects, and the values cached by ``Draft.row``, into row writes.
 
-        For each object, this runs the ``WRITTEN`` reactions, updates its reference and derived
-        rows, and yields the cost.
+        For each object, run the ``WRITTEN`` reactions, update its derived rows and the rows of its
+        ID sets, and yield the cost.
         """
         for value, write in list(self._rows.values()):
             write(value)
@@ -165,7 +169,11 @@ class Draft:
             yield OBJECT + len(str(row[2]))
 
     def _changed(self) -> list[Write]:
-        """Return the writes that change a row; if there are none, at most one redundant update."""
+        """Return the writes that change a row; if there are none, at most one redundant update.
+
+        The redundant update sends the call through the Raft log, which a deposed leader cannot
+        commit to.
+        """
         writes = [write for table in self._writes.values() for write in table.values()]
         changed = [write for write in writes if write.before != write.after]
         # A call that sets what is already stored still commits an entry: a deposed leader with
@@ -267,15 +275,18 @@ class Draft:
         self._writes[table][key] = Write(table, key, before, after)
 
     def overwrite(self, table: Table[R], row: R) -> None:
-        """Replace a row that is known to exist, without waiting for its changes in flight."""
+        """Replace a row that is known to exist, without reading it or waiting for pending
+        changes.
+        """
         key = row[: len(table.key)]
         self._writes[table][key] = Write(table, key, UNREAD, row)
 
     def clear(self, table: Layout, *prefix: Value) -> None:
-        """Delete the rows whose key begins with ``prefix``, without reading or waiting for them.
+        """Delete the rows whose key begins with ``prefix``, without reading them.
 
-        The draft must not use these rows again. Readers of a single row do not wait for a shorter
-        prefix, so their owner must change in the same draft.
+        This draft must not use those rows afterwards. If ``prefix`` is only part of the key, other
+        calls that read a single row do not wait for this deletion. So the draft must also change
+        the object that owns the rows, which those calls do wait for.
         """
         self._writes[table][prefix] = Write(table, prefix, UNREAD, None)
 
@@ -304,9 +315,10 @@ class Draft:
         writes[key] = Write(table, key, before, after)
 
     def _set_references(self, owner: PoolObject) -> None:
-        """Write the rows for IDs that were added to or removed from the owner's reference sets.
+        """Write the rows for IDs that were added to or removed from the ID sets of ``owner``.
 
-        If the zone's level has no table for them yet, added IDs go into the owner's body instead.
+        An example is a datastore's set of images. If the zone's level has no table for these rows
+        yet, added IDs go into the owner's XML instead.
         """
         for relation, members in owner.reference_sets().items():
             if not self.call.has(REFERENCES.level):
@@ -318,14 +330,20 @@ class Draft:
                 self.delete(REFERENCES, relation, owner.oid, member)
 
     def _set_derived(self, model: type[PoolObject], oid: int, owner: PoolObject | None) -> None:
-        """Recompute an object's derived rows in the draft, or delete them if ``owner`` is None."""
+        """Recompute an object's derived rows in the draft, or delete them if ``owner`` is None.
+
+        A table is skipped if the zone's level lacks it, or if its ``unless`` test is true for
+        ``owner``.
+        """
         for table, build, unless in _DERIVED.get(model, ()):
             if self.call.has(table.level) and not (owner and unless and unless(owner)):
                 row = None if owner is None else build(self.call, owner)
                 self._set(table, (oid,), row, is_new=self.is_new(model, oid))
 
     def is_new(self, model: type[PoolObject], oid: int) -> bool:
-        """Whether this draft inserts the object, so that no stored row is about it."""
+        """Return True if this draft inserts the object, so that no stored row can refer to it
+        yet.
+        """
         write = self._writes[model.KIND.rows].get((oid,))
         return write is not None and write.before is None
 
