@@ -1,6 +1,8 @@
 """Migrates domains and mirrors their disks, through virsh.
 
-A *mirror* is libvirt's block copy job. A *checkpoint* is a file with a suspended guest's memory.
+A *mirror* is libvirt's block copy job. A *checkpoint* is a file with a suspended guest's memory. A
+*layer* is one file of a qcow2 chain in OpenNebula's layout, such as ``disk.0.snap/3``. Programs
+inherit ``lock``, so that it stays held for as long as they run.
 """
 
 from __future__ import annotations
@@ -47,6 +49,9 @@ class _Shell:
     """virsh on the target, started in advance: a login would add to the guest's downtime."""
 
     def __init__(self, host: str, process: asyncio.subprocess.Process) -> None:
+        """Wrap ``process``, an interactive virsh that runs on the migration's target ``host`` by
+        SSH.
+        """
         self._host = host
         self._process = process
 
@@ -55,7 +60,7 @@ class _Shell:
         return ARRIVED in await self.ask(f"domstate --reason {quote(uuid)}")
 
     async def resume(self, uuid: str) -> None:
-        """Try to resume a domain. A refusal is not reported."""
+        """Ask libvirt on the target host to resume a domain. A refusal is ignored."""
         await self.ask(f"resume {quote(uuid)}")
 
     async def ask(self, command: str) -> str:
@@ -91,11 +96,13 @@ class _Migrations:
             yield shell
 
     async def migrate(self, transfer: Transfer, lock: Lock) -> None:
-        """Live-migrate a domain, and leave it paused on the target, in the state ``ARRIVED``.
+        """Live-migrate a domain to ``transfer.host``, and leave it paused there, or raise
+        ``Failed``.
 
-        The transfer outlives the agent, and keeps the lock. After an error, the source runs, is
-        ``IN_TRANSIT`` or is gone, and the target may have a paused copy. After a success, the
-        source is gone or, rarely, still ``IN_TRANSIT``.
+        The migration continues, and keeps ``lock``, even if the agent is killed. On success, the
+        file ``transfer.marker`` is renamed to ``transfer.receipt``, and the source domain is gone
+        or, rarely, still paused (``IN_TRANSIT``). After an error, the source domain may be running,
+        paused or gone, and the target may have a paused copy.
         """
         # Not --p2p: the daemon would log in to the target, and root has no key for that.
         host = quote(transfer.host, safe=":")
@@ -116,7 +123,7 @@ class _Migrations:
             raise Failed(f"virsh migrate: {str(error).removeprefix('error: ')}") from error
 
     async def wait_until_exited(self, uuid: str) -> None:
-        """Return as soon as the domain's QEMU process exits; never, if it is not found.
+        """Wait until the domain's QEMU process exits. If no such process is found, wait forever.
 
         This polls /proc, because libvirt notices up to 200 ms later, after QEMU has freed its
         memory.
@@ -162,7 +169,11 @@ class _Migrations:
         return (await _ask("domstate", uuid, "--reason")).strip()
 
     async def create_blank(self, like: Location, path: str, disk_format: str, lock: Lock) -> None:
-        """Create an empty disk of exactly the size of one that is in use. May be cancelled."""
+        """Create an empty disk at ``path`` with exactly the size of the disk ``like``, which may be
+        in use.
+
+        The call is safe to cancel.
+        """
         info = ("qemu-img", "info", "--output=json", "-U", "-f", disk_format, like["path"])
         is_remote = await remote.is_remote(like["host"])
         output = await (remote.run(like["host"], *info) if is_remote else programs.run(*info))
@@ -203,12 +214,17 @@ class _Migrations:
         )
 
     async def end_mirror(self, uuid: str, device: str, lock: Lock, *, pivot: bool) -> None:
-        """Drop a mirror, or with ``pivot`` use only the mirror from now on."""
+        """End a disk's mirror job.
+
+        With ``pivot``, the guest switches to the copy; otherwise it keeps the original.
+        """
         ending = "--pivot" if pivot else "--abort"
         await libvirt.change("blockjob", uuid, device, ending, lock=lock, outlives_agent=True)
 
     async def renew_access(self, uuid: str, lock: Lock) -> None:
-        """Let a confined domain open its disks again, after their paths have changed."""
+        """Update a domain's AppArmor profile, if it has one, after the paths of its disks have
+        changed.
+        """
         await apparmor.renew_profile(await _domain(uuid), lock)
 
     async def relocate_checkpoint(self, path: str, former: str, port: int, lock: Lock) -> None:
@@ -266,10 +282,11 @@ def names_layers(xml: str) -> bool:
 
 
 def relocated(xml: str, directories: dict[str, str], port: int) -> str:
-    """Return a domain's XML with new directories, and with the console on ``port`` unless 0.
+    """Return a domain's XML with its files in new directories, and its console on ``port`` unless
+    that is 0.
 
-    ``directories`` maps old directories to new ones. OpenNebula's layer paths are replaced by those
-    of the disks, and its emulator is removed.
+    ``directories`` maps old directories to new ones. The path of a layer is replaced by that of its
+    disk, and an ``<emulator>`` that names OpenNebula's QEMU link is removed.
     """
     domain = ET.fromstring(xml)  # noqa: S314
     layer_names.replace_layers(domain)

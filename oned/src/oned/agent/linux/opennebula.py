@@ -41,9 +41,11 @@ class _Leftovers:
         return (job["cur"], job["end"]) if "end" in job else None
 
     async def rebase(self, path: str, backing: str, lock: Lock, *, is_same: bool = False) -> None:
-        """Give a closed qcow2 file another backing file, or none, and keep its content.
+        """Make ``backing`` ("" for none) the backing file of the qcow2 file ``path``, and keep the
+        disk's content.
 
-        With ``is_same``, the new one has the same content as the old one, which may be missing.
+        No guest may have the file open. ``is_same`` promises that the new backing file has the same
+        content as the old one, which then need not exist.
         """
         options = ["-f", "qcow2", "-b", backing]
         if backing:
@@ -60,7 +62,12 @@ class _Leftovers:
         return int(output.split()[-2])
 
     async def fetch(self, source: Location, names: Sequence[str], target: str, lock: Lock) -> None:
-        """Copy entries of a directory, with holes and links, and sync them. May be cancelled."""
+        """Copy the entries ``names`` of the directory ``source`` into the local directory
+        ``target``, and sync them.
+
+        Sparse files and symbolic links are preserved, and all users get permission to enter the
+        directories. The call is safe to cancel.
+        """
         pack = ("tar", "-cSf", "-", "-b", "256", "-C", source["path"], "--", *names)
         unpack = ("tar", "-xf", "-", "-b", "256", "--no-same-owner", "-C", target)
         await disks.pipe(source["host"], pack, "", unpack, lock)
@@ -104,6 +111,9 @@ async def _destroy_set(lock: Lock, name: str) -> None:
 
 
 async def _as_root(lock: Lock, program: str, *arguments: str) -> str:
-    """Run a program with sudo, and return its output. OpenNebula's sudo rules allow those used."""
+    """Run a program with sudo, and return its output.
+
+    This relies on the sudo rules that OpenNebula installed for iptables, ip6tables and ipset.
+    """
     command = ("sudo", "-n", programs.find(program), *arguments)
     return await programs.run(*command, lock=lock, seconds=_SECONDS)

@@ -1,4 +1,8 @@
-"""Loads rules with ``nft``. A digest in each table tells which rules the kernel has."""
+"""Enforces security groups on Linux bridges, by loading rules with ``nft``.
+
+Each of OneZone's tables stores a digest of the loaded rules, so that unchanged rules are not loaded
+again.
+"""
 
 from __future__ import annotations
 
@@ -32,10 +36,12 @@ class _Nftables:
     async def load(
         self, ruleset: Ruleset, zones: Mapping[str, int], lock: Lock, max_age_seconds: float = 0
     ) -> None:
-        """Replace all rules atomically, unless they are loaded. They also cover future taps.
+        """Replace OneZone's nftables rules atomically with ``ruleset``, unless that is loaded
+        already.
 
-        ``zones`` has the conntrack zone of each Linux bridge. The kernel need not be asked if it
-        had the same rules at most ``max_age_seconds`` ago.
+        The rules also apply to taps that are created later. ``zones`` has the conntrack zone of
+        each Linux bridge. If the same rules were seen loaded less than ``max_age_seconds`` ago, the
+        kernel is not asked again.
         """
         if time.monotonic() - self._seen_at >= max_age_seconds or self._loaded != (ruleset, zones):
             self._loaded = None
@@ -44,9 +50,11 @@ class _Nftables:
             self._seen_at = time.monotonic()
 
     async def _replace(self, ruleset: Ruleset, zones: Mapping[str, int], lock: Lock) -> None:
-        """Load a rule set unless the kernel has its digest.
+        """Load ``ruleset`` into the kernel, unless the stored digest shows that it is loaded
+        already.
 
-        One without ports removes our tables.
+        If the rule set has no ports to filter, delete OneZone's tables instead. Otherwise raise
+        ``Failed`` unless br_netfilter is enabled.
         """
         if not ruleset["ports"]:
             await _nft(nftables.REMOVE, lock)

@@ -94,9 +94,12 @@ class Probes:
         return (elapsed - max(idle - last_idle, 0)) / elapsed if elapsed > 0 else 0
 
     async def _check_emulator(self, report: Report, hypervisor: str, flags: str) -> None:
-        """Add a problem to the report if libvirt lacks ``hypervisor``, else its machine types.
+        """Check that libvirt offers ``hypervisor`` (kvm or qemu), and add the outcome to
+        ``report``.
 
-        ``flags`` are those of the CPU. libvirt's answers are cached once the check passes.
+        If it does, add the host's machine types and CPU models as attributes; if not, add a
+        problem. ``flags`` are the CPU's flags from /proc/cpuinfo. libvirt's answers are cached once
+        the check passes.
         """
         if hypervisor not in self._domain_types:
             self._domain_types = await libvirt.domain_types()
@@ -169,7 +172,7 @@ def _places(datastores: str) -> list[str]:
 
 
 def _cgroups() -> dict[str, str]:
-    """Report the cgroups version, but only if the CPU controller is available.
+    """Return the host attribute CGROUPS_VERSION, or {} if the CPU controller is not available.
 
     Without that controller, libvirt refuses a domain with CPU shares.
     """

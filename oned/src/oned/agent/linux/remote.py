@@ -25,7 +25,7 @@ OPTIONS = (
 
 
 async def is_remote(host: str) -> bool:
-    """Whether the host of a ``Location`` is another machine."""
+    """Return True if ``host`` is another machine. An empty name means this host."""
     if host in ("", socket.gethostname()):
         return False
     return not await asyncio.to_thread(_has_own_address, host)

@@ -57,7 +57,10 @@ class _Server:
         return Space(total_mb=total, used_mb=used, free_mb=free)
 
     async def directories(self) -> list[str]:
-        """List the repositories of a datastore. This archive must be that of its top directory."""
+        """Return the names of the repositories in a backup datastore.
+
+        This client must have been opened on the datastore's top directory.
+        """
         return await self._list(self._path)
 
     async def _is_local(self) -> bool:
@@ -109,7 +112,9 @@ class _Rsync(_Server):
         return label
 
     async def sync(self) -> None:
-        """Make all listed backups durable, also one whose ``store`` was interrupted at its end."""
+        """Flush the repository's directory and its parent to disk, which makes the rename of a
+        new backup durable.
+        """
         await self._shell('sync -- "$1" "$1/.."', self._path)
 
     async def names(self, source: str) -> list[str]:
@@ -128,9 +133,10 @@ class _Rsync(_Server):
         return await self._shell('cat -- "$1"', f"{self._directory(source)}/{name}")
 
     async def fetch(self, source: str, name: str, path: str) -> str:
-        """Copy a backup's file to ``path`` and return that.
+        """Make the file ``name`` of a backup available on this host, and return its local path.
 
-        For a local one, return its own path.
+        From a remote repository, the file is copied to ``path``. In a local one, it is used where
+        it is.
         """
         stored = f"{self._directory(source)}/{name}"
         if await self._is_local():
@@ -170,7 +176,9 @@ class _Restic(_Server):
     _snapshots: dict[str, Any] | None = None
 
     async def labels(self) -> dict[str, str]:
-        """Return the label of each complete backup, by source. OpenNebula's have none."""
+        """Return a map from the source of each backup to its label, which is "" for OpenNebula's
+        backups.
+        """
         return {
             source: next((tag[len(_TAG) :] for tag in snapshot.get("tags", ()) if _TAG in tag), "")
             for source, snapshot in (await self._listed()).items()
@@ -189,7 +197,7 @@ class _Restic(_Server):
         return match[1]
 
     async def sync(self) -> None:
-        """Make all listed backups durable, also one whose ``store`` was interrupted at its end."""
+        """Flush the repository's file system to disk, because restic syncs nothing over SFTP."""
         await self._shell('sync -f -- "$1"', self._path)  # Over SFTP, restic syncs nothing.
 
     async def names(self, source: str) -> list[str]:
@@ -265,9 +273,12 @@ class _Restic(_Server):
         }
 
     async def _restic(self, command: str, *arguments: str, path: str = "", **options: Any) -> str:
-        """Run a restic command on the repository, or on that at ``path``, and return its output.
+        """Run a restic command, and return its output.
 
-        If it is locked, remove stale locks and raise ``Unavailable``, so that the caller retries.
+        A ``path`` overrides the repository's own path.
+
+        If the repository is locked, remove stale locks and raise ``Unavailable``, so that the
+        caller retries.
         """
         settings = [it for it in self._repository["options"] if not it.startswith(_PRUNING)]
         settings += ["--no-cache", "--quiet", "--password-file=/proc/self/fd/0"]
@@ -313,9 +324,10 @@ class _ResticInS3(_Restic):
         return await buckets.directories(self._repository["store"])
 
     async def _create(self) -> None:
-        """Initialize the repository, after deleting the keys of an interrupted creation.
+        """Initialize the repository, after deleting any restic key files that an interrupted
+        creation left.
 
-        Raises ``Failed`` if there is other data under its prefix.
+        Raises ``Failed`` if there is other data under the repository's prefix.
         """
         store = self._repository["store"]
         left = await buckets.names(store, f"{self._path}/")
