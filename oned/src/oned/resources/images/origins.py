@@ -13,7 +13,11 @@ from oned.resources.images.model import Image
 
 
 def origin(call: Call, datastore: Datastore, image: Image) -> Origin:
-    """Return a new image's PATH for its host, with the allowed directories and addresses."""
+    """Build the ``Origin`` from which a storage host imports a new image.
+
+    It has the image's PATH, the options for reading it, and the directories and addresses that the
+    datastore allows. Administrators may also use loopback addresses.
+    """
     addresses = ADDRESSES.read(datastore.template.get("SAFE_ADDRESSES"), ())
     source = Origin(
         path=image.path,

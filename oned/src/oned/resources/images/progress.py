@@ -1,4 +1,7 @@
-"""Shows an image's open order, with the progress that the leader has seen."""
+"""Shows an image's open order, with the progress that the leader has seen.
+
+An *order* is a stored action that the leader sends to a host after the commit.
+"""
 
 from __future__ import annotations
 

@@ -12,7 +12,11 @@ from oned.resources.images.model import Image
 
 
 def require_unused(call: Call, image: Image) -> None:
-    """Raise ``Failure`` if a host that could be using the image has not reported yet."""
+    """Raise ``Failure`` if a host that could be using the image has not reported yet.
+
+    This applies only after a restore, to images from before it that are persistent or on shared
+    storage.
+    """
     opened = comparison.OPEN.get(call.reader)
     is_needed = image.persistent or image.backend.shares_volumes
     if opened and is_needed and image.oid <= opened.last_image:

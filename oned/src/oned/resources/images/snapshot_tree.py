@@ -1,4 +1,8 @@
-"""The snapshots of a disk or an image, and their XML."""
+"""The snapshots of a disk or an image, and their XML.
+
+A ``Tree`` is immutable. Its *active* snapshot is the one from which the disk's current content
+descends.
+"""
 
 from __future__ import annotations
 
@@ -41,6 +45,7 @@ class Tree:
 
     @property
     def total_mb(self) -> int:
+        """The sum of the sizes that the disk had at each snapshot."""
         return sum(each.size for each in self.snapshots)
 
     def get(self, number: int) -> Snapshot:
@@ -62,7 +67,10 @@ class Tree:
         return replace(self, snapshots=tuple(renamed))
 
     def remove(self, number: int) -> Tree:
-        """Return a tree without this snapshot. Its parent takes its children and active role."""
+        """Return a tree without snapshot ``number``, whose children move to its parent.
+
+        If it was the active snapshot, the parent becomes active.
+        """
         parent = self.get(number).parent
         kept = (
             snapshot._replace(parent=parent) if snapshot.parent == number else snapshot
@@ -72,6 +80,7 @@ class Tree:
         return Tree(tuple(kept), parent if self.active == number else self.active, self.next_id)
 
     def to_xml(self, disk_id: int | None = None) -> str:
+        """Render the tree as a ``SNAPSHOTS`` element, with a DISK_ID if one is given."""
         disk = "" if disk_id is None else f"<DISK_ID>{disk_id}</DISK_ID>"
         return (
             f"<SNAPSHOTS><ALLOW_ORPHANS>{'YES' if self.next_id else 'NO'}</ALLOW_ORPHANS>"

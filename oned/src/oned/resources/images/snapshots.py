@@ -1,6 +1,8 @@
 """Deletes, reverts to or flattens the snapshots of an image that no VM uses.
 
 Each ``one.image.snapshot*`` method locks the image, and stores an *order* for a storage host.
+
+To *flatten* is to revert to a snapshot, and then to delete (*purge*) all snapshots.
 """
 
 from __future__ import annotations
@@ -61,7 +63,11 @@ def recounted(draft: Draft, oid: int, *, check: bool = False) -> Iterator[Image]
 
 
 def _begin(purpose: str, call: Call, oid: int, snapshot_id: int) -> int:
-    """Lock a READY image, order the snapshot operation ``purpose``, and return ``oid``."""
+    """Lock a READY image, order the snapshot operation ``purpose``, and return ``oid``.
+
+    ``purpose`` is "delete", "revert" or "flatten". For the last two, the image's size and quota
+    usage grow to the snapshot's size, if that is larger.
+    """
     image = call.load_authorized(Image, oid, Right.MANAGE)
     if image.state != State.READY:
         verb = "revert to" if purpose == _REVERT else purpose
@@ -110,7 +116,10 @@ def finish(draft: Draft, sent: OpenOrder, result: Result) -> None:
 
 
 def _order(draft: Draft, image: Image, target: Target, purpose: str, numbers: list[int]) -> None:
-    """Store the order that deletes the snapshots ``numbers``, or reverts to one, by ``purpose``."""
+    """Order ``target`` to delete the image's snapshots ``numbers``, or to revert to the only one.
+
+    The purposes "delete" and "purge" delete; "revert" and "flatten" revert.
+    """
     work = ChangeImage(
         action="delete-image-snapshots" if purpose in (_DELETE, _PURGE) else "revert-image",
         image=disks.location(draft.call, image),

@@ -2,6 +2,9 @@
 
 An upload takes two orders. The first waits for the data in a staging file, while quotas count the
 file's length. The second imports it if quotas allow the disk's size, and deletes the staging file.
+
+An *order* is a stored action that the leader sends to a host after the commit. A *draft* collects
+the writes of one transaction.
 """
 
 from __future__ import annotations
@@ -65,10 +68,14 @@ def staged(row: OpenOrder | None) -> str:
 
 
 def admit(draft: Draft, image: Image, row: OpenOrder, size_mb: int) -> Import:
-    """Charge the size of the uploaded disk, and return the work that imports it.
+    """Set an uploaded image's size to ``size_mb``, and return the host action that imports it.
+
+    The difference in size is charged to the owner's quotas. ``row`` is the order that waited for
+    the data.
 
     Raises:
-        Failure: quota or space forbid it. The draft is unchanged then.
+        Failure: the disk exceeds the maximum size, a quota or the free space. Nothing is changed
+            then.
     """
     call = draft.call
     datastore = call.view(Datastore, image.datastore_id)

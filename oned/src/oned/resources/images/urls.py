@@ -8,7 +8,11 @@ _URL = re.compile(r"(\W{0,8}[A-Za-z0-9+]{1,16}://)([^/?#]*)(.*)", re.DOTALL)
 
 
 def without_secrets(path: str) -> str:
-    """Drop user, password, query and fragment. A file's path is returned as it is."""
+    """Return a URL without its user, password, parameters, query and fragment.
+
+    Returns ``<scheme>://***`` if it is unclear where the password ends. A ``path`` that is no URL
+    is returned unchanged.
+    """
     match = _URL.fullmatch(path)
     if not match:
         return path

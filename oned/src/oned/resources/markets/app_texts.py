@@ -59,10 +59,11 @@ AUTHORSHIP: Authorship[App] = Authorship(_find)
 
 
 def check_author(call: Call, app: App, source: Template) -> None:
-    """Refuse a non-administrator's app with privileged values that ``source`` lacks.
+    """Refuse an app with privileged values, unless the caller is an administrator.
 
-    ``source`` is the template that they were copied from. The check cannot wait for the export,
-    because OpenNebula's clients do not say which app they export.
+    Values that are also in ``source``, the VM template that the app was made from, are accepted.
+    The check cannot wait for the export, because OpenNebula's clients do not say which app they
+    export.
     """
     if call.caller.is_admin:
         return

@@ -97,7 +97,7 @@ def bridge(market: Marketplace) -> str:
 
 
 def site(market: Marketplace) -> str:
-    """The URL of a marketplace of the driver ``one``."""
+    """Return the URL of the site that a ``one`` marketplace mirrors; by default OpenNebula's."""
     return (market.template.get("ENDPOINT") or PUBLIC_SITE).rstrip("/")
 
 

@@ -62,9 +62,9 @@ class Export(NamedTuple):
         return {**origin, "path": keys.signed_url(call, self.bucket, self.key)}
 
     def place(self) -> dict[str, object]:
-        """Return the S3 bucket and key to add to the import's order, or {}.
+        """Return the app's S3 ``bucket`` and ``key`` for the import action; {} if it is not in S3.
 
-        See ``keys.for_host``.
+        ``keys.for_host`` turns them into a signed URL when the action is sent to a host.
         """
         return {"bucket": self.bucket, "key": self.key} if self.bucket else {}
 

@@ -66,9 +66,11 @@ def require_own(call: Call, market: Marketplace) -> None:
 
 
 def adopt_orders(draft: Draft) -> None:
-    """Create a federation job and a progress row for each app with a pending host order.
+    """Convert the apps' pending host actions to federation jobs, when this zone starts a
+    federation.
 
-    This is for a zone that starts a federation, where such work is tracked by jobs.
+    In a federation, a *job* is the shared request to publish or delete an app's file, and a local
+    progress row tracks it. Both are created for each such app that has no progress row yet.
     """
     call = draft.call
     for (body,) in call.reader.rows(*_ORDERS(f"{App.KIND.root.lower()}-%")):

@@ -72,9 +72,10 @@ def signed_url(call: Call, bucket: Bucket, key: str) -> str:
 
 
 def for_host(call: Call, work: Work) -> Work:
-    """Return a stored action with a ``bucket`` as it is sent to a host, with decrypted keys.
+    """Return a copy of the stored S3 action ``work`` that is ready to be sent to a host.
 
-    An import gets only a presigned URL, and no keys.
+    The access keys in its ``bucket`` are decrypted. An import gets a presigned URL instead, and no
+    keys.
     """
     if work["action"] != "import":
         return {**work, "bucket": opened(call, work["bucket"])}

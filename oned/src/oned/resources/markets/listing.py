@@ -107,7 +107,10 @@ def _app(entry: _Json, site: str) -> App:
 
 
 def _add_content(app: App, entry: _Json) -> None:
-    """Copy an entry's templates into ``app``, and its roles, disks, or size and checksums."""
+    """Copy the embedded templates of a JSON ``entry`` into ``app``, with the data for its type.
+
+    A service gets its roles, a VM template its disks, and an image its size and checksums.
+    """
     template = app.template
     template_json = _text(entry, "opennebula_template")
     if app.type == AppType.SERVICE_TEMPLATE:
@@ -135,7 +138,11 @@ def _add_content(app: App, entry: _Json) -> None:
 
 
 def _vm_template(text: str, app: Template) -> Template:
-    """Convert an appliance's JSON to a VM template that requires a suitable host."""
+    """Convert the JSON ``text`` to a VM template. Raise ``BadListing`` if it is invalid.
+
+    ``app`` is the app's template. Its hypervisor is added to SCHED_REQUIREMENTS. For aarch64, so is
+    the architecture, and OS gets the ARM firmware and machine type.
+    """
     try:
         decoded = _of(dict, json.loads(text), "opennebula_template")
     except (ValueError, RecursionError):

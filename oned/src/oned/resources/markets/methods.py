@@ -1,4 +1,8 @@
-"""The API methods of marketplaces, ``one.market.*``."""
+"""The API methods of marketplaces, ``one.market.*``.
+
+Users publish apps to a *writable* marketplace (``http`` or ``s3``). Any other mirrors the list of a
+site.
+"""
 
 from __future__ import annotations
 
@@ -33,7 +37,11 @@ def _check_places(call: Call, new: Template, old: Template, *also: str) -> None:
 
 
 def _before_update(call: Call, market: Marketplace, new: Template) -> None:
-    """Restore the hidden keys and the driver in ``new``, and refuse restricted changes."""
+    """Complete a marketplace's ``new`` template, and refuse changes that need an administrator.
+
+    If ``new`` lacks MARKET_MAD, or the S3 keys that the caller cannot see, the current values are
+    copied in.
+    """
     keys.keep_hidden(call, new, market.template)
     driver = new.get("MARKET_MAD") or market.market_mad
     new.set("MARKET_MAD", driver)
@@ -41,9 +49,10 @@ def _before_update(call: Call, market: Marketplace, new: Template) -> None:
 
 
 def _updated(_call: Call, market: Marketplace, _former: Template) -> None:
-    """Validate an updated marketplace, and apply a new driver if it has no apps.
+    """Validate a marketplace's updated template, and apply a changed MARKET_MAD.
 
-    STATE is removed from the template, and refused if it differs.
+    A new driver resets the measured space, and is refused while there are apps. A STATE other than
+    the current one is refused too; otherwise STATE is removed from the template.
     """
     driver = market.template.get("MARKET_MAD")
     if driver != market.market_mad:
@@ -65,9 +74,9 @@ def _updated(_call: Call, market: Marketplace, _former: Template) -> None:
 
 
 def _delete_blocker(call: Call, market: Marketplace) -> str | None:
-    """Return a message if a writable marketplace still has apps, else None.
+    """Return why a marketplace cannot be deleted (it is writable and has apps), or None.
 
-    As in OpenNebula, apps that are being deleted do not count: their orders need no marketplace.
+    As in OpenNebula, apps whose files are being deleted do not count: that needs no marketplace.
     """
     for oid in market.marketplaceapps if market.is_writable else ():
         row = orders.load(call.reader, App.KIND.root, oid)
@@ -123,7 +132,7 @@ def register(registry: Registry) -> None:
 
 @RENAMED.of(Marketplace)
 def _rename_in_apps(draft: Draft, market: Marketplace) -> Steps[None]:
-    """Copy a renamed marketplace's name into all its apps."""
+    """Return a generator that copies a renamed marketplace's name into all its apps."""
 
     def rename(app: App) -> None:
         """Store the marketplace's new name in one app."""

@@ -112,6 +112,7 @@ class Marketplace(PoolObject):
 
     @property
     def is_enabled(self) -> bool:
+        """Whether the state is ENABLED, and OneZone supports the marketplace's driver."""
         return self.state == ENABLED and self.is_supported
 
     @property

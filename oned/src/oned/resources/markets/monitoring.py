@@ -2,6 +2,8 @@
 
 Only changes reach the log. ``asked`` is the marketplace as it was when the poll began: if its
 settings have changed since, the result is discarded.
+
+``listed`` pairs each app on the site with its ID in the zone, or with ``NO_OID`` if it is new.
 """
 
 from __future__ import annotations
@@ -66,7 +68,10 @@ def record(
 
 
 def _report(call: Call, oid: int, space: str, error: str) -> bool:
-    """Store the space (as JSON) and error that a slave zone has polled. Always return True."""
+    """Store the space (as JSON) and error that a slave zone has polled, and return True.
+
+    Stores nothing unless ``oid`` is an enabled http or s3 marketplace. Refuses invalid JSON.
+    """
     try:
         measured = msgspec.json.decode(space, type=Space) if space else None
     except msgspec.MsgspecError:

@@ -25,7 +25,10 @@ APPS: Resource[App] = Resource(
 
 
 def drop(draft: Draft, app: App) -> None:
-    """Remove an app from the zone. Its marketplace may be gone already."""
+    """Delete an app from the database, and from its marketplace's list if that still exists.
+
+    The app's file is not deleted.
+    """
     if objects.exists(draft.call.reader, Marketplace.KIND, app.market_id):
         draft.edit(Marketplace, app.market_id).marketplaceapps.discard(app.oid)
     verbs.remove(draft, APPS, app)
