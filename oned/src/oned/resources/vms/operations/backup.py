@@ -193,8 +193,8 @@ class BackUp(_Copy):
     def recover(self, run: Run, *, success: bool) -> Next:
         """Commit if the disks are already copied.
 
-        Otherwise ``success`` repeats the step ``capture``, and its absence aborts and records the
-        backup as failed.
+        Otherwise ``--success`` repeats the step ``capture``, and ``--failure`` records the backup
+        as failed and aborts.
         """
         if run.step != self.capture.name:
             return COMMIT

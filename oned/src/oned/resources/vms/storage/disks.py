@@ -1,4 +1,8 @@
-"""Resolves a VM's disks, from images or volatile, and assigns their names in the guest."""
+"""Completes (*resolves*) a VM's DISK attributes, and acquires their images.
+
+A *volatile* disk has no image. A disk's *target* is its device name in the guest, such as vda. The
+*context CD* is the CD-ROM with the VM's CONTEXT.
+"""
 
 from __future__ import annotations
 
@@ -39,9 +43,12 @@ _IDE_LETTERS = "abcd"
 def resolve(
     draft: Draft, vm: Vm, context: dict[str, str] | None, origin: Origin
 ) -> list[dict[str, str]]:
-    """Remove a new VM's DISKs from its user template, acquire their images, and return them.
+    """Remove a new VM's DISKs from its user template, and return them resolved, with IDs and
+    targets.
 
-    They get IDs and targets, and so does ``context``, in place. Warnings go into ``origin``.
+    Their images are acquired, or created for NEW_IMAGE_DS. ``context``, the items of the VM's
+    CONTEXT, gets a DISK_ID and a TARGET in place. Warnings go into ``origin``. Raises ``Failure``
+    for an invalid disk.
     """
     disks = []
     written = [disk for disk in vm.template.vectors("DISK") if attributes.items("DISK", disk)]
@@ -117,8 +124,9 @@ def _check_read_only(
 ) -> None:
     """Raise ``Failure`` for a read-only disk on IDE or SATA, which do not support that.
 
-    An IDE disk whose READONLY was ``written`` as another word for YES is made writable instead, as
-    in older releases. Warnings about that and about its image go into ``origin``.
+    The exception is a READONLY that older releases ignored, because the user's DISK (``written``)
+    or its image has another word for YES. Then ``disk`` is made writable instead. Warnings about
+    that, and about the image's attributes, go into ``origin``.
     """
     image = draft.edit(Image, int(disk["IMAGE_ID"])).template if "IMAGE_ID" in disk else Template()
     origin.warnings.extend(
@@ -144,7 +152,7 @@ def is_cdrom(disk: Mapping[str, str]) -> bool:
 def is_read_only(disk: Mapping[str, str]) -> bool:
     """Return True if the disk's READONLY is YES, ignoring case.
 
-    A disk stored at level 3 may have another word for YES, and is writable then.
+    An old release may have stored another word for YES. Such a disk counts as writable.
     """
     return disk.get("READONLY", "").upper() == "YES"
 

@@ -2,6 +2,9 @@
 
 The VM holds these images until it ends, so any host can fetch them again. Each has a FILE_IMAGE
 vector in the VM's TEMPLATE, which users cannot write.
+
+A *vector* is a compound attribute, such as ``DISK = [ ... ]``, and its *items* are its key-value
+pairs.
 """
 
 from __future__ import annotations
@@ -136,6 +139,7 @@ def script_warnings(vm: Vm, others: Iterable[str] = ()) -> Iterator[str]:
 
 
 def image_ids(vm: Vm) -> list[int]:
+    """Return the IDs of the images of the VM's kernel, initrd and context files."""
     return [int(it["IMAGE_ID"]) for it in vm.spec.vectors(VECTOR)]
 
 
@@ -148,7 +152,7 @@ def boot_records(vm: Vm) -> list[Vector]:
 
 
 def has(vm: Vm, use: str) -> bool:
-    """Whether the VM's ``KERNEL`` or ``INITRD`` is an image."""
+    """Return True if the VM has a file image for ``use``, such as "KERNEL" or "INITRD"."""
     return bool(_records(vm, use))
 
 
@@ -196,13 +200,21 @@ def build_record(image: Image, use: str, clusters: set[int]) -> Vector:
 
 
 def named_in(template: Template) -> Iterator[dict[str, str]]:
-    """Yield the references of a VM template to files, with the items that a DISK would have."""
+    """Yield a dict for each image in a VM template's KERNEL_DS, INITRD_DS and FILES_DS.
+
+    It names the image as a DISK would, such as {"IMAGE_ID": "7"}. Raises ``Failure`` for bad
+    syntax.
+    """
     for name, item in (("OS", "KERNEL_DS"), ("OS", "INITRD_DS"), (_CONTEXT, "FILES_DS")):
         yield from _parse((template.vector(name) or Vector()).get(item, ""), {})
 
 
 def _references(vm: Vm, text: str) -> Iterator[dict[str, str]]:
-    """Yield the items that name an image for each ``$FILE[...]`` or current FILES_DS entry."""
+    """Yield a dict, such as {"IMAGE_ID": "7"}, that names the image of each file in ``text``.
+
+    A file is written as ``$FILE[...]``, or as ``PATH:'NAME'`` if the VM already has it as a context
+    file. Raises ``Failure`` for bad syntax or too many files.
+    """
     if not is_off(text):
         yield from _parse(text, {it["IMAGE"]: it["IMAGE_ID"] for it in _records(vm, _CONTEXT)})
 

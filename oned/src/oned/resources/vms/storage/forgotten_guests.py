@@ -39,7 +39,8 @@ class Guest(msgspec.Struct, frozen=True):
 def record(draft: Draft, image_ids: Iterable[int], guests: Iterable[Guest]) -> None:
     """Store that these guests may still write to these images, and warn if any was running.
 
-    Guests on dummy or deleted hosts are ignored.
+    Guests on dummy or deleted hosts are ignored, and an image keeps only its last ``GUESTS_MAX``.
+    Until all servers of the zone support these rows, only the warning is given.
     """
     real_guests = [guest for guest in guests if _real_host(draft.call, guest)]
     for oid in image_ids if real_guests else ():
@@ -50,12 +51,11 @@ def record(draft: Draft, image_ids: Iterable[int], guests: Iterable[Guest]) -> N
 
 
 def check(draft: Draft, image_id: int) -> None:
-    """Refuse an image that a deleted VM's guest has open, and warn if its host is out of service.
+    """Raise ``Failure`` if the guest of a deleted VM may still have the image open.
 
-    Guests that have ended are removed from the image's record.
-
-    Raises:
-        Failure: the guest's host reports it, or is about to report.
+    That is so if its host reports the guest, or has not reported since the guest was known to run.
+    If that host is offline or has failed, only warn the caller. Guests that have ended are removed
+    from the image's record.
     """
     call = draft.call
     stored = _load(draft, image_id)

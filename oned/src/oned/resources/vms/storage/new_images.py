@@ -1,4 +1,4 @@
-"""The persistent images that are created together with a VM, in the same log entry."""
+"""Creates the persistent images that a new VM asks for, in the transaction that creates the VM."""
 
 from __future__ import annotations
 
@@ -22,9 +22,10 @@ _SUFFIX = 6
 
 
 def free_name(call: Call, owner: str, disk_id: str) -> str:
-    """Return the image name ``<owner>-disk-<disk_id>``, with a random suffix if the caller has it.
+    """Return a name for a new image: ``<owner>-disk-<disk_id>``, shortened if necessary.
 
-    ``owner`` is the name of a VM or template. An earlier one of that name may have left its images.
+    ``owner`` is the name of a VM or template. A random suffix is added if the caller already has an
+    image of that name, which an earlier VM or template may have left.
     """
     name = f"{owner}-disk-{disk_id}"[-NAME_LENGTH_MAX + _SUFFIX + 1 :]
     is_free = objects.named(call.reader, Image.KIND, name, call.caller.uid) is None

@@ -29,12 +29,14 @@ def is_stored(vm: Vm) -> bool:
 
 
 def may_have_checkpoint(vm: Vm) -> bool:
-    """Whether its guest may continue from saved memory, instead of booting."""
+    """Return True if the VM's guest may continue from saved memory, instead of booting."""
     return vm.lifecycle_state in _MAY_HAVE_CHECKPOINT or has_memory(vm)
 
 
 def has_memory(vm: Vm) -> bool:
-    """Whether it was stopped, and will continue from its checkpoint."""
+    """Return True if the VM has no host after ``onevm stop``, and will continue from saved
+    memory.
+    """
     return is_stored(vm) and vm.current_history.action == STOP
 
 

@@ -2,6 +2,8 @@
 
 A *volume* is the file or block device with a disk's data. To *bind* a DISK is to record in it how
 its volume is created in a system datastore, such as by a copy or a link.
+
+A *volatile* disk has no image. A *backend* is the kind of storage that a TM_MAD names.
 """
 
 from __future__ import annotations
@@ -32,13 +34,15 @@ _MODE = "TM_MAD_SYSTEM"
 
 
 def check_mode(call: Call, vm: Vm) -> None:
-    """Refuse a new VM whose TM_MAD_SYSTEM a server of a lower level would ignore."""
+    """Raise ``Failure`` if a new VM's TM_MAD_SYSTEM names a backend that some servers lack."""
     if backend := BY_TM_MAD.get(mode := vm.spec.get(_MODE).lower()):
         call.require(backend.level, f"{_MODE} {mode}")
 
 
 def check_local_copies(vm: Vm) -> None:
-    """Refuse a new VM that asks for local copies of images whose disks cannot be files."""
+    """Raise ``Failure`` if TM_MAD_SYSTEM asks for a host-local copy of a shared volume, as in
+    Ceph.
+    """
     for disk in vm.spec.vectors("DISK"):
         backend = backends.of_disk(disk)
         mode = (disk.get(_MODE) or vm.spec.get(_MODE)).lower()
@@ -47,9 +51,10 @@ def check_local_copies(vm: Vm) -> None:
 
 
 def bind(draft: Draft, vm: Vm, datastore: Datastore) -> None:
-    """Bind all disks of a VM that is being deployed, and reserve their space in the datastore.
+    """Bind all disks of a VM that is being deployed, and set its TM_MAD_SYSTEM if it has none.
 
-    This may change the VM's quota usage. Raises ``Failure`` if the datastore is incompatible.
+    On shared storage, their size is deducted from the datastore's free space. This may change the
+    VM's quota usage. Raises ``Failure`` if the datastore is incompatible.
     """
     if reason := _wrong_mode(vm, datastore):
         raise action_error(reason)
@@ -66,7 +71,8 @@ def bind(draft: Draft, vm: Vm, datastore: Datastore) -> None:
 def bind_disk(draft: Draft, vm: Vm, disk: MutableMapping[str, str], datastore: Datastore) -> None:
     """Bind a new DISK in place, and deduct its size from the free space of shared storage.
 
-    Later settings then cannot reinterpret it. Raises ``Failure`` if the datastore is incompatible.
+    Later changes of the datastore's settings then do not affect the disk. Raises ``Failure`` if the
+    datastore is incompatible.
     """
     if reason := incompatibility([disk], datastore):
         raise action_error(reason)
@@ -97,7 +103,11 @@ def describe(call: Call, vm: Vm, disk: MutableMapping[str, str], datastore: Data
 
 @WRITTEN.of(Vm)
 def _name_datastore(draft: Draft, vm: Vm) -> None:
-    """Show on each volatile disk which system datastore has it, also after a migration."""
+    """Write the current system datastore's name, ID, TM_MAD and clusters into each volatile DISK.
+
+    This runs whenever a VM is stored, so it follows migrations. Does nothing for a VM that was
+    never deployed, or until all servers support these items.
+    """
     if vm.record is None or not draft.call.has(Level.SAFEGUARDS):
         return
     disks = vm.spec.vectors("DISK")
@@ -151,7 +161,10 @@ def lack_of_space(disks: Iterable[Mapping[str, str]], datastore: Datastore) -> s
 
 
 def is_native(vm: Vm, datastore: Datastore) -> bool:
-    """Whether each disk prefers this backend: by its TM_MAD_SYSTEM, or its image's TM_MAD."""
+    """Return True if no disk of the VM prefers another backend than that of ``datastore``.
+
+    A disk prefers the backend of its TM_MAD_SYSTEM, or else of its image's TM_MAD.
+    """
     drivers = (
         disk.get(_MODE) or (disk.get("TM_MAD", "") if "IMAGE_ID" in disk else "")
         for disk in vm.spec.vectors("DISK")
@@ -194,7 +207,7 @@ def _suits(driver: str, datastore: Datastore) -> bool:
 
 
 def is_in_place(disk: Mapping[str, str]) -> bool:
-    """Whether the guest uses the image itself."""
+    """Return True if the guest uses the disk's image directly, not a copy or a clone."""
     return disk.get("LN_TARGET") == "NONE" and disk.get("CLONE") == "NO"
 
 
@@ -206,7 +219,7 @@ def is_thick(disk: Mapping[str, str]) -> bool:
 
 
 def is_cloned_beside_image(disk: Mapping[str, str]) -> bool:
-    """Whether it takes space in its image's datastore, rather than in the system datastore."""
+    """Return True if the disk is a clone in its image's datastore, not in the system datastore."""
     return backends.of_disk(disk).disk_type.clones_beside_image and disk.get("CLONE") == "YES"
 
 
@@ -226,7 +239,10 @@ def is_active_on_one_host(vm: Vm) -> bool:
 
 
 def is_on_shared_storage(call: Call, vm: Vm) -> bool:
-    """Whether the disks of a deployed VM outlast its host. A CD-ROM can be copied again."""
+    """Return True if other hosts can reach the disks of a deployed VM when its own host has failed.
+
+    Beside shared disks, local CD-ROMs are allowed, since they can be copied again.
+    """
     if call.view(Datastore, vm.current_history.ds_id).backend.shares_directories:
         return True
     disks = vm.spec.vectors("DISK")
@@ -256,7 +272,8 @@ def _is_on_host(disk: Mapping[str, str], datastore: Datastore) -> bool:
 def image_of(call: Call, disk: Mapping[str, str]) -> Image | None:
     """Return a disk's image as it is now, or None for a volatile disk.
 
-    An image that was being imported when the VM was created had no format yet.
+    It may have facts that the DISK lacks, such as the format of an image that was still being
+    imported when the VM was created.
     """
     return call.view(Image, int(disk["IMAGE_ID"])) if "IMAGE_ID" in disk else None
 
@@ -297,9 +314,9 @@ def save_target(call: Call, disk: Mapping[str, str]) -> Location | None:
 
 
 def check_saving(call: Call, disks: Iterable[Mapping[str, str]]) -> None:
-    """Raise a transient ``Failure`` if a disk must be saved to an image that is being adopted.
+    """Raise a transient ``Failure`` if a disk must be copied back to an image that is not ready.
 
-    The qcow2 layers of such an imported image are still being separated.
+    That is an image imported from OpenNebula whose qcow2 layers are still being separated.
     """
     for disk in disks:
         if save_target(call, disk) and (image := image_of(call, disk)):
@@ -310,5 +327,7 @@ def check_saving(call: Call, disks: Iterable[Mapping[str, str]]) -> None:
 
 
 def add_source(node: etree._Element, machine: Machine, volume: Disk) -> None:
-    """Name a volume and its whole backing chain in libvirt's ``<disk>``."""
+    """Add the source of ``volume``, with its entire backing chain, to the libvirt ``<disk>``
+    ``node``.
+    """
     backends.of_order(volume).add_source(node, machine, volume)
