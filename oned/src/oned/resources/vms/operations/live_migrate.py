@@ -3,8 +3,10 @@
 The *handover* is the moment at which the VM passes to the target host. Only the source host's
 record of it says where the VM is.
 
-A ``@step`` method builds the request for a host, and its docstring says what the host does. To
-continue, commit, abort or fail is to return a step, ``COMMIT``, ``ABORT`` or ``FAIL``.
+An *operation* changes the VM in ``run`` in *steps*. A ``@step`` method only returns the *work* of
+an *order*, a stored request to a host, and its docstring says what the host then does. A method
+that returns ``Next`` only chooses what follows: it *continues* with a step, *commits* (succeeds),
+*aborts* (rolls back), or *fails* (waits for an administrator's ``onevm recover``).
 
 To *give up* the migration is to leave the VM on its source, and clean up the target. A *fenced*
 host has been forced off.

@@ -1,4 +1,8 @@
-"""``recover --recreate``, which interrupts any operation."""
+"""``recover --recreate``, which interrupts any operation.
+
+An operation's ``begin`` returns its first *step*, a request to a host, or *commits*: it returns
+``COMMIT``, which ends the operation successfully.
+"""
 
 from __future__ import annotations
 

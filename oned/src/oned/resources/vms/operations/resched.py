@@ -1,4 +1,8 @@
-"""Sets and clears RESCHED. ``oned.resources.vms.scheduler.rescheduling`` acts on it."""
+"""Sets and clears RESCHED. ``oned.resources.vms.scheduler.rescheduling`` acts on it.
+
+An operation's ``begin`` returns its first *step*, a request to a host, or *commits*: it returns
+``COMMIT``, which ends the operation successfully.
+"""
 
 from __future__ import annotations
 

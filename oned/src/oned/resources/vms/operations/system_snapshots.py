@@ -1,7 +1,9 @@
 """Snapshots of memory and disks: ``one.vm.snapshotcreate``, ``-revert`` and ``-delete``.
 
-A ``@step`` method builds the request for a host, and its docstring says what the host does. To
-continue, commit, abort or fail is to return a step, ``COMMIT``, ``ABORT`` or ``FAIL``.
+An *operation* changes the VM in ``run`` in *steps*. A ``@step`` method only returns the *work* of
+an *order*, a stored request to a host, and its docstring says what the host then does. A method
+that returns ``Next`` only chooses what follows: it *continues* with a step, *commits* (succeeds),
+*aborts* (rolls back), or *fails* (waits for an administrator's ``onevm recover``).
 """
 
 from __future__ import annotations

@@ -4,8 +4,10 @@ A migrating VM has two *placements*, or reservations: its *home* and a *target*.
 makes the target the home, and the former home the *source*. The *spare* is whichever is not the
 home.
 
-A ``@step`` method builds the request for a host, and its docstring says what the host does. To
-continue, commit, abort or fail is to return a step, ``COMMIT``, ``ABORT`` or ``FAIL``.
+An *operation* changes the VM in ``run`` in *steps*. A ``@step`` method only returns the *work* of
+an *order*, a stored request to a host, and its docstring says what the host then does. A method
+that returns ``Next`` only chooses what follows: it *continues* with a step, *commits* (succeeds),
+*aborts* (rolls back), or *fails* (waits for an administrator's ``onevm recover``).
 
 The *route* is the row that names a migration's two hosts for the scheduler. A *fenced* host has
 been forced off.
