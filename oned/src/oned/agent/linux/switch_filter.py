@@ -98,7 +98,10 @@ class _Flows:
         await self._change([*lines, *(f"add cookie={cookie},{it}" for it in flows)], lock)
 
     async def _remove_opennebulas(self, numbers: set[int], lock: Lock) -> None:
-        """Remove OpenNebula's flows for these ports: they allow only a NIC's former addresses."""
+        """Delete the flows that OpenNebula installed for the OpenFlow ports ``numbers``.
+
+        Those flows would allow only the addresses that a NIC had under OpenNebula.
+        """
         flows = await self._ofctl(lock, "dump-flows", "table=0,cookie=0/-1") if numbers else ""
         lines = []
         for number in sorted(numbers.intersection(map(int, _OF_OPENNEBULA.findall(flows)))):
@@ -169,7 +172,11 @@ class _SwitchFilters:
         return self._bridges.setdefault(bridge, _Flows(bridge))
 
     async def release(self, bridge: str, tap: str, lock: Lock) -> None:
-        """Take one tap out of the filter. This works even if no rules can be loaded."""
+        """Stop filtering a tap, by deleting its patch ports from ``bridge``, if it has any.
+
+        If the tap device is gone, its own port is deleted too. No flows are loaded, so this works
+        even if loading them fails.
+        """
         if await _is_switch(bridge) and (changes := (await Ports.read(bridge)).release(tap)):
             await bridges.vsctl(lock, *changes)
 

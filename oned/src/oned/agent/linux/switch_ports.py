@@ -1,7 +1,9 @@
 """Reads the ports in Open vSwitch's database, and plans the ovs-vsctl commands that filter taps.
 
-A filtered tap reaches its switch through a pair of patch ports: ``filter_port`` on the guest's
-side, and ``switch_port`` on the network's. ``formats.openflow`` has the picture.
+A filtered (*patched*) tap reaches its switch through a pair of patch ports: ``filter_port`` on the
+guest's side, and ``switch_port`` on the network's. The tap and its ``filter_port`` get consecutive
+OpenFlow port numbers from a *reserved range* that starts at 40000. ``formats.openflow`` has the
+picture.
 """
 
 from __future__ import annotations
@@ -33,7 +35,9 @@ class Ports:
     """The names on one bridge, and the columns of all ports and interfaces of the host."""
 
     def __init__(self, bridge: str, listed: str) -> None:
-        """Parse ``listed``, the output of the ovs-vsctl command in ``read``."""
+        """Parse ``listed``: ovs-vsctl's list of the bridge's ports, followed by its Port and
+        Interface tables.
+        """
         self._bridge = bridge
         self._names = set[str]()
         self._rows: dict[str, dict[str, str]] = {}
@@ -52,7 +56,9 @@ class Ports:
         return cls(bridge, await bridges.vsctl(None, "list-ports", bridge, *_LIST))
 
     def patched(self) -> set[str]:
-        """Return the taps that have both patch ports, with a port number from our range."""
+        """Return the taps that have both patch ports, with a port number from the reserved
+        range.
+        """
         return {
             tap
             for tap in self._taps_of_patches()
@@ -67,7 +73,8 @@ class Ports:
         return {tap for name, tap in pairs if name in (filter_port(tap), switch_port(tap))}
 
     def numbers(self, taps: Iterable[str]) -> dict[str, int]:
-        """Choose an OpenFlow port number for each of these taps that is on the bridge.
+        """Return an OpenFlow port number from the reserved range for each of ``taps`` that is on
+        the bridge.
 
         A patched tap keeps its number, and so its tracked connections.
         """
@@ -96,7 +103,11 @@ class Ports:
         return sorted(row["mac_in_use"].strip('"') for row in own if row["admin_state"] == "up")
 
     def changes(self, numbers: Mapping[str, int]) -> list[str]:
-        """Return the arguments of one ``ovs-vsctl`` transaction that filters just these taps."""
+        """Return the arguments of one ``ovs-vsctl`` call after which exactly the taps in
+        ``numbers`` are patched.
+
+        ``numbers`` maps each tap to its OpenFlow port number. Return [] if nothing has to change.
+        """
         commands: list[list[str]] = []
         for tap in sorted(self._taps_of_patches() - numbers.keys()):
             commands += self._unpatch(tap)
@@ -119,8 +130,10 @@ class Ports:
     def _patch(self, tap: str, number: int) -> Iterator[list[str]]:
         """Yield the commands that create a tap's pair of patch ports.
 
-        The network's side gets the tap's VLANs and port number, so other software's flows still
-        apply.
+        ``number`` is the tap's new port number.
+
+        The ``switch_port`` takes over the tap's present VLANs and port number, so that other
+        software's flows still apply.
         """
         tags = {column: self._rows[tap][column] for column in _TAGS}
         sides = (
@@ -149,9 +162,10 @@ class Ports:
             yield _set("Interface", tap, f"ofport_request={number}")
 
     def check(self, numbers: Mapping[str, int]) -> None:
-        """Raise ``Failed`` unless the ports of these taps exist with the expected numbers.
+        """Raise ``Failed`` if a tap on the bridge lacks its patch ports, or the port number that
+        ``numbers`` gives it.
 
-        ovs-vsctl succeeds even if the switch could not create them.
+        ovs-vsctl succeeds even if the switch could not create the ports.
         """
         for tap, number in numbers.items():
             if tap in self._names and (
@@ -164,12 +178,18 @@ class Ports:
                 )
 
     def _number(self, name: str, column: str = "ofport") -> int:
-        """Return a port's number in ``column``, or -1 if it has none, as for a future tap."""
+        """Return the OpenFlow number of the port ``name``: the actual one, or with
+        ``ofport_request`` the requested one.
+
+        Return -1 if there is none, as for a tap that does not exist yet.
+        """
         text = self._rows.get(name, {}).get(column, "")
         return int(text) if text.isdecimal() else -1
 
     def _ordinary_number(self, name: str) -> str:
-        """Return a port's number if it is below our range, or else ``[]``, which means unset."""
+        """Return a port's OpenFlow number as text if it is below the reserved range, or else
+        "[]" (unset in ovs-vsctl).
+        """
         return str(number) if 0 < (number := self._number(name)) < _NUMBERS.start else "[]"
 
 

@@ -100,9 +100,10 @@ def _device(directory: Path, root: Path) -> Device:
 
 @lru_cache(maxsize=1024)
 def _names(root: Path, outer: str, inner: str) -> tuple[str, str]:
-    """Return the names in pci.ids of a vendor and its device, or of a class and its subclass.
+    """Return the names that pci.ids gives to the ID ``outer``, and to the ID ``inner`` listed under
+    it.
 
-    An unknown ID gives "".
+    They are a vendor and its device, or a class and its subclass. An unknown ID gives "".
     """
     database = next(filter(None, (_optional(root / path) for path in _DATABASES)), "")
     block = re.search(rf"\n{re.escape(outer)}  (.*)((?:\n[\t#].*)*)", f"\n{database}")

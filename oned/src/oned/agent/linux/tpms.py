@@ -145,7 +145,11 @@ def _lock_path(socket: str) -> str:
 
 
 def _unlink(socket: str) -> None:
-    """Remove a socket, or a link to one with that socket and its directory."""
+    """Delete the path ``socket``, if it exists.
+
+    If it is a symbolic link, also delete the socket that it points to, and that socket's directory
+    if it is then empty.
+    """
     if os.path.islink(socket):
         with suppress(FileNotFoundError):
             os.unlink(os.readlink(socket))

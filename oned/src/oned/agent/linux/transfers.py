@@ -23,7 +23,10 @@ class _Transfers:
         return await files.in_thread(_read, path, offset, length)
 
     async def concatenate(self, path: str, parts: Sequence[bytes | str]) -> None:
-        """Write a file from bytes and from the files at the given paths; not atomic."""
+        """Write the concatenation of ``parts`` to ``path``, not atomically.
+
+        A ``str`` part is the path of a file to copy.
+        """
         await files.in_thread(_concatenate, path, parts)
 
 

@@ -80,9 +80,11 @@ def read_mount_table() -> str:
 
 
 def has_mount(table: str, directory: str, datastores: str) -> bool:
-    """Return True if ``directory`` is on a network mount, or on another than / and ``datastores``.
+    """Return True if ``directory`` is on a network file system, or on a mount of its own.
 
-    ``table`` is the text of /proc/self/mounts, and both paths are real ones.
+    A mount of its own is neither the root file system nor the one that holds the parent directory
+    ``datastores``. ``table`` is the text of /proc/self/mounts. Both paths must have their links
+    resolved.
     """
     mounts = mount_table.parse(table)
     own, parent = (mount_table.mount_of(mounts, path) for path in (directory, datastores))

@@ -22,7 +22,11 @@ THROTTLED_PASSES, THROTTLED_SECONDS = 3, 10
 
 class Convergence:
     def __init__(self, now: float, timeout_seconds: float, factor: float = 1) -> None:
-        """Start to watch a migration at the time ``now``. ``factor`` scales ``SILENCE_SECONDS``."""
+        """Start to watch a migration at the time ``now``.
+
+        A share of ``timeout_seconds``, the whole migration's timeout, is allowed for sending the
+        first byte. ``factor`` scales how long the migration may then send nothing.
+        """
         self._silence_seconds = round(SILENCE_SECONDS * factor)
         self._start_seconds = max(self._silence_seconds, round(timeout_seconds * START_SHARE))
         self._sent = 0

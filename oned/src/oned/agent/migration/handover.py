@@ -19,6 +19,9 @@ class Handover:
     """Records the move of a whole VM, or of one ``device``."""
 
     def __init__(self, attempt: Attempt, work: Send, device: str = "vm") -> None:
+        """Choose the paths of the marker and the receipt, for the whole VM or for one disk
+        ``device``.
+        """
         self._attempt = attempt
         self._system = attempt.system
         self._directory = work["machine"]["directory"]
@@ -49,7 +52,10 @@ class Handover:
             raise
 
     async def commit(self) -> None:
-        """Rename the marker to the receipt durably, unless virsh's wrapper script already has."""
+        """Record the handover durably, by renaming the marker to the receipt.
+
+        It is no error if the script that runs ``virsh migrate`` has already renamed it.
+        """
         try:
             await self._system.rename(self.marker, self.receipt)
         except Failed:

@@ -47,7 +47,11 @@ class DiskMove:
         await self._handover.commit()
 
     async def settle(self) -> bool:
-        """Complete the move and return True if the handover is recorded; otherwise undo it."""
+        """If the handover is recorded, switch all disks to their copies and return True.
+
+        If the guest has stopped meanwhile, the disks that had not switched are copied as files
+        instead. Without a handover, abort the mirrors and return False.
+        """
         attempt = self._attempt
         has_moved = await self._handover.is_committed()
         together, single = await self._order()
@@ -63,7 +67,13 @@ class DiskMove:
         return has_moved
 
     async def _order(self) -> tuple[list[str], list[str]]:
-        """Return the devices to mirror together, in switching order, and those to mirror singly."""
+        """Split the disks to move into two lists of device names, each in the order in which they
+        switch.
+
+        The first list can be mirrored at the same time, and begins with the largest ``ends_first``
+        disk, if any. The second has the other ``ends_first`` disks, which must be mirrored one at a
+        time.
+        """
         mirrors = self._work["mirrors"]
         drives = await self._libvirt.drives(self._uuid) if await self._is_running() else {}
         first = [device for device in mirrors if device in drives and drives[device].ends_first]
@@ -71,6 +81,7 @@ class DiskMove:
         return first[:1] + [device for device in mirrors if device not in first], first[1:]
 
     async def _is_running(self) -> bool:
+        """Return True if the VM still has a domain on this host."""
         return await machines.is_running(self._attempt.system, self._work["machine"])
 
     async def _mirror(self, devices: list[str]) -> None:
@@ -117,6 +128,7 @@ class DiskMove:
                 raise
 
     async def _has_switched(self, device: str) -> bool:
+        """Return True if the guest already uses this disk's copy in the target directory."""
         [drive] = await self._drives([device])
         return drive.path == self._path(device)
 

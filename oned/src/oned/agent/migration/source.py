@@ -32,7 +32,12 @@ class DomainMove:
         self._stays_paused = False
 
     async def run(self) -> None:
-        """Try the migration. Whether it raises or not, ``settle`` tells where the VM is."""
+        """Live-migrate the domain, after aborting any earlier migration of it that still runs.
+
+        On success, the handover is recorded, and the guest is resumed on the target unless its
+        volumes must change hosts first. Call ``settle`` afterwards, even after an error, to clean
+        up and learn where the VM is.
+        """
         for volume in storage.volumes(self._attempt, self._work["machine"]):
             self._stays_paused |= await volume.moves_while_paused()
         await self._attempt.say(f"Connecting to {self._host}")
@@ -65,9 +70,12 @@ class DomainMove:
         return False
 
     async def _transfer(self, peer: Peer, lock: Lock) -> None:
-        """Run libvirt's migration, while monitoring it and waiting to hand the guest over.
+        """Run libvirt's migration, report its progress, and record the handover once the guest has
+        moved.
 
-        If it stalls, times out or is cancelled by a later order, abort it and raise the error.
+        The guest is then resumed through ``peer``, the connection to the target, unless its volumes
+        must change hosts first. If the migration stalls, times out or is cancelled by a later
+        order, abort it and raise the error.
         """
         files = self._handover.marker, self._handover.receipt
         devices = list(self._work["mirrors"])
@@ -92,7 +100,10 @@ class DomainMove:
             await asyncio.gather(sending, resuming, return_exceptions=True)
 
     async def _watch(self, sending: asyncio.Future[None]) -> None:
-        """Report progress until the transfer ends; raise ``Failed`` if it never will."""
+        """Report progress until the migration task ``sending`` ends.
+
+        Raise ``Failed`` if it stalls or cannot converge.
+        """
         seconds = self._attempt.order["timeout_seconds"]
         judge = convergence.Convergence(clock(), seconds, FACTORS["libvirt"])
         while not (await asyncio.wait([sending], timeout=convergence.POLL_SECONDS))[0]:
@@ -105,11 +116,13 @@ class DomainMove:
             judge.check(progress, clock())
 
     async def _resume_target(self, peer: Peer, sending: asyncio.Future[None]) -> None:
-        """Wait for the migration, and if the guest has moved, record the handover and resume it.
+        """Once the guest has moved, record the handover, and resume the guest on the target through
+        ``peer``.
 
-        This acts as soon as the guest's process here is gone, and ignores ``Failed`` and
-        ``Unavailable``. After such an error, or if its volumes must change hosts first, the
-        target's ``adopt`` resumes the guest.
+        This waits until the migration task ``sending`` ends or the local QEMU exits, and does
+        nothing if the guest has not moved. ``Failed`` and ``Unavailable`` are ignored. After such
+        an error, or if the VM's volumes must change hosts first, the guest stays paused until the
+        target host's action ``adopt`` resumes it.
         """
         exiting = asyncio.ensure_future(self._libvirt.wait_until_exited(self._uuid))
         try:

@@ -103,7 +103,10 @@ async def probe(attempt: Attempt, work: Arrival) -> Result:
 
 
 async def discard(attempt: Attempt, work: Arrival) -> Result:
-    """Delete the VM's directory after a failed migration, unless its files predate that."""
+    """Undo a failed migration on the target: deactivate the VM's volumes, and delete its directory.
+
+    Nothing is done if the directory has files of the VM that this migration did not create.
+    """
     if await _is_ours(attempt, work):
         await storage.of(attempt, work["machine"]).delete_all()
     return {"outcome": "done"}
