@@ -309,8 +309,10 @@ class Executor:
 
     @_do.register
     async def _write_config_secret(self, step: WriteConfigSecret) -> None:
-        """Write the Secret with the configuration that spec.config takes from the user's
-        Secrets.
+        """Write oned.conf to the zone's config Secret, with the values of spec.config's Secrets in
+        it.
+
+        If spec.config refers to no Secret any more, the config Secret is emptied.
         """
         await write_config_secret(self.kube, self.zone, step.version)
 

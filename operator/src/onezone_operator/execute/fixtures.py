@@ -62,7 +62,9 @@ class Attempt:
     error: ZoneError | None
 
     def setback(self, now: datetime) -> Setback:
-        """Describe this attempt for the planner: its error, and whether a retry is due now."""
+        """Return this attempted change for the planner, with its error and whether a retry is
+        due.
+        """
         return Setback(
             self.change,
             str(self.error or ""),
@@ -108,8 +110,10 @@ class FixtureExecutor:
         """Return the fixture's next plan, loading the pools and Secrets that the planner needs.
 
         Each pool is read at most once. If the zone or a pool is unavailable, the plan reports an
-        outage. Once the fixture is in sync, its entry in ``attempts`` is removed. ``written`` is
-        ``Change.forms`` of the change that was just made.
+        outage. Once the fixture is in sync, its retry state in ``self.attempts`` is removed.
+
+        ``written`` has digests of the values that the previous change has just written. With them,
+        the planner recognizes a value that the zone stores in a normalized form.
         """
         zone = self.zone
         now = self.clock()
@@ -135,14 +139,22 @@ class FixtureExecutor:
                 return planned
 
     def plan_memo(self, fixture: AnyFixture) -> dict[str, str]:
-        """Return the annotations to write on the fixture now, if any."""
+        """Return the annotations that would update the fixture's memo.
+
+        Return {} if no update is needed, the zone is unavailable, or a refused write may not be
+        retried yet.
+        """
         is_due = self.memo_failures.is_due(fixture.metadata, self.clock())
         if not is_due or isinstance(self.zone, Outage):
             return {}
         return plan_memo(fixture, self.zone.cloud)
 
     async def _write_memo(self, fixture: AnyFixture) -> None:
-        """Update the fixture's memo if that is due. A refusal is reported instead of raised."""
+        """Update the fixture's memo annotation, if it is out of date and may be written now.
+
+        If Kubernetes refuses the write, pass the error to ``self.memo_failures`` instead of raising
+        it.
+        """
         try:
             if annotations := self.plan_memo(fixture):
                 await write_memo(self.kube, fixture.kind, fixture.metadata, annotations)
@@ -151,13 +163,19 @@ class FixtureExecutor:
             await self.memo_failures.report(self.kube, fixture, fixture.metadata, error, now)
 
     async def reconcile(self, fixture: AnyFixture) -> None:
-        """Take steps until the fixture is in sync, or has to wait. Then update its memo.
+        """Create, update or delete the fixture's object in the zone, and write the fixture's
+        status.
+
+        Plans are executed until the fixture is in sync or has to wait, at most ``STEPS_MAX`` of
+        them. They also set or remove its finalizer, and record Events. The memo is updated once no
+        change is planned.
 
         A failed change waits for a later reconciliation, which first reads the zone again. So a
         call whose outcome is unknown is repeated only if it is seen to have had no effect.
 
         Raises:
-            OperatorError: the next reconciliation finds out how far it got.
+            OperatorError: a Kubernetes call or a read from the zone failed. It is safe to reconcile
+                again.
         """
         written: Mapping[str, str] = {}
         is_confirmed = False
@@ -224,7 +242,10 @@ class FixtureExecutor:
         return oid, error
 
     async def _read_pool(self, zone: Connection, noun: str) -> str | None:
-        """Load a pool into ``zone.cloud`` once. Return the error message, or None on success."""
+        """Load the pool of ``noun`` into the cache ``zone.cloud``, unless that was already tried.
+
+        Return None on success, or the error message, which is kept in ``self.failures``.
+        """
         async with self._reading:
             if noun not in zone.cloud.pools and noun not in self.failures:
                 try:

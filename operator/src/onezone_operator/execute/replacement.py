@@ -16,10 +16,9 @@ from onezone_operator.reconcile.tasks import KeepVolume, fail
 async def start_with_kept_volume(kube: KubeApi, zone: OneZone, step: KeepVolume) -> None:
     """Make a server's volume outlive its PVC, and mark the ReplaceServer task as started.
 
-    If Kubernetes refuses to keep the volume, the task is marked as failed, so it blocks no other.
-
     Raises:
-        FactsChanged: the task has not started.
+        FactsChanged: the task could not be started. If Kubernetes refused to keep the volume, the
+            task is first marked as failed, so that it blocks no other task.
     """
     moment = str(step.status.started_at)
     try:

@@ -19,11 +19,13 @@ from onezone_operator.zone.interface import ZoneApi
 async def confirm_quorum(
     zone_api: ZoneApi, zone: OneZone, observed: ObservedZone, route: RepairRoute
 ) -> None:
-    """Poll all servers, and raise ``FactsChanged`` unless a quorum confirms ``route``'s leader and
-    term.
+    """Poll all servers, and check that a quorum confirms ``route.leader`` in ``route.term``.
 
-    The caller must have read the EndpointSlice before. A majority voted for its writer, and terms
-    only grow, so a majority that is in a lower term afterwards has been rolled back.
+    Call this after reading the EndpointSlice. A majority was once in the slice's term, and terms
+    only grow. So a majority that reports a lower term later must have been rolled back.
+
+    Raises:
+        FactsChanged: no quorum confirms that leader and term.
     """
     addresses = {pod.name: pod.address for pod in observed.pods if pod.address}
     current = replace(observed, reports=await zone_api.read_reports(addresses))

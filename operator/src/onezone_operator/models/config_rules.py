@@ -119,7 +119,10 @@ def find_rule(path: str) -> Rule | None:
 
 
 def find_owner(path: str) -> str | None:
-    """If the operator owns this attribute, return why, or which field to use instead."""
+    """Return a hint for the user if only the operator may set the attribute ``path``, or else None.
+
+    The hint gives the reason, or the spec field to use instead, such as "use spec.tls".
+    """
     return _OWNED.get(path) or _OWNED.get(path.partition("/")[0])
 
 

@@ -44,7 +44,10 @@ class CopyMark(Model):
 
     @classmethod
     def read(cls, annotations: Mapping[str, str], uid: str) -> CopyMark | None:
-        """Return the mark of the OneZone with these annotations and this UID, if it has one."""
+        """Parse the annotation that marks the OneZone with this ``uid`` as a copy.
+
+        Return None if the annotation is missing, is invalid, or was written for another UID.
+        """
         if (text := annotations.get(naming.COPY_ANNOTATION)) is None:
             return None
         try:
@@ -55,16 +58,20 @@ class CopyMark(Model):
 
 
 def home_of(server: str) -> str | None:
-    """Return the OneZone, as namespace/name, that a server's DNS name or endpoint belongs to."""
+    """Return the OneZone, as "namespace/name", to which the DNS name or URL ``server`` belongs.
+
+    Return None if ``server`` is not the in-cluster name of a server's pod.
+    """
     match = _SERVER_HOST.fullmatch(server)
     return f"{match[2]}/{match[1]}" if match else None
 
 
 def spec_of_copy(spec: dict[str, Any]) -> dict[str, Any]:
-    """Return ``spec`` without ``ADDRESSES`` and standby.promote, and with backups suspended.
+    """Return the spec that a copy may use: ``spec`` with backups suspended, and fewer fields.
 
-    A copy must not claim the original's addresses or activate itself, and its backup retention
-    would delete the original's backups.
+    The fields that claim a name, an address or a port (``ADDRESSES``) are removed, and so is
+    standby.promote. A copy must not claim the original's addresses or activate itself, and its
+    backup retention would delete the original's backups.
     """
     spec = without(spec, (*ADDRESSES, ("standby", "promote")))
     return {**spec, "backup": {**spec["backup"], "suspend": True}} if spec.get("backup") else spec

@@ -279,6 +279,7 @@ class _Dumper(yaml.SafeDumper):
     """Writes no YAML anchors, which would make the file unreadable."""
 
     def ignore_aliases(self, data: Any) -> bool:
+        """Return True, so that PyYAML writes repeated values in full instead of as anchors."""
         del data
         return True
 
@@ -290,7 +291,11 @@ def _schema(model: type[BaseModel]) -> dict[str, Any]:
 
 
 def _structural(node: dict[str, Any], defs: dict[str, Any]) -> dict[str, Any]:
-    """Inline references, unwrap optional types, and drop keywords that Kubernetes refuses."""
+    """Convert a JSON schema node and its children to a Kubernetes structural schema.
+
+    References into ``defs`` are inlined, optional types are unwrapped, and keywords that Kubernetes
+    refuses are dropped.
+    """
     node = _resolve(node, defs)
     result: dict[str, Any] = {}
     for key, value in node.items():

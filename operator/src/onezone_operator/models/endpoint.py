@@ -136,10 +136,12 @@ class Endpoint(Model):
 
     @property
     def family_policy(self) -> IpFamilyPolicy:
-        """The Service's ipFamilyPolicy.
+        """The Service's ipFamilyPolicy: the configured one, or else a default.
 
-        MetalLB withdraws a Service's address if it is asked for one of a family that the Service
-        lacks. With RequireDualStack, Kubernetes refuses that change before MetalLB sees it.
+        The default is RequireDualStack with two IP families or two MetalLB addresses, and otherwise
+        SingleStack. MetalLB withdraws a Service's address if it is asked for one of a family that
+        the Service lacks. With RequireDualStack, Kubernetes refuses that change before MetalLB sees
+        it.
         """
         pinned = (self.metallb.address if self.metallb else None) or ""
         has_two = len(self.ip_families or ()) > 1 or "," in pinned

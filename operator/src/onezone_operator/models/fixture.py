@@ -1,6 +1,8 @@
-"""What all fixtures have in common. A fixture is a resource that declares one object of a zone.
+"""Base classes and validation rules of fixtures.
 
-``models.fixture_kinds`` has the kinds, and the package ``fixtures`` plans their changes.
+A *fixture* is a Kubernetes resource, such as a OneHost, that declares one *object* of an OpenNebula
+zone, such as a host. ``models.fixture_kinds`` has the kinds, and the package ``fixtures`` plans
+their changes.
 """
 
 from __future__ import annotations
@@ -284,7 +286,9 @@ class Fixture(Model, Generic[Spec_co]):
 
     @property
     def is_reconciled(self) -> bool:
-        """Whether its status says that the present spec is in force."""
+        """Whether the condition Reconciled is true for the current generation of the fixture's
+        spec.
+        """
         return self.status.observed_generation == self.metadata.generation and any(
             (condition.type, condition.status) == ("Reconciled", "True")
             for condition in self.status.conditions

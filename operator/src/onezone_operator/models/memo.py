@@ -40,9 +40,10 @@ class Memo(Model):
 
 
 def read_memo(metadata: Metadata) -> Memo | None:
-    """Return the resource's memo, or None if it has none or that of another name.
+    """Parse the resource's memo. Return None if it has none, or the memo names another resource.
 
-    An unreadable memo counts as an empty one of an earlier UID.
+    For an unparsable memo, return an empty one without a UID, so that the resource counts as
+    restored.
     """
     if (text := metadata.annotations.get(MEMO_ANNOTATION)) is None:
         return None
@@ -68,6 +69,6 @@ def has_returned(metadata: Metadata) -> bool:
 
 
 def first_uid(metadata: Metadata) -> str:
-    """Return the UID that the resource had before it was first restored."""
+    """Return the resource's UID from before any restore, or its current UID if it has no memo."""
     memo = read_memo(metadata)
     return (memo.origin or memo.uid if memo else "") or metadata.uid

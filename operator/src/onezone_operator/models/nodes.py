@@ -60,7 +60,9 @@ class ObservedNode:
         )
 
     def is_usable(self, scheduling: Scheduling) -> bool:
-        """Whether its state, labels and taints let a server start on it now."""
+        """Return True if the node is ready, is not cordoned, and fits ``scheduling`` with all
+        its taints.
+        """
         return (
             self.is_ready
             and not self.is_cordoned
@@ -69,7 +71,9 @@ class ObservedNode:
         )
 
     def matches(self, terms: Iterable[NodeSelectorTerm]) -> bool:
-        """Whether it meets all requirements of at least one term."""
+        """Return True if the node meets all requirements of at least one of the selector
+        ``terms``.
+        """
         fields = {"metadata.name": self.name}
         return any(
             all(_meets(self.labels, rule) for rule in term.get("matchExpressions") or ())

@@ -146,7 +146,10 @@ class Fitness:
 
     @property
     def impairing(self) -> list[str]:
-        """The sorted names of the server's impairments (faults), without mere notices."""
+        """The sorted names of the faults that make the server less fit to lead.
+
+        Those with the severity "notice" are left out.
+        """
         return sorted(
             {impairment.name for impairment in self.impairments if impairment.severity != "notice"}
         )
@@ -476,7 +479,10 @@ class ObservedZone:
         return next((backup for backup in self.backups if backup.name == name), None)
 
     def job(self, name: str, backup: str) -> ObservedJob | None:
-        """Find a Job by its name and the uid of its backup."""
+        """Return the Job called ``name`` whose OneZoneBackup has the UID ``backup``, or None.
+
+        ``backup`` is "" for a Job that belongs to no backup.
+        """
         matches = (job for job in self.jobs if job.name == name and job.backup == backup)
         return next(matches, None)
 

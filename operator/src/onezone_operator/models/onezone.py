@@ -307,14 +307,19 @@ class OneZone(Model):
 
     @property
     def copy_of(self) -> str:
-        """The original's "namespace/name" if this is a copy that is not yet active, or else ""."""
+        """The "namespace/name" of the OneZone whose volumes or Secrets were copied to create this
+        one.
+
+        It is "" if this OneZone is not marked as a copy. The mark is removed when the copy is
+        activated.
+        """
         return mark.of if (mark := self.copy_mark) else ""
 
     @property
     def is_closed_copy(self) -> bool:
-        """Whether this is a copy of another zone whose servers must stay fenced (isolated).
+        """Whether this zone was copied from another, and its servers must still be kept isolated.
 
-        Their databases still list the original's members.
+        That is the case while their databases list the original zone's servers as members.
         """
         return (mark := self.copy_mark) is not None and not mark.opened
 
@@ -346,7 +351,7 @@ class OneZone(Model):
 
     @property
     def has_second_family(self) -> bool:
-        """Whether the leader Service may use the IP family that is not ``address_type``."""
+        """Whether the leader Service may use another IP family than the pods' primary one."""
         endpoint = self.spec.endpoint
         names_another = any(family != self.address_type for family in endpoint.ip_families or ())
         return endpoint.family_policy != "SingleStack" or names_another
@@ -393,7 +398,9 @@ class OneZone(Model):
 
     @property
     def recovery_key(self) -> SecretReference | None:
-        """The Secret with the key of the backup or the archive that the zone starts from."""
+        """The Secret with the key that decrypts the backup or archive that the zone starts from,
+        if any.
+        """
         return restore.recovery_key_secret_ref if (restore := self.restore) else None
 
     @property

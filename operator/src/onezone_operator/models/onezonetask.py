@@ -175,5 +175,7 @@ class OneZoneTask(Request):
 
     @property
     def shows_first(self) -> bool:
-        """Whether it shows a preview, and waits for spec.confirm."""
+        """Whether the task shows a preview and waits for spec.confirm, as RecoverQuorum and
+        Restore do.
+        """
         return self.spec.type in {"RecoverQuorum", "Restore"}

@@ -47,10 +47,12 @@ class Placement(Model):
     attempt: Attempt | None = None
 
     def constraints(self, scheduling: Scheduling) -> list[SpreadConstraint]:
-        """Return the pods' topology spread constraints: the spec's, combined with these limits.
+        """Return the topology spread constraints for the servers' pods.
 
-        The constraint of ``scheduling.spread`` is adjusted or dropped if a limit has the same key,
-        or if volumes prevent an even spread.
+        They are those of ``scheduling``, plus a limit of ``self.limit`` servers per domain for the
+        node labels in ``self.keys``. The even spread of ``scheduling.spread`` becomes a preference
+        or is dropped if a limit has the same label, or if volumes prevent it. If an even spread
+        already implies the limits, it is kept with a ``minDomains``, and no limits are added.
         """
         keys = [key for key in limitable_keys(scheduling) if key in self.keys]
         stated = scheduling.constraints

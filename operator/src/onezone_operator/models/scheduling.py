@@ -89,11 +89,12 @@ class Scheduling(Model):
 
     @property
     def constraints(self) -> list[SpreadConstraint]:
-        """The topology spread constraints: that of ``spread`` unless it is Off, then the user's.
+        """The servers' topology spread constraints: an even spread, followed by the user's own.
 
-        maxSkew 1 with DoNotSchedule puts three servers on three nodes and five on three as 2, 2, 1,
-        where anti-affinity would refuse the fourth. Cordoned and tainted nodes are not counted, so
-        only the limits of ``models.placement`` keep a drain from gathering a majority.
+        The even spread is left out if ``spread`` is Off. Unlike anti-affinity, it allows more
+        servers than nodes: five on three are placed as 2, 2, 1. It ignores cordoned and tainted
+        nodes, so ``models.placement`` adds limits that keep a drain from putting a majority on one
+        node.
         """
         spread = SpreadConstraint.model_construct(
             topology_key=self.topology_key,

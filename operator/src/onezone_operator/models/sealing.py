@@ -96,7 +96,11 @@ class Unsealed(Model):
 
     @classmethod
     def read(cls, annotations: dict[str, str], uid: str) -> Unsealed | None:
-        """Return the record of the OneZone with this uid, if there is one."""
+        """Parse the annotation which records that a OneZone was restored from a bundle.
+
+        Return None if the annotation is missing, is invalid, or was written for another UID than
+        ``uid``.
+        """
         try:
             record = cls.model_validate_json(annotations[naming.UNSEALED_ANNOTATION])
         except (KeyError, ValidationError):
