@@ -124,9 +124,9 @@ def _check_read_only(
 ) -> None:
     """Raise ``Failure`` for a read-only disk on IDE or SATA, which do not support that.
 
-    The exception is a READONLY that older releases ignored, because the user's DISK (``written``)
-    or its image has another word for YES. Then ``disk`` is made writable instead. Warnings about
-    that, and about the image's attributes, go into ``origin``.
+    The exception is an hdX disk whose READONLY, in the user's DISK (``written``) or in its image,
+    is another word for YES. Older releases ignored that, so ``disk`` is made writable instead.
+    Warnings about that, and about the image's attributes, go into ``origin``.
     """
     image = draft.edit(Image, int(disk["IMAGE_ID"])).template if "IMAGE_ID" in disk else Template()
     origin.warnings.extend(

@@ -40,8 +40,9 @@ def check_mode(call: Call, vm: Vm) -> None:
 
 
 def check_local_copies(vm: Vm) -> None:
-    """Raise ``Failure`` if TM_MAD_SYSTEM asks for a host-local copy of a shared volume, as in
-    Ceph.
+    """Raise ``Failure`` if TM_MAD_SYSTEM asks for a local copy of an image that cannot have one.
+
+    That applies to images on shared block storage, such as Ceph, whose disks cannot be files.
     """
     for disk in vm.spec.vectors("DISK"):
         backend = backends.of_disk(disk)
