@@ -1,4 +1,7 @@
-"""The methods that change a network's address ranges, and put addresses on hold."""
+"""The methods that change a network's address ranges, and put addresses on hold.
+
+A *reservation* is a network whose addresses are leased from a parent network.
+"""
 
 from __future__ import annotations
 
@@ -37,7 +40,11 @@ def register(registry: Registry) -> None:
     def declare(
         verb: str, handler: Callable[..., None], right: Right, summary: str, *more: Parameter
     ) -> None:
-        """Register ``one.vn.<verb>``, which runs ``handler`` on a network and needs ``right``."""
+        """Register ``one.vn.<verb>``, which runs ``handler`` on a network and needs ``right``.
+
+        ``more`` are the parameters after the network's ID. For a network from a template, MANAGE is
+        enough, except to remove a range by force.
+        """
 
         def change(call: Call, oid: int, *arguments: object) -> int:
             """Authorize the call, run the handler, validate changed ranges, and return ``oid``.
@@ -75,7 +82,10 @@ def register(registry: Registry) -> None:
 
 
 def _vectors(call: Call, network: Network, given: TemplateArgument) -> list[Vector]:
-    """Return the AR attributes of ``given``. Refuse if it has none, and warn of ignored others."""
+    """Return the AR attributes of ``given``. Refuse if it has none.
+
+    Other attributes are ignored, with a warning if they differ from the network's (except NAME).
+    """
     text = given.accept()
     vectors = definitions.vectors_of(text, call)
     if not vectors:
@@ -142,7 +152,11 @@ def _remove(draft: Draft, network: Network, range_id: int, force: bool = False) 
 
 
 def _named(call: Call, network: Network, given: TemplateArgument) -> list[Lease]:
-    """Return the address in the LEASES attribute of ``given``, once for each range that has it."""
+    """Find the address that the LEASES attribute of ``given`` names by MAC, IP or IP6.
+
+    Returns a ``Lease`` for each range that contains the address, whether or not it is in use. AR_ID
+    limits the search to one range. Refuses a template without an address.
+    """
     text = given.accept()
     wanted = checks.given(text.vector("LEASES"))
     if not wanted:

@@ -15,6 +15,7 @@ class _NetworkAddress(types.Type[IPv4Interface]):
     """An address with an optional prefix length. Guests get the address alone."""
 
     def parse(self, text: str) -> IPv4Interface:
+        """Parse an IPv4 address with an optional prefix length, or raise ``BadValue``."""
         try:
             return IPv4Interface(types.bare(text))
         except ValueError:
@@ -29,6 +30,9 @@ class _OrOff(types.Type[str]):
     """A value for which NO and 0 mean none."""
 
     def __init__(self, kind: types.Type[Any]) -> None:
+        """Wrap the attribute type ``kind``, so that it also accepts "off" values such as NO or
+        0.
+        """
         self._kind = kind
 
     def parse(self, text: str) -> str:
@@ -67,6 +71,7 @@ class _Routes(types.Type[str]):
 
     @staticmethod
     def _is_route(text: str) -> bool:
+        """Return True if ``text`` begins with "NETWORK via GATEWAY" or "default via GATEWAY"."""
         try:
             destination, via, gateway = text.split(maxsplit=3)[:3]
             types.IP.parse(gateway)

@@ -15,7 +15,7 @@ _ITEMS = {
 
 
 def limits(nic: Mapping[str, str]) -> dict[str, dict[str, int]]:
-    """Return the limits that are set, by libvirt's names for directions and rates."""
+    """Return a NIC's non-zero limits under libvirt's names, as in ``{"inbound": {"peak": 10}}``."""
     by_direction: dict[str, dict[str, int]] = {}
     for key in filter(nic.keys().__contains__, _ITEMS):
         # A NIC stored at level 3 may have any word for "off".

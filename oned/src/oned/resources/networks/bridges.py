@@ -32,7 +32,10 @@ def networks(call: Call) -> dict[str, tuple[int, ...]]:
 
 
 def _search(call: Call) -> Steps[dict[str, tuple[int, ...]]]:
-    """Scan all networks, yielding each step's cost, and return their IDs by bridge name."""
+    """Scan all networks, and return their IDs by bridge name.
+
+    Yields cost estimates along the way, so that the server can pause the scan.
+    """
     by_bridge: dict[str, list[int]] = {}
     for oid, body in _bodies(call):
         yield QUERY + len(body) // UNPARSED

@@ -1,4 +1,8 @@
-"""Builds and changes address ranges from the AR attributes that users write."""
+"""Builds and changes address ranges from the AR attributes that users write.
+
+A *reservation* is a network whose addresses are leased from a parent network. The *zone level* is
+the version of the stored formats that all servers support.
+"""
 
 from __future__ import annotations
 
@@ -76,9 +80,11 @@ def add(call: Call, network: Network, vector: Vector) -> None:
 
 @checks.inside("AR")
 def update(call: Call, network: Network, found: Range, vector: Vector) -> None:
-    """Replace the attributes and size of the range ``found``. The caller checks its leases.
+    """Replace the attributes and size of the range ``found`` by those in ``vector``.
 
-    A change of type or first address is ignored with a warning, or refused for a reservation.
+    Restricted attributes that the caller may not change are kept. A change of TYPE, SHARED or the
+    first address is ignored with a warning. For a reservation it is refused, and so is a new SIZE.
+    The calling code must check that the existing leases still fit.
     """
     fixed = (*_FIXED, *attributes.ADDRESSING, PARENT) if network.is_reservation else _FIXED
     wanted = _DEFINITION.canonical({key: vector[key] for key in fixed if key in vector})
@@ -108,7 +114,10 @@ def update(call: Call, network: Network, found: Range, vector: Vector) -> None:
 
 
 def check_restricted(call: Call, new: Mapping[str, str], old: Mapping[str, str]) -> None:
-    """Refuse the restricted attributes of a range that differ from ``old``."""
+    """Refuse if ``new`` changes an attribute of a range that is restricted for the caller.
+
+    ``old`` has the range's current attributes.
+    """
     if "AR/*" not in (paths := verbs.restricted(call, Network.KIND)) and "AR" not in paths:
         new = {key: value for key, value in new.items() if f"AR/{key}" in paths}
         if not new:
@@ -118,9 +127,10 @@ def check_restricted(call: Call, new: Mapping[str, str], old: Mapping[str, str])
 
 
 def check_repeated(call: Call, network: Network, template: Template) -> None:
-    """Warn of the AR attributes of an update, unless they describe ranges that the network has.
+    """Warn of each AR attribute in an updated ``template`` that matches no range of the network.
 
-    Ansible sends the text that created a network again on every run.
+    An update ignores AR attributes. Matching ones get no warning, because Ansible sends the text
+    that created a network again on every run.
     """
     if "AR" not in template:
         return
@@ -185,7 +195,10 @@ def _first_mac(call: Call, added: Range, vector: Vector) -> int:
 
 
 def _suited(call: Call, kind: str, vector: Mapping[str, str]) -> Mapping[str, str]:
-    """Return ``vector`` without the addresses that TYPE ``kind`` lacks, and warn of each."""
+    """Return ``vector`` without the address attributes that a range of TYPE ``kind`` cannot have.
+
+    Warns of each one that is dropped, such as IP6 in an IP4 range.
+    """
     alien = {
         key: other
         for other, keys in reversed(ranges.TYPES.items())

@@ -100,6 +100,9 @@ class _Options(types.Type[dict[str, str]]):
     )
 
     def __init__(self, **known: types.Type[Any]) -> None:
+        """Accept only the option names in ``known``, each with its type; any name if it is
+        empty.
+        """
         self._known = known
 
     def parse(self, text: str) -> dict[str, str]:

@@ -44,7 +44,10 @@ def is_on_switch(nic: Mapping[str, str]) -> bool:
 
 
 def driver_of(nic: Mapping[str, str]) -> str:
-    """Describe the driver of a NIC or a link that is not filtered, for a message."""
+    """Name a NIC's or network's driver, for a message that says it does not filter traffic.
+
+    Returns VN_MAD, followed for Open vSwitch by "without OVS_FILTERING = YES".
+    """
     return nic["VN_MAD"] + (f" without {OVS_FILTERING} = YES" if is_on_switch(nic) else "")
 
 

@@ -1,4 +1,7 @@
-"""Finds the addresses of a network that belong to a gateway, and so should not go to a VM."""
+"""Finds the addresses of a network that belong to a gateway, and so should not go to a VM.
+
+An *index* is the position of an address in its address range.
+"""
 
 from __future__ import annotations
 
@@ -38,7 +41,7 @@ class Gateways:
         return bool(self._ip or self._ip6)
 
     def indexes(self, within: Range) -> set[int]:
-        """Return the indexes of a range whose lease includes a gateway's address."""
+        """Return the indexes in ``within`` whose IPv4 or IPv6 address belongs to a gateway."""
         runs = [(within.ip, self._ip), (within.ip6, self._ip6)]
         runs += [(within.mac, self._macs.get(it, [])) for it in within.prefixes().values()]
         offsets: set[int] = set()

@@ -45,7 +45,10 @@ PREFIX = _Prefix()
 
 @lru_cache(2048)
 def read_prefix(text: str) -> int:
-    """Read a stored prefix; 0 if there is none. Each address of a range needs it."""
+    """Return a /64 prefix as a 128-bit integer, or 0 if ``text`` is empty or invalid.
+
+    This is cached, because the prefix is needed for each address of a range.
+    """
     return PREFIX.read(text, 0)
 
 
@@ -71,14 +74,15 @@ def to_mac(address: int) -> int:
 
 
 def has_link_local(start: int, end: int) -> bool:
-    """Whether the addresses from ``start`` up to ``end`` include one in fe80::/64."""
+    """Return True if ``range(start, end)`` includes an address in fe80::/64."""
     return start <= LINK_LOCAL | INTERFACE_BITS and end > LINK_LOCAL
 
 
 def derived_within(start: int, end: int) -> Iterator[tuple[int, int, int]]:
-    """Yield (prefix, first MAC, end MAC) for the SLAAC addresses from ``start`` to ``end``.
+    """Find the addresses in ``range(start, end)`` that SLAAC could derive from a MAC address.
 
-    Both ends are exclusive upper bounds. The span may have at most 2**40 addresses.
+    Yields (prefix, first MAC, last MAC + 1) for each consecutive run of them. The range may have at
+    most 2**40 addresses.
     """
     for block in sorted({address >> 40 << 40 | 0xFFFE << 24 for address in (start, end - 1)}):
         first = max(start, block)

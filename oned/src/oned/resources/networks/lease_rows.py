@@ -6,6 +6,9 @@ where the search for a free address begins.
 
 Zones below level 4 keep leases and the cursor in the network's body (``Range.inline``). Those
 leases stay valid until a data migration has moved them to rows.
+
+In a *shared* range, an address can have several holders. A *draft* collects the writes of one
+transaction.
 """
 
 from __future__ import annotations
@@ -87,6 +90,7 @@ class StoredLeases:
     """Reads the leases that a range had before the call."""
 
     def __init__(self, call: Call, network_id: int, of: Range) -> None:
+        """Prepare to read the leases that the range ``of`` had before this call."""
         self.range = of
         self._call = call
         self._key = network_id, of.id
@@ -148,7 +152,10 @@ class StoredLeases:
         return self.range.inline.get(index, row.vm_id if row else None)
 
     def next_used(self, start: int) -> int | None:
-        """Return the first index in use from ``start`` on."""
+        """Return the lowest leased index that is at least ``start``, or None.
+
+        The leases of a shared range are not found.
+        """
         ((index,),) = self._call.reader.rows(*_NEXT_USED(*self._key, start))
         inline = [at for at in self.range.inline if at >= start]
         return min(inline if index is None else [int(index), *inline], default=None)
@@ -163,6 +170,10 @@ class LeaseEditor(StoredLeases):
     """Changes the leases of a range whose network is in the draft."""
 
     def __init__(self, draft: Draft, network_id: int, of: Range) -> None:
+        """Prepare to change the leases of the range ``of``.
+
+        Use ``LeaseEditor.of`` instead, which has the draft write the changes.
+        """
         super().__init__(draft.call, network_id, of)
         self._draft = draft
         self._has_rows = draft.call.has(LEASES.level)
@@ -172,7 +183,10 @@ class LeaseEditor(StoredLeases):
 
     @classmethod
     def of(cls, draft: Draft, network_id: int, of: Range) -> LeaseEditor:
-        """Return the draft's editor for a range."""
+        """Return the draft's editor for the range ``of``, creating it on first use.
+
+        Its changes are written with the draft.
+        """
         return draft.row((cls, network_id, of.id), lambda: cls(draft, network_id, of), cls._write)
 
     def read_span(self, start: int, end: int) -> None:
@@ -189,9 +203,11 @@ class LeaseEditor(StoredLeases):
         return self.range.inline[index] if index in self.range.inline else self._in_rows(index)
 
     def skip_run(self, index: int) -> int:
-        """Return ``index`` if it is free, or else a later one, skipping only leased indexes.
+        """Return ``index`` if it is free.
 
-        The later index is not necessarily free.
+        Otherwise skip consecutive leases, and return the next index.
+
+        No free index is ever skipped, but the result may be leased too, so callers repeat this.
         """
         start = index
         while index in self.range.inline or self._changed.get(index) is not None:
@@ -214,7 +230,7 @@ class LeaseEditor(StoredLeases):
     def cursor(self) -> int:
         """Return the index at which the search for a free address begins.
 
-        The leader remembers it like an id counter, ahead of the changes in flight, so concurrent
+        The leader keeps it in memory, including moves that are not committed yet, so concurrent
         calls try different addresses. It is only a hint: the lease rows decide.
         """
         index = self._call.ids.get(self._counter, self._call.reader.last_id(self._counter))
