@@ -2,6 +2,9 @@
 
 A ``JsonRows`` is like a dictionary: each value is a row, whose name is a common prefix plus the
 key.
+
+A *draft* collects the writes of one API call, which are committed later as one transaction. A
+*pending* change is another call's write that is still being replicated.
 """
 
 from __future__ import annotations
@@ -55,7 +58,10 @@ class JsonRows(Generic[V]):
         return self._decode(draft.get(attributes.ROWS, self.name(key)))
 
     def put(self, draft: Draft, key: object, value: V | None) -> None:
-        """Store a value, unless it is unchanged. None deletes the row."""
+        """Write ``value`` under ``key`` in the draft, unless it is unchanged.
+
+        None deletes the row.
+        """
         name = self.name(key)
         if value is None:
             draft.delete(attributes.ROWS, name)

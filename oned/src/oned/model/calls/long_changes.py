@@ -30,11 +30,14 @@ ATTEMPTS = 3
 
 
 def method(steps: Callable[..., Steps[None]], *, is_long: bool = True) -> Callable[..., int]:
-    """Wrap a generator function as a handler that returns its first argument, an object's ID.
+    """Wrap the generator function ``steps`` as the handler of an API method.
+
+    The handler takes the call, an object's ID and further arguments, runs ``steps`` with them, and
+    returns the ID.
 
     Args:
-        steps: takes the handler's arguments, and ends with ``Draft.commit_in_steps``. It must read
-            only through its call, and query no host.
+        steps: ends with ``Draft.commit_in_steps``. It must read only through its call, and query no
+            host.
         is_long: False if the generator needs no pauses.
     """
 
@@ -49,10 +52,11 @@ def method(steps: Callable[..., Steps[None]], *, is_long: bool = True) -> Callab
 
 
 def _decide(call: Call, work: _Work) -> bool:
-    """Run ``work`` with pauses, and copy its change to ``call`` if its reads are still current.
+    """Run ``work`` with pauses, on a copy of ``call``, up to ``ATTEMPTS`` times.
 
-    Return True after that, and False if the call cannot pause or all attempts were outdated. An
-    error of the work is raised only if its reads are current.
+    Once an attempt's reads are still current, copy its statements, IDs, quota charges and warnings
+    to ``call`` and return True, or raise the error that the work raised. Return False if the call
+    cannot pause, or all attempts were outdated.
     """
     for attempt in range(ATTEMPTS if call.long_work else 0):
         key = ("change", attempt, call.caller, levels.of(call.reader))
@@ -73,7 +77,10 @@ def _decide(call: Call, work: _Work) -> bool:
 def for_each(
     call: Call, model: type[T], oids: Iterable[int], change: Callable[[T], None]
 ) -> Steps[None]:
-    """Load each of these objects that exists, pass it to ``change``, and yield the step's cost."""
+    """Load each object in ``oids``, skipping missing ones, and pass it to ``change``.
+
+    After each, yield its estimated cost, so that the server can decide when to pause.
+    """
     for oid in sorted(oids):
         if row := model.KIND.rows.read(call.reader, (oid,)):
             change(call.load(model, oid))
@@ -116,7 +123,10 @@ class _Recorder:
         return self._facts.ask(target, query)
 
     def last_id(self, table: str) -> int | None:
-        """Return and record the leader's last allocated ID for a table, as of the first request."""
+        """Return the last ID that the leader has allocated for ``table``, or None.
+
+        The first answer is recorded, and returned again by later calls.
+        """
         return self._ids.setdefault(table, self._last_id(table))
 
     def is_current(self, facts: Facts) -> bool:

@@ -2,6 +2,8 @@
 
 Each resource's module registers its methods here; ``oned.api.dispatcher`` reads the
 declaration and knows no method by name. Introspection is answered from the same declarations.
+
+The zone's *level* is a version number that determines which features and stored formats it may use.
 """
 
 from __future__ import annotations
@@ -135,7 +137,7 @@ class Method:
 
     @classmethod
     def internal(cls, name: str, handler: Handler) -> Method:
-        """Create an unregistered write method for one of the server's own decisions."""
+        """Create an unregistered write method, for a change that the server makes on its own."""
         return cls(
             name,
             handler,
@@ -279,7 +281,12 @@ class Registry:
         rights: tuple[str, ...] = (),
         summary: str = "",
     ) -> None:
-        """Declare a method that changes nothing."""
+        """Register a read-only API method.
+
+        ``where`` says which server runs it. With ``linearizable``, a leader first confirms that it
+        still leads. ``when_disabled`` allows it in a disabled zone. ``rights`` only documents the
+        required rights: the handler checks them.
+        """
         self._add(
             Method(
                 name,
@@ -306,7 +313,12 @@ class Registry:
         rights: tuple[str, ...] = (),
         summary: str = "",
     ) -> None:
-        """Declare a method that changes something: the leader executes it."""
+        """Register an API method that changes something, and so runs on the leader.
+
+        ``when_disabled`` allows it in a disabled zone. With ``at_master``, a federation's slave
+        zone forwards it to the master, after checking its own objects with ``prepare``. ``rights``
+        only documents the required rights: the handler checks them.
+        """
         self._add(
             Method(
                 name,
@@ -350,10 +362,12 @@ class Registry:
         return sorted([*self._methods, *INTROSPECTION])
 
     def introspect(self, name: str, values: Sequence[Value]) -> Answer:
-        """Answer a ``system.*`` method; these take no session.
+        """Answer ``system.listMethods``, ``system.methodHelp`` or ``system.methodSignature``.
+
+        These methods take no session.
 
         Raises:
-            Fault: wrong parameters, or an unknown method in them.
+            Fault: ``values`` are wrong, or name an unknown method.
         """
         if name == "system.listMethods":
             return self.names()

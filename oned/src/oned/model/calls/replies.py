@@ -67,10 +67,11 @@ def failure_headers(kind: FailureKind, attribute: str = "", reason: str = "") ->
 
 
 def kind_by_status(status: int) -> FailureKind:
-    """Return the failure kind for a server's HTTP error status.
+    """Return the failure kind for an HTTP error status.
 
-    A 503 counts as transient, but only a server's own guarantees that nothing was changed. A
-    proxy's does not.
+    429 and 503 are transient, 408, 500, 502 and 504 have an unknown outcome, and the rest are
+    refusals. Only a 503 from the server itself guarantees that nothing was changed; a 503 from a
+    proxy does not.
     """
     if status in (429, 503):
         return FailureKind.TRANSIENT
@@ -107,5 +108,5 @@ def read_kind(value: str | None) -> FailureKind | None:
 
 
 def read_attribute(value: str | None) -> str:
-    """Parse ``ATTRIBUTE_HEADER`` or ``REASON_HEADER``."""
+    """Percent-decode the value of the attribute header or reason header; "" if it is absent."""
     return unquote(value or "")

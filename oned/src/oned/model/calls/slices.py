@@ -1,8 +1,9 @@
-"""Work that is too long for one turn of the event loop, within a decision that cannot await.
+"""Splits work that is too long for one turn of the event loop, in a handler that cannot await.
 
-The work is a generator: see ``Call.sliced``. If it does not end within one slice, the decision
-ends with ``Unfinished``. The server runs the rest with pauses, and repeats the decision, which now
-finds the result.
+The work is a generator of type ``Steps``, which yields the cost of each step: see ``Call.sliced``.
+A *slice* is the work between two pauses. If the work does not end within one slice, the handler is
+aborted with ``Unfinished``. The server runs the rest with pauses, and runs the handler again, which
+now finds the result.
 """
 
 from __future__ import annotations
@@ -58,6 +59,7 @@ class Unfinished(Exception):
     """A decision needs more time: pause at each item of ``rest``, then decide again."""
 
     def __init__(self, rest: Iterator[None]) -> None:
+        """Keep ``rest``, an iterator that does the remaining work and yields at each pause."""
         super().__init__()
         self.rest = rest
 

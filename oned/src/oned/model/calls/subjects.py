@@ -53,16 +53,20 @@ class Declared(Protocol):
     """The parts of ``registry.Method`` that are used here. Importing it would be circular."""
 
     @property
-    def name(self) -> str: ...
+    def name(self) -> str:
+        """The API method's name, such as "one.vm.deploy"."""
 
     @property
-    def parameters(self) -> Sequence[Any]: ...
+    def parameters(self) -> Sequence[Any]:
+        """The API method's declared parameters, after the session."""
 
 
 def in_call(method: Declared, attribute: str) -> str:
     """Return the name of the parameter or template attribute that supplies ``attribute``.
 
     Return "" if ``method`` has neither a matching parameter nor a template.
+
+    An ``attribute`` with a leading slash is always returned as it is, without the slash.
     """
     if not attribute or attribute.startswith("/"):
         return attribute[1:]

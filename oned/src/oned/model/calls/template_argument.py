@@ -1,4 +1,4 @@
-"""A template argument, parsed once even if the call is decided several times."""
+"""A template argument, parsed once even if the call's handler runs several times."""
 
 from __future__ import annotations
 

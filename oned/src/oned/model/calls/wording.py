@@ -92,7 +92,10 @@ def in_state(name: str) -> str:
 
 
 def sentence(text: str) -> str:
-    """Give a text a capital letter and a full stop."""
+    """Return ``text`` stripped, capitalized, and ending in a full stop unless it ends in "?".
+
+    A first word such as "vCPU" keeps its case.
+    """
     text = text.strip()
     if not text[1:2].isupper():  # vCPU
         text = text[:1].upper() + text[1:]

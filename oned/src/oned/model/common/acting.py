@@ -24,12 +24,13 @@ _ID = Integer(0, OID_MAX)
 
 
 def take_owner(call: Call, template: Template) -> Caller:
-    """Remove both attributes from a template, and return the identity that they ask for.
+    """Remove AS_UID and AS_GID from ``template``, and return the identity that they ask for.
 
-    As in OpenNebula, 0 means the caller, and without AS_GID the caller's groups stay.
+    As in OpenNebula, a missing value or 0 means the caller's own ID; a 0 may add a warning to the
+    reply. Without AS_GID, the identity keeps the caller's groups.
 
     Raises:
-        Failure: the user or group does not exist, or the caller may not manage it.
+        Failure: an ID is invalid or unknown, or the caller may not manage that user or group.
     """
     owner = call.caller
     uid, gid = (checks.optional(template, name, _ID, 0) for name in NAMES)
@@ -48,11 +49,12 @@ def take_owner(call: Call, template: Template) -> Caller:
 
 
 def check_stored(call: Call, source: PoolObject, extra: Template, *, is_trusted: bool) -> None:
-    """Raise ``Failure`` if the untrusted template ``source`` names another AS_UID or AS_GID.
+    """Raise ``Failure`` if the stored template ``source`` has an AS_UID or AS_GID that is not the
+    caller's.
 
-    Its author would get an object that was created with the rights of the caller's groups. The
-    attribute is accepted if ``extra`` also gives it, or if the caller is an ordinary user who owns
-    ``source``.
+    Otherwise its author could get an object that was created with the rights of the caller's
+    groups. The attribute is accepted if an administrator wrote it (``is_trusted``), if the caller's
+    ``extra`` template also sets it, or if the caller is an ordinary user who owns ``source``.
     """
     if is_trusted or (source.uid == call.caller.uid and not call.caller.is_admin):
         return

@@ -1,9 +1,12 @@
 """Records whether an administrator wrote the privileged values of an object.
 
-A *privileged* value acts with the rights of its later user, such as a path on a host in a VM
-template. It is *trusted* only if an administrator wrote it, and neither a copy nor a new owner
-changes that. A row in ``AUTHORS`` is stored only where the object's owner would suggest the wrong
-answer. ``Values`` are pairs of an attribute's path and its value.
+A *privileged* value takes effect with the rights of the user who later uses the object, such as a
+path on a host in a VM template. It is *trusted* only if an administrator wrote it, and neither a
+copy nor a new owner changes that. By default, the values of an object that administrators own are
+trusted. The table ``AUTHORS`` has a row only for objects where the default is wrong. ``Values`` are
+pairs of an attribute's path and its value.
+
+A *draft* collects the writes of one API call, which are committed later as one transaction.
 """
 
 from __future__ import annotations
@@ -131,9 +134,10 @@ def host_paths(template: Template) -> Values:
 
 
 def user_inputs(call: Call, template: Template) -> Values:
-    """Return the USER_INPUTS that set a privileged attribute.
+    """Return the template's USER_INPUTS that ask for AS_UID, AS_GID or a restricted VM attribute.
 
-    Clients fill them in with the rights of their own user.
+    They are privileged, because a client submits the answers with the rights of the user who
+    instantiates the template.
     """
     names = {*acting.NAMES, *restrictions.paths(call, "VM")}
     return {
@@ -145,8 +149,10 @@ def user_inputs(call: Call, template: Template) -> Values:
 
 
 def of_vm_template(call: Call, template: Template) -> Values:
-    """Return a VM template's privileged values: other owners, host paths and user inputs.
+    """Return a VM template's privileged values.
 
-    Restricted attributes are left out, because only administrators could ever store them in one.
+    These are AS_UID and AS_GID, OS/KERNEL and OS/INITRD, and the USER_INPUTS that ask for a
+    privileged attribute. Restricted attributes are left out, because only administrators could ever
+    store them in a VM template.
     """
     return owners(template) | host_paths(template) | user_inputs(call, template)

@@ -88,7 +88,10 @@ def drop_warnings(template: Template, pattern: str) -> None:
 
 
 def required(values: Values, key: str, kind: types.Type[T]) -> T:
-    """Read a mandatory value, or fail the call."""
+    """Return the value of ``key``, parsed as ``kind``. Raise ``Failure`` if ``kind`` rejects it.
+
+    A missing value is parsed as the empty string.
+    """
     try:
         return kind.parse(values.get(key, ""))
     except types.BadValue as error:
@@ -96,7 +99,10 @@ def required(values: Values, key: str, kind: types.Type[T]) -> T:
 
 
 def optional(values: Values, key: str, kind: types.Type[T], default: D) -> T | D:
-    """Read a value that may be missing or empty; a bad one fails the call."""
+    """Return the value of ``key`` parsed as ``kind``, or ``default`` if it is missing or empty.
+
+    Raise ``Failure`` if it is invalid.
+    """
     return default if kind.is_empty(values.get(key, "")) else required(values, key, kind)
 
 
@@ -134,8 +140,8 @@ def about(attribute: str) -> Iterator[None]:
 def inside(vector: str) -> Iterator[None]:
     """Qualify the ``attribute`` of a failure in the block: ``SIZE`` becomes ``<vector>/SIZE``.
 
-    A failure without an attribute gets ``vector`` itself, as does every failure if ``vector`` is
-    already a path.
+    The attribute becomes ``vector`` itself if it was empty, or if ``vector`` contains a slash.
+    Otherwise, an attribute that already names another vector's item is left alone.
     """
     try:
         yield

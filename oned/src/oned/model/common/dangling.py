@@ -34,9 +34,10 @@ def declare(model: type[PoolObject], noun: str, find: Finder) -> None:
 
     @WRITTEN.of(model)
     def tell_caller(draft: Draft, written: PoolObject) -> None:
-        """If the call writes the template, warn the caller of the object's unusable references.
+        """Warn the client of the unusable references in ``written``, an object about to be stored.
 
-        Earlier warnings of this kind are removed from the template before it is stored.
+        Also remove earlier warnings of this kind from its template. This acts only in the
+        resource's own methods that create or update the object (``_WRITES``).
         """
         if draft.call.method in methods:
             _forget_shown(written)
