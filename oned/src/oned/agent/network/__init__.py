@@ -55,7 +55,9 @@ async def after(attempt: Attempt, nics: Sequence[Nic]) -> None:
 
 
 async def clean(attempt: Attempt, nics: Iterable[Nic]) -> None:
-    """Remove the ports and bridges that only these NICs needed, once their taps are gone."""
+    """Clean up after NICs whose taps are gone: remove their reserved ports, and any VLAN or
+    VXLAN bridge now unused.
+    """
     for nic in nics:
         await _backend(nic).clean(attempt, nic)
 
@@ -70,7 +72,10 @@ async def update(
 
 
 async def limit(attempt: Attempt, machine: Machine, nics: Iterable[Nic]) -> None:
-    """Set the bandwidth limits that may have changed since a guest was started or saved."""
+    """Apply the bandwidth limits of each of ``nics`` that has any to the running guest.
+
+    They may have changed since the guest was started or saved.
+    """
     tuning = attempt.system.facet(TUNING)
     for nic in nics:
         if "limits" in nic:

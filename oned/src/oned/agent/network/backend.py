@@ -30,16 +30,25 @@ class Backend:
     """
 
     async def before(self, attempt: Attempt, nic: Nic, former: Uplink | None = None) -> None:
-        """Prepare the host, before libvirt creates the tap. An update names the former uplink."""
+        """Prepare the host before libvirt creates the NIC's tap. The base class does nothing.
+
+        When a network's settings are updated, ``former`` is its previous uplink.
+        """
 
     async def after(self, attempt: Attempt, nic: Nic) -> None:
-        """Configure the tap, which exists now."""
+        """Configure the NIC's tap after libvirt has created it. The base class does nothing."""
 
     async def clean(self, attempt: Attempt, nic: Nic) -> None:
-        """Remove what only this NIC needed. Its tap is gone."""
+        """Remove the host's setup that only this NIC needed, once its tap is gone.
+
+        The base class does nothing.
+        """
 
     async def diagnose(self, survey: Survey, need: NetworkNeed) -> list[str]:
-        """Return why this host cannot connect a network's NICs. Change nothing."""
+        """Return a message for each problem with a network's bridge or the host's firewall.
+
+        Change nothing.
+        """
         interfaces = await survey.interfaces(need)
         is_linux = interfaces.bridge is not None and interfaces.bridge.kind == "bridge"
         return [
@@ -69,9 +78,10 @@ class Bridged(Backend):
                 await segment.configure(nic)
 
     async def clean(self, attempt: Attempt, nic: Nic) -> None:
-        """Delete the bridge of a VLAN or VXLAN if this NIC was its last user.
+        """Delete the NIC's bridge and its VLAN or VXLAN device, if the bridge is now unused and no
+        network keeps it.
 
-        ``Failed`` is only reported as progress.
+        ``Failed`` is not raised, but only reported as a line of progress.
         """
         if "link" in nic:
             try:

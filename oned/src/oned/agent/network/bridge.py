@@ -50,9 +50,11 @@ class LinuxBridge:
         return await self.host.ports(self.name)
 
     async def add(self, port: str) -> None:
+        """Make the interface ``port`` a port of this bridge."""
         await self.host.set_master(port, self.name, self.lock)
 
     async def remove(self, port: str) -> None:
+        """Detach the interface ``port`` from the bridge, without deleting it."""
         await self.host.set_master(port, "", self.lock)
 
     async def bring_up(self, name: str) -> None:

@@ -28,7 +28,10 @@ class Survey:
         self._firewall: Firewall | None = None
 
     async def tools(self, programs: Sequence[str]) -> list[str]:
-        """Return why the agent cannot run these programs as root."""
+        """Return an error message for each of ``programs`` that the agent cannot use as root.
+
+        Each program is tested once, and the result is cached.
+        """
         for program in programs:
             if program not in self._tools:
                 self._tools[program] = []

@@ -47,10 +47,11 @@ class _Record(_Filters):
 
 
 async def enforce(system: System, leader: LeaderToken, query: Enforce) -> Result:
-    """Store a rule set and load it, or return ``cancelled`` if this leader has sent a newer one.
+    """Store the query's rule set in the record, and load it into the host's filters.
 
-    A filter that fails to load keeps its former rules, and ``Failed`` is raised if a port needs
-    that filter.
+    Taps that the rule set omits keep their old rules while they exist. If this leader has already
+    sent a newer rule set, nothing changes, and the outcome is ``cancelled``. A filter that fails to
+    load keeps its former rules, and ``Failed`` is raised if a port needs that filter.
     """
     async with files.locked(system, _path(system, "lock")) as lock:
         await leader.check()
@@ -131,7 +132,10 @@ class Restorer:
                 self._task = asyncio.create_task(self._restore())
 
     async def _restore(self) -> None:
-        """Load the stored rules into all Open vSwitch bridges, retrying a few times."""
+        """Load the stored rules into each Open vSwitch bridge that the record lists.
+
+        Failures are retried a few times, and then ignored.
+        """
         for seconds in _RESTORE_PAUSES:
             await asyncio.sleep(seconds)
             with suppress(AgentError, OSError):
@@ -200,9 +204,11 @@ def _with_strays(system: System, new: Ruleset, old: Ruleset) -> Ruleset:
 
 
 def _zones_in_use(system: System, query: Enforce) -> dict[str, int]:
-    """Return conntrack zone 0 for each bridge with a running guest, if ``is_imported``.
+    """Return a map from each bridge with a running guest to conntrack zone 0, after an import from
+    OpenNebula.
 
-    OpenNebula's guests have their connections in zone 0. In another, replies would be lost.
+    Return {} unless ``query["is_imported"]`` is set. Guests that OpenNebula started have their
+    connections in zone 0, and would lose replies in any other.
     """
     ports = query["ruleset"]["ports"] if query.get("is_imported") else {}
     return {

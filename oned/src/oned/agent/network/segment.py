@@ -52,14 +52,19 @@ class Segment:
 
     @classmethod
     async def load(cls, bridge: LinuxBridge) -> Segment:
+        """Read the bridge's record from its file, and return the segment.
+
+        A missing file gives an empty record.
+        """
         path = f"{directory(bridge.attempt)}/{bridge.name}.json"
         return cls(bridge, path, await bridge.attempt.system.read(path))
 
     async def connect(self, link: Link, tap: str, former: Uplink | None) -> None:
-        """Create the bridge and its uplink for a future tap, and update the record.
+        """Create the bridge and its uplink for a future tap, set their MTU, and update the record.
 
-        A newer link in the record wins over ``link``. ``former`` is the uplink to replace if the
-        record lacks the network. If the new uplink is unusable, ``Failed`` is raised and the old
+        A newer link in the record wins over ``link``. Outdated uplinks are detached, and an unused
+        bridge that holds the new uplink is deleted. ``former`` is the network's previous uplink, in
+        case the record lacks it. If the new uplink is unusable, ``Failed`` is raised and the old
         one stays.
         """
         bridge = self._bridge
@@ -102,7 +107,11 @@ class Segment:
             await self._bridge.host.tag_port(port, nic["tags"], self._bridge.lock)
 
     async def leave(self, tap: str) -> None:
-        """Stop expecting a tap, and delete the bridge if it is unused and no link keeps it."""
+        """Remove ``tap`` from the expected taps, and delete the bridge, its VLAN devices and its
+        record if it is unused.
+
+        The bridge stays if any of its links has ``keeps_bridge``.
+        """
         self._expected.discard(tap)
         if (
             any(link["keeps_bridge"] for link in self._links.values())
@@ -111,7 +120,9 @@ class Segment:
             await self._save()
 
     async def delete_if_idle(self) -> bool:
-        """Delete an unused bridge with its VLAN or VXLAN devices and record; return True if so.
+        """Delete the bridge, its VLAN or VXLAN devices and its record if it is unused.
+
+        Return True if deleted.
 
         A bridge without recorded links is kept.
         """
@@ -123,9 +134,10 @@ class Segment:
         return True
 
     async def _is_idle(self, but_for: str = "") -> bool:
-        """Return True if the bridge has no port but uplinks, no address, and no expected tap.
+        """Return True if the bridge is unused: it has only uplinks as ports, no IP address, and no
+        expected tap.
 
-        The tap ``but_for`` may be expected.
+        An expected tap named ``but_for`` is ignored.
         """
         bridge = self._bridge
         own = {uplink["name"] for uplink in self._uplinks()}
@@ -146,10 +158,11 @@ class Segment:
             await other.delete_if_idle()
 
     async def _replace(self, link: Link, tap: str) -> None:
-        """Drop the links whose uplinks ``link`` supersedes or conflicts with, and detach those.
+        """Remove the recorded links that cannot stay beside ``link``, and detach their uplinks.
 
-        Raises ``Failed`` on a conflict while the bridge is in use, so that two VLANs are never
-        joined.
+        These are an older link of the same network with a different uplink, and links on another
+        VLAN. For the latter, raises ``Failed`` if anything but the expected ``tap`` uses the
+        bridge, so that two VLANs are never joined.
         """
         outdated = []
         for network, other in self._links.items():
@@ -167,10 +180,15 @@ class Segment:
         await self._drop(outdated)
 
     async def _release_phydev(self, old: Link, new: Link) -> None:
-        """Remove the old physical uplink from the bridge if there is a new one, to avoid a loop.
+        """Prepare to replace the uplink of the link ``old``, if it is in the bridge, with that of
+        ``new``.
 
-        If the bridge has an address of the host, the old uplink must stay. Then raise ``Failed`` if
-        there is a new one, and otherwise clear ``old["uplink"]`` so that it is not detached.
+        If the old uplink is a physical device and ``new`` has an uplink, remove the old one from
+        the bridge, to avoid a loop.
+
+        If the host has an IP address on the bridge, the old uplink must stay instead. Then raise
+        ``Failed`` if ``new`` has an uplink, and otherwise clear ``old["uplink"]`` so that it is not
+        detached later.
         """
         bridge = self._bridge
         uplink = old["uplink"]

@@ -35,7 +35,13 @@ _NESTED = {"stored": re.compile(r"[0-9][-0-9]*"), records.DETACHED: re.compile(r
 
 
 async def answer(mounts: Mounts, query: Survey) -> Result:
-    """Return the page after ``query["after"]``. Raises ``Unavailable`` if libvirt is down."""
+    """Return a result with one page of the host's VM directories and, if the query asks for them,
+    domains.
+
+    The page has the paths and names that sort after ``query["after"]``. Its ``next`` is the cursor
+    for the next page, or "" at the end. Raises ``Unavailable`` if domains are wanted and libvirt is
+    down.
+    """
     system = mounts.system
     deadline = clock() + PAGE_SECONDS
     page = Page(directories=[], domains=[], unlisted=[], errors={}, next="")
@@ -82,7 +88,11 @@ async def answer(mounts: Mounts, query: Survey) -> Result:
 
 
 async def _list_directories(mounts: Mounts, query: Survey, page: Page) -> list[str]:
-    """Return the paths of all VMs' directories. Add the datastores that were not read to a page."""
+    """Return the paths of the VM directories in the datastores that ``query`` selects.
+
+    Unreadable datastores are added to ``page["errors"]``, and shared ones that were not asked for
+    to ``page["unlisted"]``.
+    """
 
     async def names(directory: str) -> list[str]:
         """List a directory, with a timeout."""
@@ -123,7 +133,9 @@ async def _list_directories(mounts: Mounts, query: Survey, page: Page) -> list[s
 
 
 async def _read_directory(system: System, path: str) -> Directory | None:
-    """Describe a directory; None if it is no VM's, such as a folder of backups."""
+    """Return a VM directory's owner, record and file names, or None if ``path`` is not a VM's
+    directory.
+    """
     names = await system.names(path)
     if not any(name in (OWNER, records.FILE) or name.startswith("disk.") for name in names):
         return None
@@ -187,6 +199,8 @@ def parse_domain(name: str, uuid: str, halted: str, xml: str) -> Domain:
 
 
 def _attribute(device: ET.Element, tag: str, *names: str) -> str:
-    """Return the first of these attributes that the device's child has; empty if none."""
+    """Return the first non-empty value of the attributes ``names`` on the device's child
+    ``tag``, or "".
+    """
     values = (child.get(name, "") for child in device.iterfind(tag) for name in names)
     return next(filter(None, values), "")

@@ -85,14 +85,21 @@ class Writer:
     async def _attempt(
         self, directory: str, identity: object, step: Callable[[], Awaitable[None]]
     ) -> str:
-        """Run a step with a timeout, after any earlier one in the directory.
+        """Call ``step``, which changes the record in ``directory``.
 
-        Return its error message, or "" on success. ``identity`` tells this step apart from earlier
-        ones.
+        Return an error message, or "" on success.
+
+        A timeout counts as an error. If another step is still running in the directory, this waits
+        for it first, and returns its error if it fails. If that step has the same ``identity``, it
+        counts as this one.
         """
 
         async def change_record(_directory: str) -> object:
-            """Run the step, and return ``identity`` to show whose step has run."""
+            """Run ``step``, and return ``identity``.
+
+            Concurrent callers share one run, and learn from this value whether it was their own
+            step.
+            """
             await step()
             return identity
 
@@ -107,8 +114,9 @@ class Writer:
     async def _write(self, deposit: Deposit) -> None:
         """Write a record atomically, unless a newer one exists or is being written.
 
-        The directory of a detached record is created. Raises ``Failed`` if the disk is full, or if
-        any other record's directory is missing or another VM's.
+        For a detached record, the directory is created. For an ordinary one, raises ``Failed`` if
+        the directory is missing or belongs to another VM. Also raises ``Failed`` if the disk is
+        full.
         """
         system = self._system
         directory = deposit["directory"]
@@ -144,7 +152,8 @@ class Writer:
     async def _delete_detached(self, directory: str) -> None:
         """Delete a detached record's directory.
 
-        Raise ``Failed`` if it is, or has, anything else.
+        Raises ``Failed`` if ``directory`` is outside the folder for detached records, or contains
+        other files than a record and its owner file.
         """
         if basename(dirname(directory)) != records.DETACHED:
             raise Failed(f"{directory} is not the directory of a detached record")
@@ -163,7 +172,12 @@ def _prefix(stamp: Stamp) -> str:
 
 
 async def _prevails(system: System, directory: str, own_name: str, stamp: Stamp) -> bool:
-    """Whether no newer record is there or being written. Deletes older writers' files."""
+    """Return True if ``directory`` has no record newer than ``stamp``, either stored or being
+    written.
+
+    This deletes the temporary files of other writers that are not newer. ``own_name`` is the
+    caller's temporary file, which stays.
+    """
     for name in await system.names(directory):
         if name.startswith(_TEMPORARY) and name != own_name:
             applied = name.removeprefix(_prefix(stamp)).partition("-")[0]

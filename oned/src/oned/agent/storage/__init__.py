@@ -35,7 +35,11 @@ def backends() -> Mapping[str, Backend]:
 
 
 def backend(place: Mapping[str, object] | None) -> Backend:
-    """Choose the backend of a ``Location`` or a ``Measure``. None stands for a file."""
+    """Return the storage backend of ``place``: the location of a volume, or a query about a
+    datastore.
+
+    None selects the backend for files. Raises ``AgentError`` if this release lacks the backend.
+    """
     name = disk_types.backend_of(place)
     if name not in backends():
         raise _unknown(name)

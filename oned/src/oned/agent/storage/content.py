@@ -24,7 +24,10 @@ class Content(Protocol):
         """List the complete snapshots, in ascending order."""
 
     async def create_snapshot(self, number: int) -> None:
-        """Record the present content. A guest may be writing."""
+        """Create snapshot ``number`` of the present content.
+
+        A running guest may be writing to the disk.
+        """
 
     async def revert(self, number: int) -> None:
         """Give a volume that no guest has open the content and size of a snapshot."""
@@ -33,7 +36,12 @@ class Content(Protocol):
         """Delete a snapshot, if it exists."""
 
     async def export(self, image: Location, snapshot: int | None) -> None:
-        """Copy a snapshot or the present content to a standalone image. A guest may be writing."""
+        """Copy a snapshot, or for None the present content, to the new standalone ``image``.
+
+        A running guest may be writing to the disk.
+        """
 
     async def settle(self) -> None:
-        """After an interrupted method, delete its temporary data and make its effect durable."""
+        """Clean up after an interrupted operation: delete its temporary data, and make its
+        completed changes durable.
+        """
