@@ -48,7 +48,7 @@ class TlsStatus(Model):
 
     @property
     def server_scheme(self) -> Scheme:
-        """The scheme of the servers' endpoints in the zone."""
+        """The URL scheme of each server's registered endpoint: "https" only once HTTP is off."""
         return "https" if self.protocols == "HTTPS" else "http"
 
     def at(self, protocols: Protocols, scheme: Scheme) -> TlsStatus:

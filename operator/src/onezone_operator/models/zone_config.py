@@ -1,6 +1,9 @@
 """Validates ``spec.config`` and turns it into a flat list of settings.
 
 Messages end up in the status and in logs, so they never quote a value.
+
+A *setting* is one value in oned.conf. A *vector* is an attribute that consists of named items, and
+a *path* is ``NAME`` or ``VECTOR/ITEM``.
 """
 
 from __future__ import annotations
@@ -72,7 +75,12 @@ def secret_names(settings: tuple[Setting, ...]) -> list[str]:
 
 
 def check_together(settings: tuple[Setting, ...]) -> None:
-    """Raise ``BadConfig`` if the settings exceed a limit, or a list misspells a default entry."""
+    """Validate the settings as a whole.
+
+    Raises:
+        BadConfig: there are too many values, characters or Secrets, or an entry of a list looks
+            like a misspelling of one of that list's default entries.
+    """
     length = sum(len(setting.value) for setting in settings if isinstance(setting.value, str))
     for count, limit, unit in (
         (len(settings), VALUES_MAX, "values"),
@@ -190,7 +198,7 @@ def _value(path: str, value: Any) -> str | SecretKey:
 
 
 def parse_reference(path: str, given: dict[str, Any]) -> SecretKey:
-    """Read a value that has a ``secretKeyRef``, or raise ``BadConfig``."""
+    """Parse ``given``, the ``{secretKeyRef: {name, key}}`` at ``path``, or raise ``BadConfig``."""
     match given[_REFERENCE]:
         case {"name": str(name), "key": str(key), **rest} if len(given) == 1 and not rest:
             if _SECRET_NAME.fullmatch(name) and _SECRET_KEY.fullmatch(key):

@@ -45,6 +45,9 @@ class ZoneObject:
     """
 
     def __init__(self, xml: Element, scope: str = "") -> None:
+        """Wrap an object's XML, as read for the fixtures of namespace ``scope`` ("" for the
+        zone's).
+        """
         self.xml = xml
         self.scope = scope
         self.id = self.number("ID")
@@ -60,11 +63,13 @@ class ZoneObject:
         return self.xml.findtext(path, "")
 
     def number(self, path: str) -> int:
-        """An element's integer; 0 if it is absent."""
+        """Return the integer in the XML element at ``path``, or 0 if it is absent or empty."""
         return int(self.text(path) or 0)
 
     def ids(self, name: str) -> list[int]:
-        """The IDs in a list such as VMS."""
+        """Return the ``ID`` children of the element ``name``, such as VMS, or [] if it is
+        absent.
+        """
         id_list = self.xml.find(name)
         return (
             [] if id_list is None else [int(element.text or 0) for element in id_list.findall("ID")]
@@ -82,7 +87,7 @@ class ZoneObject:
 
     @property
     def is_foreign(self) -> bool:
-        """Whether it has the mark of a fixture in another namespace."""
+        """Whether the object's mark names a fixture in another namespace than ``self.scope``."""
         return "/" in self.marked_by
 
     @cached_property
@@ -103,7 +108,7 @@ class ZoneObject:
         return attributes
 
     def attribute(self, name: str) -> str:
-        """The first plain value of an attribute; empty if it has none."""
+        """Return the first text (non-vector) value of the template attribute ``name``, or ""."""
         return next((value for value in self.template.get(name, ()) if isinstance(value, str)), "")
 
 

@@ -1,4 +1,8 @@
-"""Declares which fields of a resource need an entry in which list of the chart's ``allowed``.
+"""Declares which fields of a resource need an entry in the administrator's allowlist.
+
+The allowlist is the Helm chart's value ``allowed``, with one list for each kind of reference, such
+as ``secrets``. A ``Rule`` names a field by its dotted *path*, the list that must allow it, and the
+*form*: the function that turns the field's value into entries.
 
 The operator evaluates these rules. ``make generate`` writes them to the chart's files/allowed.yaml,
 where the guard of ``helm upgrade`` evaluates them too. A new form also needs a branch in the
@@ -104,7 +108,9 @@ def _secret(path: str) -> Rule:
 
 
 def storage_rules(path: str) -> tuple[Rule, ...]:
-    """The rules for a ``BackupStorage``."""
+    """Return the rules for the backup storage at ``path``: its PVC, bucket, Secrets and
+    identity.
+    """
     s3 = f"{path}.s3"
     identity = f"{path}.s3.webIdentity"
     return (
@@ -119,7 +125,10 @@ def storage_rules(path: str) -> tuple[Rule, ...]:
 
 
 def location_rule(path: str) -> Rule:
-    """The rule for the fields ``location`` and ``storage`` of a backup."""
+    """Return the rule that ``allowed.buckets`` must list the bucket of an S3 backup URL.
+
+    ``path`` is the parent of the fields ``location`` (the URL) and ``storage`` (with the endpoint).
+    """
     return Rule(f"{path}.location", "buckets", form="location", other=f"{path}.storage.s3.endpoint")
 
 

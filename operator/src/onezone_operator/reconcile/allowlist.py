@@ -52,7 +52,10 @@ def plan_not_allowed(zone: OneZone, observed: ObservedZone) -> Step | None:
 
 
 def find_refused_settings(settings: tuple[Setting, ...], allowed: Allowed) -> str | None:
-    """Why spec.config may not have these settings; None when it may."""
+    """Return an error message if spec.config uses an attribute or Secret that is not allowed.
+
+    Otherwise return None. Only sensitive attributes, such as drivers and paths, need an entry.
+    """
     entries = (find_guard(setting.path) for setting in settings)
     guarded = (Use("spec.config", entry, "config") for entry in entries if entry)
     secrets = (Use("spec.config", name, "secrets") for name in secret_names(settings))
@@ -62,7 +65,7 @@ def find_refused_settings(settings: tuple[Setting, ...], allowed: Allowed) -> st
 def find_refused_storage(
     storage: BackupStorage, allowed: Allowed, *, namespace: str = ""
 ) -> str | None:
-    """Why a zone of this namespace may not store backups there; None when it may."""
+    """Return an error message if a zone in ``namespace`` may not use ``storage``, or else None."""
     uses = _evaluate(storage_rules("spec.storage"), {"storage": storage}, namespace=namespace)
     return find_refused(uses, allowed)
 
@@ -70,7 +73,7 @@ def find_refused_storage(
 def find_refused_location(
     location: str, storage: BackupStorage | None, allowed: Allowed
 ) -> str | None:
-    """Why a backup may not be read from this URL; None when it may."""
+    """Return an error message if ``location`` is an S3 URL in an unlisted bucket, or else None."""
     uses = _evaluate([location_rule("spec")], {"location": location, "storage": storage})
     return find_refused(uses, allowed)
 

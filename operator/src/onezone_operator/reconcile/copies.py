@@ -1,9 +1,12 @@
-"""Plans for a OneZone whose volumes or Secrets were copied from another namespace or name.
+"""Plans the steps for a *copy*: a OneZone with the volumes or Secrets of another, the original.
 
-Its servers' certificates and members still name the original. The operator marks such a OneZone,
-which hides the original's addresses from its spec (``OneZone.completed``). The copy is *closed* at
-first: its servers are fenced. A forced bootstrap *opens* it as an inactive zone with a new history.
-The mark is removed once an administrator has activated that.
+The copy's certificates and Raft members still name the original. The operator *marks* it with an
+annotation, which hides the original's addresses from its spec (``OneZone.completed``). The copy is
+*closed* at first: its servers are *fenced*, that is, cut off from all peers. A *forced bootstrap*,
+which rebuilds the cluster from one server, *opens* it as an inactive zone with a new history. The
+mark is removed once an administrator has activated the zone, so that it manages hosts.
+
+To *plan* an action is to return a ``Step`` that describes it, which the caller executes.
 """
 
 from __future__ import annotations
@@ -61,10 +64,11 @@ class MarkCopy(Step):
 
 
 def plan_copy(zone: OneZone, observed: ObservedZone, now: datetime) -> Step | None:
-    """Return the next step that marks and isolates a copy, or unmarks an active one, or None.
+    """Return the next step that a copy needs, or None if there is none or the zone is no copy.
 
-    This also fails a rebuild task that was copied from the original, and reissues an active zone's
-    certificates that name the original. It runs before all other planners.
+    The step writes or removes the mark, fences a pod, deletes an object that came from the original
+    (such as its leader Service), or fails a rebuild task that came from it. For an active zone, it
+    may reissue certificates that name the original. This runs before all other planners.
     """
     uuid = zone_uuid(zone, observed)
     mark = zone.copy_mark
@@ -108,9 +112,10 @@ def plan_copy(zone: OneZone, observed: ObservedZone, now: datetime) -> Step | No
 def plan_closed_copy(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, shape: Shape
 ) -> Step | None:
-    """For a closed copy, plan its missing pods or else wait. Return None for any other zone.
+    """For a closed copy, return the step that creates its missing pods, or else a ``Wait``.
 
-    Its fenced pods must run, because they report whose log is the longest.
+    Return None for any other zone. The fenced pods must run, because they report whose log is the
+    longest.
     """
     if not zone.is_closed_copy:
         return None
@@ -119,17 +124,21 @@ def plan_closed_copy(
 
 
 def _original(zone: OneZone, report: ServerReport) -> str:
-    """Return the other OneZone whose pods are the members in a server's database, or ""."""
+    """Return the "namespace/name" of the OneZone whose pods ``report`` lists as Raft members.
+
+    Return "" if any member is a pod of ``zone`` itself, or if no member is a pod.
+    """
     homes = {home for member in report.members if (home := home_of(member.endpoint))}
     return "" if zone.home in homes else min(homes, default="")
 
 
 def _show_a_copy(databases: list[ServerReport], *, is_at_home: bool) -> bool:
-    """Return True if the servers' reports prove that the zone is a copy.
+    """Return True if ``databases``, the reports of servers with a database, prove the zone a copy.
 
-    ``is_at_home`` means that some database does not name another OneZone's pods as its members. The
-    proof is then an inactive server, and otherwise a fenced one or one with several members.
-    Certificates alone never stop a zone that already runs here.
+    ``is_at_home`` is False if all these servers list another OneZone's pods as their members. Then
+    it is proof that a server is fenced, or has several members. If ``is_at_home`` is True, the only
+    proof is a server that reports the zone as inactive. So foreign certificates alone never stop a
+    zone that already runs here.
     """
     if is_at_home:
         return any(report.activation == "inactive" for report in databases)
@@ -159,10 +168,11 @@ def _plan_fences(zone: OneZone, observed: ObservedZone) -> Step | None:
 
 
 def _plan_restored_objects(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Plan to delete one object that routes to the original, calls it or claims its addresses.
+    """Plan to delete one copied object that still points at the original, or return None.
 
-    Return None if none is left. Applying them would not be enough: their fields belong to the tool
-    that has restored them.
+    These are the leader's Service and EndpointSlices, the console's Ingress, and the workloads of
+    FireEdge and OneFlow. Applying them would not be enough: their fields belong to the tool that
+    has restored them.
     """
     replaced = (
         ("EndpointSlice", naming.leader_slice_name(zone.name)),
