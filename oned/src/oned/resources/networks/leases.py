@@ -4,6 +4,10 @@ A ``Lease`` is a range and an index in it. A *holder* is the number of the VM, r
 that has the address, or ``HELD``. The ranges of a network may overlap: an address is free when no
 lease of any range has its IP or its MAC. Every network given to these functions must be in the
 draft.
+
+A *draft* collects the writes of one transaction. The search work of each draft is limited. In a
+*shared* range, an address can have several holders. A range's *cursor* is the index at which the
+next search begins.
 """
 
 from __future__ import annotations
@@ -99,6 +103,9 @@ def reserve(
     """Lease ``size`` consecutive addresses within one of the ``windows`` of indexes.
 
     Returns the first lease, or None if no window has enough free addresses.
+
+    Shared ranges are skipped. Refuses if the network would have too many leases, or if a restored
+    zone still waits for the reports of its hosts.
     """
     _require_known(draft, network)
     _check_count(draft, network, size)
@@ -210,8 +217,8 @@ class _Search:
     def take_next(self, holder: int, avoided: Gateways | None = None) -> Lease | None:
         """Lease the next free address to ``holder``, and return it; None if there is none.
 
-        The range's cursor moves past it. Shared and draining ranges and ``avoided`` gateways are
-        skipped.
+        The range's cursor moves past that address. Skips the addresses in ``avoided``, shared
+        ranges, and ranges with DRAINING = YES.
         """
         filled = self._spent.filled.setdefault(self._network.oid, set())
         for part in self._network.ranges:
@@ -249,10 +256,11 @@ class _Search:
         return None
 
     def is_lost_block(self, within: Range, block: range) -> bool:
-        """Return True if the zone was restored, and each address is free or held only for that.
+        """Return True if the indexes ``block`` may be a reservation that a restore of the zone has
+        lost.
 
-        A restore puts the addresses of unknown guests on hold. They may be part of a lost
-        reservation, which an administrator can then recreate.
+        That is so if the zone was restored, and each address is either free or on hold for a guest
+        that the database does not know. An administrator can then recreate the reservation.
         """
         if block.stop > within.capacity or not comparison.was_restored(self._draft.call.reader):
             return False
@@ -278,7 +286,12 @@ class _Search:
         return None
 
     def _skip(self, within: Range, index: int) -> int:
-        """Return ``index`` if its address is free, else the index after the leases in its way."""
+        """Return ``index`` if its address is free in all ranges.
+
+        Otherwise return the next one to try.
+
+        Only leased addresses are skipped, but the result need not be free.
+        """
         for other, shift in self._probe(within, index, 1):
             at = index + shift
             if run := self._editor(other).skip_run(at) - at:
@@ -286,10 +299,12 @@ class _Search:
         return index
 
     def _probe(self, within: Range, first: int, size: int) -> Iterator[tuple[Range, int]]:
-        """Yield (range, shift) for each range with any of the ``size`` addresses from ``first``.
+        """Yield (range, shift) for each range that overlaps a block of ``within``, including
+        ``within``.
 
-        Adding the shift converts an index of ``within`` to one of that range. Refuses the call
-        after ``PROBES_MAX`` results in one draft.
+        The block is the ``size`` addresses from index ``first``. Adding the shift converts an index
+        of ``within`` to one of the yielded range. Refuses the call after ``PROBES_MAX`` results in
+        one draft.
         """
         for other, shift in self._overlaps.of(within):
             if not -size < first + shift < other.capacity:

@@ -3,6 +3,8 @@
 A *link* is a mapping of the attributes by which hosts connect a NIC: driver, bridge, physical
 device, VLAN, MTU and limits. Each address range may override the network's. The *uplink* is the
 VLAN or VXLAN device between the bridge and the physical device.
+
+The *zone level* is the version of the stored formats that all servers support.
 """
 
 from __future__ import annotations
@@ -135,9 +137,10 @@ def apply(draft: Draft, network: Network, preset: Template | None = None) -> Non
 
 
 def _set_driver(network: Network) -> None:
-    """Set the network's driver, device and bridge type from its template, and complete that.
+    """Set ``vn_mad``, ``phydev`` and ``bridge_type`` from the network's template.
 
-    Refuses a missing VN_MAD, or a BRIDGE_TYPE that does not suit it.
+    Writes BRIDGE_TYPE and PHYDEV back to the template. Refuses a missing VN_MAD, or a new
+    BRIDGE_TYPE that does not suit the driver.
     """
     template = network.template
     link = _canonical({name: template.get(name) for name in ("VN_MAD", "PHYDEV", "BRIDGE_TYPE")})
@@ -158,9 +161,11 @@ def _set_driver(network: Network) -> None:
 def _set_filtering(
     call: Call, network: Network, before: Mapping[int, Link], preset: Template | None
 ) -> None:
-    """Fill in OVS_FILTERING: its former value, or YES for a network new to Open vSwitch.
+    """Give OVS_FILTERING a default in the network's template, and authorize its value.
 
-    Only administrators may set another value than that, or than the one in ``preset``.
+    The default is the former value (``before`` has the former links), or YES if the network is new
+    to Open vSwitch and the zone level allows it. A non-administrator must keep the value in
+    ``preset``, the administrator's network template, or without one the default.
     """
     template = network.template
     usual = before[_WHOLE].get(OVS_FILTERING, "") if before else ""
@@ -181,7 +186,10 @@ def _set_filtering(
 
 
 def _check_level(call: Call, network: Network) -> None:
-    """Refuse the values that a server of level 3 would ignore."""
+    """Refuse link and filter settings that need zone level 4, if the zone is below it.
+
+    Older servers would ignore them.
+    """
     parts: list[checks.Values] = [network.template, *(each.attributes for each in network.ranges)]
     for values in parts:
         try:
@@ -296,9 +304,10 @@ def _warn(network: Network, links: Mapping[int, Link]) -> None:
 def _update_vms(
     draft: Draft, network: Network, before: Mapping[int, Link], after: Mapping[int, Link]
 ) -> None:
-    """Mark the network's VMs as outdated if a link setting that they follow has changed.
+    """Mark the network's VMs as outdated if a setting has changed that applies to existing NICs.
 
-    Refuses a change to an incompatible driver while the network has VMs.
+    ``before`` and ``after`` are the links by range ID. Refuses a change to an incompatible driver
+    while the network has VMs.
     """
     pairs = [(before[key], after[key]) for key in after if key in before]
     for old, new in pairs:

@@ -1,4 +1,8 @@
-"""The API methods of virtual networks, ``one.vn.*``, except for those in ``addresses``."""
+"""The API methods of virtual networks, ``one.vn.*``, except for those in ``addresses``.
+
+A *reservation* is a network whose addresses are leased from a parent network. A *draft* collects
+the writes of one transaction.
+"""
 
 from __future__ import annotations
 
@@ -65,7 +69,10 @@ def _check_closing(call: Call, new: Template) -> None:
 
 @UPDATED.of(Network)
 def _apply_update(draft: Draft, network: Network) -> None:
-    """Apply an updated network's bridge and VLAN settings, and refuse forbidden changes."""
+    """Apply an updated network's bridge and VLAN settings, and refuse forbidden changes.
+
+    If the change affects existing NICs, the network's VMs are marked for an update.
+    """
     links.apply(draft, network)
     reservations.check_link(draft.call, network)
     overlaps.check(draft.call, network)
@@ -164,8 +171,9 @@ def set_up(
 ) -> None:
     """Validate a network that is new in the draft, build its ranges, and add it to clusters.
 
-    Also assigns its bridge and VLAN IDs. ``preset`` is an administrator's network template, if the
-    network comes from one: see ``links.apply``.
+    Also assigns its bridge and VLAN IDs, adds the default security group, and encrypts its secrets.
+    ``preset`` is the administrator's network template that it comes from, if any. Any user may use
+    the VLAN IDs and MTU given there.
     """
     call = draft.call
     new = network.template

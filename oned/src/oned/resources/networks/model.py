@@ -155,13 +155,14 @@ class Network(Member):
 
     @property
     def is_closed(self) -> bool:
-        """Whether EXPLICIT_ACCESS is on, so that rules for all networks or a cluster skip it."""
+        """Whether EXPLICIT_ACCESS is on: ACL rules for all networks or a cluster do not apply."""
         return closes(self.template.get(EXPLICIT_ACCESS))
 
     @property
     def is_private(self) -> bool:
-        """Whether the network is a reservation or has EXPLICIT_ACCESS, so broad ACL rules skip
-        it.
+        """Whether the network is a reservation or has EXPLICIT_ACCESS.
+
+        ACL rules for all networks, or for a cluster, do not apply to such a network.
         """
         return self.is_reservation or self.is_closed
 
@@ -183,7 +184,10 @@ class Network(Member):
         return LINK.canonical({name: text})[name] if text else ""
 
     def attributes(self, range_id: int, names: Collection[str]) -> dict[str, str]:
-        """Return ``attribute(range_id, name)`` for each of ``names`` that has a value."""
+        """Return the canonical values of the attributes ``names`` for one address range.
+
+        A value of the range overrides the network's. Unset attributes are left out.
+        """
         part = self.find_range(range_id)
         defined = {*self.template.names(), *DERIVED, *(part.attributes if part else ())}
         defined |= {"VLAN_ID"} if self.vlan_id else set()

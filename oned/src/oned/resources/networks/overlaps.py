@@ -105,7 +105,9 @@ def _placed(network: Network) -> Iterator[tuple[tuple[str, str, int], Range]]:
 
 
 def _spans(of: Range) -> Iterator[_Span]:
-    """Yield every address that the spoofing filter may allow a NIC of this range."""
+    """Yield the spans of MAC and IP addresses that the spoofing filter may allow for range
+    ``of``.
+    """
     for key, first in of.firsts().items():
         yield _Span(key, first, first + of.capacity, of.id)
     if not of.is_shared:
@@ -150,7 +152,11 @@ def _compare(
 
 
 def _lies_within(body: str, compared: dict[str, set[str]]) -> bool:
-    """Whether a network is a reservation from ranges that were compared already."""
+    """Return True if the network with XML ``body`` is a reservation that needs no comparison.
+
+    That is so if all its ranges come from parent ranges in ``compared``, which has the IDs of the
+    ranges that were already checked, by network ID.
+    """
     ranges = compared.get(_PARENT_NETWORK.text(body))
     return ranges is not None and ranges.issuperset(_PARENT_RANGE.texts(body))
 

@@ -61,7 +61,7 @@ def _dotted(ip: int) -> str:
 
 
 def written(key: str, address: int) -> str:
-    """Format an address of the kind that ``key`` names."""
+    """Format ``address`` as IPv4 if ``key`` is "IP", as a MAC if it is "MAC", or else as IPv6."""
     if key == "IP":
         return _dotted(address)
     return types.MAC.format(address) if key == "MAC" else ipv6.written(address)
@@ -128,7 +128,10 @@ class Range:
         return {key: first for key, first in addresses.items() if first is not None}
 
     def prefixes(self) -> dict[str, int]:
-        """Return the prefix of each address that is derived from the MAC address."""
+        """Return the range's /64 SLAAC prefixes, under the keys IP6_GLOBAL, IP6_ULA and IP6_LINK.
+
+        Unset prefixes are left out. The result is empty if the range does not use SLAAC.
+        """
         if not self.has_slaac:
             return {}
         by_key = {
@@ -140,7 +143,7 @@ class Range:
         }
 
     def ports(self, index: int) -> range:
-        """Return the external ports that belong to an address."""
+        """Return the external ports of the address at ``index``; empty without PORT_START."""
         if "PORT_START" not in self.attributes:
             return range(0)
         start, size = (
@@ -247,7 +250,11 @@ def matching(ranges: Iterable[Range], wanted: Mapping[str, str]) -> list[Lease]:
 
 
 def _index(within: Range, key: str, address: int) -> int:
-    """Return the distance from the range's first address; -1 if it has none of this kind."""
+    """Return the index that ``address`` would have in ``within``. It may be out of bounds.
+
+    ``key`` is the kind of address, such as IP or MAC. Returns -1 if the range has no such
+    addresses, or if no SLAAC prefix matches.
+    """
     if (first := within.firsts().get(key)) is not None:
         return address - first
     mac = ipv6.to_mac(address)
@@ -261,6 +268,7 @@ class Overlaps:
     """Finds the ranges that share addresses."""
 
     def __init__(self, among: Iterable[Range]) -> None:
+        """Index the MAC and IP addresses of the ranges ``among``, for finding overlaps."""
         self._spans: dict[str, list[tuple[int, int, int]]] = {}
         self._ranges = list(among)
         self._found: dict[int, list[tuple[Range, int]]] = {}
