@@ -40,10 +40,12 @@ T = TypeVar("T", bound=PoolObject)
 def change_all(
     call: Call, model: type[T], oids: Collection[int], change: Callable[[T], None]
 ) -> Steps[None]:
-    """Return the steps that load each of these objects, and pass it to ``change``.
+    """Return a generator that loads each existing object in ``oids`` and passes it to ``change``.
+
+    The generator yields after each object, so that the server can pause.
 
     Raises:
-        Failure: together they are too large for one log entry. This is checked before any is
+        Failure: the objects together are too large for one log entry. This is checked before any is
             parsed.
     """
     kind = model.KIND
@@ -58,10 +60,11 @@ def change_all(
 
 
 def _usage(reader: Reader, query: Statement) -> tuple[int, int, int | None]:
-    """Run an owner's usage query, which singles out the object that is being checked.
+    """Run ``query``, which measures an owner's objects and, separately, the one being checked.
 
-    Return the number and bytes of the owner's other objects, and that object's stored bytes, or
-    None if the owner does not have it yet.
+    Returns:
+        The number of the owner's other objects, their total bytes, and the stored bytes of the
+        checked object. The last is None if the owner does not have that object yet.
     """
     ((count, size, own),) = reader.rows(*query)
     if own is None:
@@ -70,10 +73,12 @@ def _usage(reader: Reader, query: Statement) -> tuple[int, int, int | None]:
 
 
 def limit(kind: Kind, call: Call, uid: int, oid: int) -> Callable[[PoolObject], None]:
-    """Return a function that raises ``Failure`` if an object exceeds DOCUMENT_QUOTA.
+    """Return a function that raises ``Failure`` if storing an object would exceed DOCUMENT_QUOTA.
 
-    It checks the user ``uid`` and the object's group, unless the caller is an administrator.
-    Concurrent calls are checked independently, so together they can exceed the quota.
+    The function takes the new version of the object ``oid``, and checks the user ``uid`` and the
+    object's group. User and group oneadmin have no limit, and nothing is checked if the caller is
+    an administrator. Concurrent calls are checked independently, so together they can exceed the
+    quota.
     """
     quota = call.config.document_quota
     is_limited = quota.documents >= 0 or quota.size_mb >= 0
@@ -116,13 +121,17 @@ def limit(kind: Kind, call: Call, uid: int, oid: int) -> Callable[[PoolObject], 
 
 
 def within(kind: Kind, most: int) -> Callable[[Call, int, int], Callable[[PoolObject], None]]:
-    """Return a ``Resource.quota`` check of DOCUMENT_QUOTA and of each object's size.
+    """Return a ``Resource.quota`` hook that enforces DOCUMENT_QUOTA and a size limit.
 
-    An object's XML may have up to ``most`` characters.
+    The hook takes (call, user ID, object ID), and returns a function that checks an object.
+    ``most`` is the limit on the characters of one object's XML.
     """
 
     def quota(call: Call, uid: int, oid: int) -> Callable[[PoolObject], None]:
-        """Return a function that checks the object ``oid`` of user ``uid`` against both limits."""
+        """Return a function that checks the object ``oid`` of the user ``uid``.
+
+        It raises ``Failure`` if the object is too large, or exceeds DOCUMENT_QUOTA.
+        """
         checks = at_most(most)(call, uid, oid), limit(kind, call, uid, oid)
 
         def check(candidate: PoolObject) -> None:

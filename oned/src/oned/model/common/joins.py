@@ -9,7 +9,10 @@ from oned.model.tables.entry import Reader
 
 
 def joined(reader: Reader, kind: Kind, oid: int, body: str) -> str:
-    """Return a stored body with all members of its reference sets, without parsing it."""
+    """Return the XML ``body`` of the object ``oid``, with the IDs from those rows inserted.
+
+    Elements that count the IDs are updated too. The body is edited as text, without parsing it.
+    """
     for relation, element in kind.relations.items():
         if members := reference_sets.members(reader, relation, oid):
             written = [other for other in kind.elements if other.name == element.name]

@@ -1,4 +1,8 @@
-"""Lists of objects: filters, ranges, pages, and what a caller may see."""
+"""Builds the queries for lists of objects: filters, ranges, pages, and what a caller may see.
+
+A ``Chosen`` is a *selection*: the conditions, order and page of one list. An object's *body* is its
+stored XML.
+"""
 
 from __future__ import annotations
 
@@ -111,9 +115,11 @@ class Listing:
     joined: Callable[[list[int]], Mapping[int, int]] | None = None
 
     def runs(self, found: list[Row], characters: int) -> Iterator[list[Row]]:
-        """Split (ID, body) rows into batches that render to about ``characters`` each.
+        """Split the (ID, body) rows in ``found`` into batches that render to about ``characters``
+        each.
 
-        If other tables add nothing to these objects, all rows are one batch.
+        This is only needed if rendering adds data from other tables, such as quotas. Otherwise all
+        rows are yielded as one batch.
         """
         added = self.joined([int(row[0] or 0) for row in found]) if self.joined and found else {}
         start = size = 0

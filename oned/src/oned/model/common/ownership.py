@@ -1,4 +1,7 @@
-"""The methods of resources that have an owner: chmod, chown, lock and unlock."""
+"""The methods of resources that have an owner: chmod, chown, lock and unlock.
+
+A *draft* collects the writes of one API call, which are committed later as one transaction.
+"""
 
 from __future__ import annotations
 
@@ -32,14 +35,16 @@ _ADMIN_BITS = (2, 5, 8)
 
 
 def _manage(resource: Resource[T]) -> tuple[str]:
-    """Return the MANAGE right on the resource, formatted for a method's declaration."""
+    """Return the ``rights`` argument for registering a method, such as ``("MANAGE IMAGE",)``."""
     return (f"MANAGE {resource.kind.type.name}",)
 
 
 def set_permissions(call: Call, found: PoolObject, given: Sequence[int]) -> None:
-    """Apply a chmod's nine numbers to the object in memory, or raise ``Failure``. -1 keeps a bit.
+    """Change the permissions of the object ``found`` in memory, or raise ``Failure``.
 
-    The caller needs the ADMIN right to change an admin bit, and otherwise MANAGE.
+    ``given`` has chmod's nine numbers: 1 sets a bit, 0 clears it, and -1 keeps it. The caller needs
+    the ADMIN right to change an admin bit, and otherwise MANAGE. Without ENABLE_OTHER_PERMISSIONS,
+    only administrators may change the bits for others.
     """
     old = found.permissions
     bits = [
@@ -83,9 +88,12 @@ def register_chmod(registry: Registry, resource: Resource[T]) -> None:
 
 
 def set_owner(draft: Draft, resource: Resource[T], oid: int, uid: int, gid: int) -> T:
-    """Give an object to another user or group in the draft, and return it. -1 keeps either.
+    """Give the object ``oid`` to the user ``uid`` and the group ``gid`` in the draft, and return
+    it.
 
-    Its quota usage moves along, and the ``CHOWNED`` callbacks run if anything changed.
+    An ID of -1 keeps the current user or group. The quota usage moves along, and the record of who
+    wrote privileged values is kept. If the user changes, ``resource.handed_over`` removes the
+    former owner's secrets. The ``CHOWNED`` callbacks run if the user or group changed.
 
     Raises:
         Failure: an object or a right is missing, the user has an object of this name, or a quota
@@ -133,7 +141,12 @@ def register_chown(registry: Registry, resource: Resource[T]) -> None:
     """Register the method ``one.<noun>.chown(id, uid, gid)``."""
 
     def chown(call: Call, oid: int, uid: int, gid: int) -> int:
-        """Move an object and its quota usage to a user or group (-1 keeps it). Return its ID."""
+        """Give an object to the user ``uid`` and the group ``gid``, and return its ID.
+
+        An ID of -1 keeps the current one. The quota usage moves along, and a former owner's secrets
+        may be removed. Raise ``Failure`` if a right is missing, the name is taken or a quota is
+        exceeded.
+        """
         with Draft(call) as draft:
             set_owner(draft, resource, oid, uid, gid)
         return oid
@@ -171,11 +184,9 @@ def register_lock(registry: Registry, resource: Resource[T]) -> None:
         return oid
 
     def unlock(call: Call, oid: int) -> int:
-        """Remove an object's lock, if it has one, and run the ``UNLOCKED`` callbacks.
+        """Remove an object's lock, run the ``UNLOCKED`` callbacks, and return the object's ID.
 
-        Return its ID.
-
-        Only an administrator may remove another user's lock.
+        Nothing changes if it is not locked. Only an administrator may remove another user's lock.
         """
         target = call.load_authorized(resource.model, oid, Right.MANAGE, lock=False)
         if target.lock is None:

@@ -88,7 +88,10 @@ def register(registry: Registry, resource: Resource[T], holder: Holder) -> None:
     noun = resource.noun
 
     def set_quota(call: Call, oid: int, given: TemplateArgument) -> int:
-        """Store the template's limits for a user or group, if the caller may. Return its ID."""
+        """Store the template's limits for a user or group, if the caller may. Return its ID.
+
+        User and group oneadmin cannot be given quotas.
+        """
         call.load_authorized(resource.model, oid, Right.ADMIN)
         if oid == ONEADMIN:
             raise action_error(f"Cannot set quotas for oneadmin {noun}")
@@ -108,7 +111,10 @@ def register(registry: Registry, resource: Resource[T], holder: Holder) -> None:
         return holder.defaults_xml(holder.load_defaults(call.reader))
 
     def update_defaults(call: Call, given: TemplateArgument) -> str:
-        """Store new default limits, and return their XML. Only group oneadmin may do this."""
+        """Apply the template ``given`` to the default limits, store them, and return their XML.
+
+        The caller's primary group must be oneadmin.
+        """
         if call.caller.gid != ONEADMIN:
             raise Failure(
                 Code.AUTHORIZATION,

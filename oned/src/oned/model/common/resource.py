@@ -1,4 +1,8 @@
-"""The description of a resource, from which its common methods are built."""
+"""Defines ``Resource``, which describes one kind of API object by its settings and hooks.
+
+The common methods, such as ``info``, ``update`` and ``delete``, are built from it. A ``SideTable``
+supplies data that is stored outside an object's row and shown with it, such as quotas.
+"""
 
 from __future__ import annotations
 
@@ -51,6 +55,7 @@ def _no_quota(_call: Call, _uid: int, _oid: int) -> Callable[[PoolObject], None]
 
 
 def _no_usage(_found: PoolObject) -> Usage:
+    """Return an empty quota usage. This is the default of ``Resource.usage``."""
     return {}
 
 
@@ -102,7 +107,11 @@ class SideTable(Protocol):
 
 
 def at_most(most: int) -> Callable[[Call, int, int], Callable[[PoolObject], None]]:
-    """Return a ``Resource.quota`` that limits each object's XML to ``most`` characters."""
+    """Return a ``Resource.quota`` hook that limits an object's XML to ``most`` characters.
+
+    The hook takes (call, user ID, object ID), and returns a function that raises ``Failure`` for an
+    oversized object. A stored object passes if its template does not grow.
+    """
 
     def check(call: Call, oid: int, candidate: PoolObject) -> None:
         """Raise ``Failure`` if the object exceeds the size limit, and is new or its template grew.

@@ -25,7 +25,7 @@ _CHOOSING = ("NETWORK_ID", "NETWORK", "NETWORK_UID", "NETWORK_UNAME", "SCHED_REQ
 def paths(call: Call, prefix: str) -> tuple[str, ...]:
     """Return the paths in the setting ``<prefix>_RESTRICTED_ATTR``, and those that they imply.
 
-    The result is the same for administrators.
+    The result does not depend on the caller: administrators are not exempted here.
     """
     names = call.config.restricted_attributes.get(prefix, ())
     return (*names, *[implied for name, implied in IMPLIED.items() if name in names])
@@ -54,11 +54,12 @@ def _attribute_names(guarded: tuple[str, ...]) -> list[tuple[str, str]]:
 
 
 def added(call: Call, guarded: Collection[str], new: Template, old: Template) -> Iterator[str]:
-    """Yield restricted paths at which ``new`` has a value that ``old`` lacks in the same place.
+    """Yield the paths in ``guarded`` at which ``new`` has a value that ``old`` does not have.
 
-    The restricted items of a vector must all come from one old vector, because an administrator set
-    them together. Some items of a NIC must also keep their network. Of such items, one path is
-    yielded for each vector name.
+    For VECTOR/ITEM paths, all restricted items of a new vector must occur together in one old
+    vector, because an administrator set them together. A NIC with a MAC, a bandwidth limit or a
+    similar item must also keep that old vector's network. At most one VECTOR/ITEM path is yielded
+    per vector name.
     """
     by_vector: dict[str, list[str]] = {}
     for path in guarded:
@@ -84,15 +85,18 @@ def added(call: Call, guarded: Collection[str], new: Template, old: Template) ->
 
 
 def _is_for_one_network(nic: Mapping[str, str], key: str) -> bool:
-    """Return True if a NIC's restricted item is only permitted on its original network.
+    """Return True if a user may keep the NIC's restricted item ``key`` only on the same network.
 
-    An enabled spoofing filter is permitted anywhere, because it grants nothing.
+    This applies to MAC, EXTERNAL, bandwidth limits and disabled spoofing filters. An enabled filter
+    is permitted on any network, because it grants nothing.
     """
     return key in _FOR_ONE_NETWORK and not (key in FILTERS and checks.is_yes(nic, key))
 
 
 def _has_network_of(call: Call, nic: Mapping[str, str], original: Mapping[str, str]) -> bool:
-    """Return True if ``nic`` selects the same network as ``original``, or that selects none."""
+    """Return True if ``nic`` selects the same network as ``original``, or ``original`` names
+    none.
+    """
     wanted = _network(call, original)
     return wanted == {} or wanted == _network(call, nic)
 

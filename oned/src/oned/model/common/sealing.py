@@ -34,9 +34,10 @@ def encrypted_paths(call: Call, kind: Kind) -> tuple[str, ...]:
 
 
 def check_own(call: Call, kind: Kind, new: Template, *, old: Template) -> None:
-    """Refuse an ordinary user's encrypted values, unless ``old`` has them at the same path.
+    """Raise ``Failure`` if ``new`` has an already encrypted value that ``old`` lacks at that path.
 
-    A guest gets its context in clear text: it would decrypt any secret that its owner can see.
+    Administrators are exempt. A VM receives its context decrypted, so a user could otherwise read
+    another's secret by pasting its ciphertext into a VM's template.
     """
     if call.caller.is_admin:
         return
@@ -61,10 +62,14 @@ def redacted(call: Call, kind: Kind, template: Template) -> Template:
 
 
 def seal(draft: Draft, kind: Kind, new: Template, *, old: Template) -> None:
-    """Encrypt the secrets of ``new`` in place, and store the key's mark if the key is new.
+    """Encrypt the secret attributes of the template ``new`` in place.
+
+    If the zone has no key yet, this server's key is adopted, by writing its mark to ``draft``. An
+    administrator's call also replaces a different key that nothing uses. A server without the
+    zone's key leaves ``new`` alone if its secrets equal those in ``old``.
 
     Raises:
-        Failure: there is something new to encrypt, and this server cannot do it.
+        Failure: there is something new to encrypt, and this server has no usable key.
     """
     call = draft.call
     paths = encrypted_paths(call, kind)
@@ -197,7 +202,7 @@ def is_zones_key(reader: Reader, cipher: AttributeCipher | None) -> bool:
 
 
 def _fits(cipher: AttributeCipher, mark: str | None) -> bool:
-    """Whether a key is the one that the zone's attributes were encrypted with, if any were."""
+    """Return True if ``cipher`` can decrypt the zone's ``mark``, or there is no mark."""
     return mark is None or cipher.open(mark) == _MARKED
 
 

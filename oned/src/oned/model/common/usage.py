@@ -1,4 +1,7 @@
-"""Counts what users and groups use, and enforces their quotas."""
+"""Counts what users and groups use, and enforces their quotas.
+
+A *draft* collects the writes of one API call, which are committed later as one transaction.
+"""
 
 from __future__ import annotations
 
@@ -36,9 +39,10 @@ _COUNTED = {
 
 
 def wait_for_quotas(call: Call) -> None:
-    """Read the quota rows of the caller's user and group, to detect a pending change early.
+    """Read the quota rows of the caller's user and group, only to trigger a conflict early.
 
-    A conflict restarts the handler, which is cheaper before its costly work than after it.
+    If another call's change of these rows is still being replicated, the read aborts the handler,
+    which runs again afterwards. That is cheaper before the handler's costly work than after it.
     """
     for holder, oid in ((GROUPS, call.caller.gid), (USERS, call.caller.uid)):
         if oid != ONEADMIN:

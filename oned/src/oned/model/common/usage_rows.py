@@ -1,8 +1,11 @@
 """Keeps the quota usage of each image and network in a row of its own.
 
-A group may use thousands of persistent images, and each new VM rewrites the group's quotas. Below
-level 4 all usage is in their body; an amount moves to a row when it changes, or by a
-data migration.
+A group may use thousands of persistent images, and each new VM rewrites the group's quota XML.
+Below zone level 4, all usage is in that XML. From then on, an amount moves to a row when it
+changes, or by a data migration.
+
+``holder`` says whether an ID is a user's or a group's. A *draft* collects the writes of one API
+call, which are committed later as one transaction.
 """
 
 from __future__ import annotations
@@ -59,9 +62,10 @@ def sizes(reader: Reader, holder: Holder, oids: Sequence[int]) -> Counter[int]:
 
 
 def edit(draft: Draft, holder: Holder, oid: int, metrics: Iterable[tuple[str, str, str]]) -> Quotas:
-    """Return the quotas of a user or group to modify. The draft stores them at commit.
+    """Return the quotas of the user or group ``oid`` to modify. The draft stores them at commit.
 
-    Their usage is complete only for ``metrics``.
+    Usage rows are loaded only for ``metrics``, which are keys such as ("IMAGE", "7", "RVMS"). The
+    usage of other images and networks may be missing from the result.
     """
     quotas, in_rows = draft.row(
         (holder, oid),
