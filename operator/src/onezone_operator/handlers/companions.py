@@ -27,10 +27,11 @@ async def observe_companions(
     observed: ObservedZone,
     credentials: Credentials | None,
 ) -> ObservedZone:
-    """Return ``observed`` with the companions' access to the zone, and their unready pods.
+    """Return a copy of ``observed`` with the companions' credentials and unready pods added.
 
-    This calls the leader. ``observed`` is returned unchanged, without a call, if the zone has no
-    companions, credentials or active leader.
+    The credentials are read from the leader, and a failure of that call is added as a problem.
+    ``observed`` is returned unchanged if the zone has no companions or active leader, or the
+    operator's ``credentials`` are None.
     """
     if not zone.spec.has_companions or credentials is None:
         return observed
