@@ -103,6 +103,11 @@ class ApiError(ClientError):
     def __init__(
         self, message: str, code: int, *, kind: FailureKind | None = None, attribute: str = ""
     ) -> None:
+        """Store the server's error message and OpenNebula's error ``code``.
+
+        ``kind`` says whether the call may be retried. ``attribute`` names the template attribute or
+        parameter that caused the error, if any.
+        """
         super().__init__(message, kind=kind)
         self.message = message
         self.code = code
@@ -282,13 +287,14 @@ class Client:
         body: bytes | Iterable[bytes] | None,
         headers: dict[str, str],
     ) -> Iterator[http.client.HTTPResponse]:
-        """Send one request, and yield its response with any status.
+        """Send one HTTP request, and yield its response with any status.
 
-        ``path`` defaults to the endpoint's.
+        ``path`` defaults to the path of the endpoint's URL.
 
         Raises:
-            UnreachableError: nothing was sent.
-            NoAnswerError: the request may have arrived.
+            UnreachableError: no connection was made, so nothing was sent.
+            NoAnswerError: the connection broke or timed out, so the request may have arrived.
+            ClientError: the URL is invalid, the TLS handshake failed, or the answer is not HTTP.
         """
         connection, own_path, context = self._connection()
         with contextlib.closing(connection):
@@ -319,17 +325,22 @@ class Client:
     def _connect(
         self, connection: http.client.HTTPConnection, context: ssl.SSLContext | None
     ) -> None:
-        """Give the connection a socket from ``_open``. TLS still verifies the endpoint's name."""
+        """Open the socket of ``connection``, and start TLS on it if ``context`` is given.
+
+        The certificate is checked against the endpoint's host name, even if the address did not
+        come from DNS.
+        """
         connection.sock = self._open((connection.host, connection.port), self.timeout_seconds)
         connection.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if context:
             connection.sock = context.wrap_socket(connection.sock, server_hostname=connection.host)
 
     def _open(self, place: tuple[str, int], *options: Any) -> socket.socket:
-        """Open a TCP connection to ``place``, like ``socket.create_connection``.
+        """Open a TCP connection to ``place``, a host and port, with ``socket.create_connection``.
 
-        ``self.address``, if set, replaces the host. Otherwise, if DNS fails or is slow, the server
-        of ``self.origin`` is asked for the host's address.
+        ``self.address``, if set, replaces the host. Otherwise, if this client was derived from
+        another one (``self.origin``) and DNS fails or is slow, the other client's server is asked
+        for the host's address.
         """
         host, port = place
         if self.address or self.origin is None:
@@ -348,7 +359,8 @@ class Client:
         return socket.create_connection((last, port), *options)
 
     def _connection(self) -> tuple[http.client.HTTPConnection, str, ssl.SSLContext | None]:
-        """Return an unopened connection to the endpoint, and the endpoint's URL path.
+        """Return an unopened connection, the endpoint's URL path, and the TLS context (None for
+        HTTP).
 
         Raises:
             ClientError: the endpoint is not an HTTP or HTTPS URL.
@@ -374,7 +386,10 @@ class Client:
 
 
 def _get_json(client: Client, path: str) -> Any:
-    """Return the short JSON document at ``path``, or None unless it arrives promptly."""
+    """GET a short JSON document from the URL path ``path``, and return it parsed.
+
+    Return None if the request fails or times out, or the answer is not JSON.
+    """
     import json  # noqa: PLC0415 (rarely needed)
 
     token = base64.b64encode(client.session.encode()).decode()
@@ -434,7 +449,7 @@ def client_from_environment(environ: Mapping[str, str], endpoint: str, session: 
     """Build a client that honours OpenNebula's variables for the timeout and TLS.
 
     Raises:
-        ClientError: ``ONE_XMLRPC_TIMEOUT`` is not a number of seconds.
+        ClientError: one of these variables is invalid, or ``ONE_CERT_DIR`` cannot be read.
     """
     text = environ.get("ONE_XMLRPC_TIMEOUT") or str(DEFAULT_TIMEOUT_SECONDS)
     try:
@@ -494,10 +509,10 @@ def load_authorities(context: ssl.SSLContext, directory: Path) -> None:
 
 
 def _read_files(directory: Path) -> list[bytes]:
-    """Read a directory's files, and retry if they change meanwhile.
+    """Return the contents of a directory's certificate files, and retry if one vanishes.
 
-    Files are replaced by renaming, or on Kubernetes by changing a link. In both cases, a listed
-    name may be gone by the time it is read.
+    Files beyond the limits of number and size are skipped. Files are replaced by renaming, or on
+    Kubernetes by changing a link. In both cases, a listed name may be gone by the time it is read.
 
     Raises:
         OSError: the directory or a file cannot be read.

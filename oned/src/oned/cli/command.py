@@ -71,7 +71,11 @@ class ResourceCommand(click.Command):
         return [param for param in self.params if isinstance(param, click.Argument)]
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """Parse, and report a missing or extra argument in OpenNebula's words."""
+        """Parse ``args`` as click does, but report missing or extra arguments in OpenNebula's
+        words.
+
+        An OpenNebula option that is not implemented is reported as not supported yet.
+        """
         try:
             rest = super().parse_args(ctx, args)
         except click.MissingParameter as error:

@@ -19,7 +19,11 @@ class LazyCommands(MutableMapping[str, click.Command]):
         self._deferred: dict[str, Callable[[], object]] = {}
 
     def defer(self, name: str, add_to_group: Callable[[], object]) -> None:
-        """Declare a command. Its first lookup calls ``add_to_group``, which must add it."""
+        """Register the command ``name`` without creating it, and drop any command of that name.
+
+        The first lookup of ``name`` calls ``add_to_group``, which must create the command and store
+        it in this mapping.
+        """
         self.created.pop(name, None)
         self._deferred[name] = add_to_group
 

@@ -30,6 +30,7 @@ def compiled_on_first_use() -> Iterator[None]:
     create = namespace["_create_fn"]
 
     def defer(name: str, *arguments: Any, **options: Any) -> _LazyMethod:
+        """Return a placeholder that compiles the method ``name`` on first use."""
         return _LazyMethod(name, partial(create, name, *arguments, **options))
 
     namespace["_create_fn"] = defer
@@ -43,16 +44,21 @@ class _LazyMethod:
     """A placeholder in a class. Its first lookup replaces it with the compiled method."""
 
     def __init__(self, name: str, create: Callable[[], FunctionType]) -> None:
+        """Create a placeholder for the method ``name``, which ``create`` will compile."""
         self.__name__ = name
         self._create = create
         self._function: FunctionType | None = None
 
     def _compiled(self) -> FunctionType:
+        """Return the real method, which is compiled at the first call."""
         if self._function is None:
             self._function = self._create()
         return self._function
 
     def __get__(self, instance: object, owner: type) -> Any:
+        """Compile the method, replace this placeholder in its class, and return the bound
+        method.
+        """
         function = self._compiled()
         for base in owner.__mro__:
             if vars(base).get(function.__name__) is self:
@@ -61,5 +67,9 @@ class _LazyMethod:
         return function.__get__(instance, owner)
 
     def __call__(self, *arguments: Any) -> Any:
-        """Call the method. ``dataclasses`` wraps ``__repr__``, which is thus never looked up."""
+        """Compile the method if necessary, and call it.
+
+        This is needed for ``__repr__``: ``dataclasses`` calls it through a wrapper, which bypasses
+        ``__get__``.
+        """
         return self._compiled()(*arguments)

@@ -39,7 +39,11 @@ def adopt_server_variables(path: Path) -> None:
 
 
 def _read_variables(path: Path) -> tuple[dict[str, str], str]:
-    """Return the variables in oned.env, and a warning or ""."""
+    """Read the oned.env beside ``path``, and return its variables and a warning.
+
+    The warning says why the file or a line was ignored, or is "". A missing file gives no variables
+    and no warning.
+    """
     file = path.parent / environment_file.NAME
     try:
         variables, invalid = environment_file.parse(file.read_text(encoding="utf-8"))

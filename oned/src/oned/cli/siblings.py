@@ -1,7 +1,8 @@
 """Finds the address of a zone's server when DNS fails, by asking another server of the zone.
 
 The server that is asked, the *origin*, is the one that the user has named. Servers of one zone are
-recognized by their *history*: an ID of the zone's data that they all report.
+recognized by their *history*: an ID of the zone's data that they all report. A ``Get`` is a
+function that fetches the JSON at a URL path of one server.
 """
 
 from __future__ import annotations
@@ -22,12 +23,12 @@ Get = Callable[[str], Any]
 
 
 def locate(host: str, seconds: float, origin: Get, anonymous_at: Callable[[str], Get]) -> list[str]:
-    """Return the addresses of ``host``: from DNS, or else from the server ``origin``.
+    """Return the addresses of ``host``. If DNS fails or is slow, ask the server ``origin``.
 
     ``anonymous_at(address)`` returns a function that queries that address without credentials.
 
     Raises:
-        OSError: neither knows any within ``seconds``.
+        OSError: ``origin`` gives no address, and DNS fails or takes more than ``seconds`` longer.
     """
     lookup: Future[list[str]] = Future()
     # A daemon thread, because a lookup cannot be cancelled and must not delay the exit.

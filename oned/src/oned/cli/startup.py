@@ -33,9 +33,10 @@ def fast_imports() -> Iterator[None]:
 
 
 def import_server() -> None:
-    """Import ``oned.server.daemon``, without the work of libraries that a server does not need.
+    """Import ``oned.server.daemon`` quickly: block ``rich``, and skip aiohttp's loading of CAs.
 
-    Call it before any thread starts, because it briefly changes the process's environment.
+    Afterwards, all existing objects are exempt from garbage collection. Call this before any thread
+    starts, because it briefly changes the process's environment.
     """
     # structlog loads rich where it is installed, for tracebacks that we never print: 5 MB.
     sys.modules.setdefault("rich", None)  # type: ignore[arg-type]

@@ -56,7 +56,10 @@ _LOCK_LEVELS = (
 
 
 def locks(called: str) -> tuple[Command, ...]:
-    """Return the ``lock`` and ``unlock`` commands. ``called`` is the object's noun for ``-v``."""
+    """Return the declarations of the ``lock`` and ``unlock`` commands.
+
+    ``called`` names the kind of object in the success message, as in "Image locked".
+    """
     level = Choice(_LOCK_LEVELS, default=1)
     return (
         Command("lock", "Block actions on {plural}.", f"{called} locked", parameters=(level,)),

@@ -150,7 +150,11 @@ def attributes(given: Given, **options: str) -> dict[str, str]:
 
 
 def template_text(*pairs: tuple[str, str | Mapping[str, str]]) -> str:
-    """Format (name, value) pairs as template text. A mapping becomes a vector, unless empty."""
+    """Format (name, value) pairs as the text of an OpenNebula template.
+
+    A mapping becomes a vector attribute, ``NAME = [KEY = value, ...]``. An empty mapping is
+    omitted.
+    """
     from oned.template import Template, Vector  # noqa: PLC0415 (--help needs no XML parser)
 
     template = Template()
