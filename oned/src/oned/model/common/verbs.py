@@ -3,6 +3,8 @@
 Parameter order, codes and texts are OpenNebula's (``SharedAPI.cc``). Handlers refuse a call by
 raising ``Failure``. Those that return ``Steps`` are generators, so that the server can pause long
 work. A *restricted* attribute is one that only administrators may set.
+
+A *draft* collects the writes of one API call, which are committed later as one transaction.
 """
 
 from __future__ import annotations
@@ -60,7 +62,10 @@ DECRYPT = Parameter("decrypt", Type.BOOLEAN, default=False)
 
 
 def register(registry: Registry, resource: Resource[T]) -> None:
-    """Declare the resource's ``verbs``. For one with options, call its ``register_…`` instead."""
+    """Register each common method that ``resource.verbs`` lists, with its default options.
+
+    A method that needs other options is registered with its own ``register_…`` function instead.
+    """
     declare: dict[Verb, Callable[[Registry, Resource[T]], None]] = {
         "info": register_info,
         "list": register_pool_info,
@@ -77,14 +82,17 @@ def register(registry: Registry, resource: Resource[T]) -> None:
 
 
 def needed(right: Right, kind: Kind) -> tuple[str]:
-    """Format a right for a method's declaration."""
+    """Return the ``rights`` argument for registering a method, such as ``("USE IMAGE",)``."""
     return (f"{right.name} {kind.type.name}",)
 
 
 def check_free_name(
     call: Call, resource: Resource[T], name: str, *, also_forbidden: str = ""
 ) -> None:
-    """Refuse a new object's name if it is invalid or already taken."""
+    """Raise ``Failure`` if a new object's name is invalid, or is taken where names must be unique.
+
+    ``also_forbidden`` lists further characters that the name must not contain.
+    """
     fault = names.check_name(name, also_forbidden=also_forbidden)
     if fault:
         raise internal_error(fault, attribute="NAME", reason=fault.reason)
@@ -155,7 +163,11 @@ def register_info(
 
 
 def show_pool(call: Call, resource: Resource[T], found: list[Row]) -> str:
-    """Render (ID, body) rows as the XML of a list, as the caller may see it, without the root."""
+    """Return the XML of the (ID, body) rows in ``found``, as the content of a list.
+
+    Secrets are encrypted or hidden for the caller, and data from other tables is added. The list's
+    root element is not included.
+    """
     oids = [int(oid or 0) for oid, _ in found]
     kind = resource.kind
     shown = [str(body) for _, body in found]
@@ -237,6 +249,8 @@ def register_update(
 
         This checks rights, restricted attributes, the schema and the quota, encrypts secrets, and
         runs the ``UPDATED`` callbacks.
+
+        Restricted attributes that an ordinary user omits are kept, even in a replacement.
         """
         required = right(call, "update") if right else resource.update_right
         target = call.load_authorized(resource.model, oid, required)
@@ -296,7 +310,10 @@ def _last_ones(template: Template) -> Template:
 def check_restricted(
     call: Call, resource: Resource[T], new: Template, *, called: str = "Template"
 ) -> None:
-    """Refuse a new object with attributes that only oneadmin's group may set."""
+    """Raise ``Failure`` if a non-administrator's template ``new`` has a restricted attribute.
+
+    ``called`` is the template's name in the error message.
+    """
     path = _changed_restricted(call, resource, Template(), new)
     if path:
         raise unauthorized(
@@ -307,9 +324,9 @@ def check_restricted(
 def _changed_restricted(
     call: Call, resource: Resource[T], old: Template, new: Template
 ) -> str | None:
-    """Return the path of the first attribute that differs although the caller may not set it.
+    """Return the path of the first restricted attribute that differs between ``old`` and ``new``.
 
-    Return None if there is none.
+    Return None if there is none, or if the caller is an administrator.
     """
     if not (guarded := restricted(call, resource.kind)):
         return None
@@ -326,7 +343,10 @@ def restricted(call: Call, kind: Kind) -> tuple[str, ...]:
 
 
 def check_restricted_over(call: Call, kind: Kind, extra: Template, base: Template) -> None:
-    """Refuse restricted attributes in ``extra``, unless ``base`` has the same values."""
+    """Raise ``Failure`` if ``extra`` sets a restricted attribute to other values than ``base`` has.
+
+    Administrators are exempt.
+    """
     paths = restrictions.present(restricted(call, kind), extra)
     changed = (
         guarded
@@ -401,7 +421,12 @@ def register_delete(registry: Registry, resource: Resource[T]) -> None:
     """Register the method ``one.<noun>.delete(id)``."""
 
     def delete(call: Call, oid: int) -> Steps[None]:
-        """Delete an object with its ACL rules and dependent data, unless something blocks that."""
+        """Delete an object with its ACL rules and dependent data, and run the ``DELETED``
+        callbacks.
+
+        Raise ``Failure`` if the caller lacks the right, or ``resource.delete_blocker`` gives a
+        reason.
+        """
         target = call.load_authorized(resource.model, oid, resource.delete_right)
         reason = resource.delete_blocker(call, target)
         if reason:
@@ -421,7 +446,11 @@ def register_delete(registry: Registry, resource: Resource[T]) -> None:
 
 
 def remove(draft: Draft, resource: Resource[T], found: T) -> None:
-    """Delete an object, its ACL rules and its dependent data in the draft. No right is checked."""
+    """Delete an object, its ACL rules and its dependent data in the draft. No right is checked.
+
+    The ``DELETED`` callbacks run too. A zone that may not change the federation's ACL rules records
+    their deletion for later.
+    """
     for _ in _remove(draft, resource, found):
         pass
 

@@ -37,9 +37,10 @@ class Usual(NamedTuple):
 
     @classmethod
     def of(cls, *forms: str, read: Callable[[list[str]], Any]) -> Usual:
-        """Build a usual form that matches any of ``forms``, in which ``{}`` is a non-empty text.
+        """Build a usual form from the regular expressions ``forms``, any of which may match.
 
-        ``read`` converts the list of the element's texts to its value.
+        In them, ``{}`` stands for a non-empty text. ``read`` gets the list of all texts in the
+        matched XML, and returns the attribute's value.
         """
         text = r"[^<>&\r]++"
         either = "|".join(forms).replace("{}", text)
@@ -75,12 +76,18 @@ class Element(NamedTuple):
     is_repeated: bool = False
 
     def parse(self, stored: str) -> Any:
-        """Parse the XML of this element alone, and return its value. Pass "" if a body lacks it."""
+        """Parse ``stored``, the XML of just this element, and return the attribute's value.
+
+        Pass "" to get the value for a body that lacks the element.
+        """
         return self.read(Body(f"<BODY>{stored}</BODY>"))
 
 
 def writer(elements: Sequence[Element]) -> Callable[[object], str]:
-    """Return a function that renders these elements of an object. There must be several."""
+    """Return a function that takes an object, and returns the joined XML of its ``elements``.
+
+    ``elements`` must have at least two items.
+    """
     writes = [it.write for it in elements]
     values = attrgetter(*[it.name or "oid" for it in elements])
     return lambda instance: "".join(map(call, writes, values(instance)))
@@ -192,6 +199,7 @@ def _read_permissions(body: Body) -> Permissions:
 
 @lru_cache(maxsize=512)
 def _parse_permissions(element: str) -> Any:
+    """Parse the XML of a PERMISSIONS element into ``Permissions``, with a cache."""
     return PERMISSIONS.parse(element)
 
 
@@ -201,6 +209,7 @@ def _read_lock(body: Body) -> Lock | None:
 
 
 def _parse_lock(element: str) -> Any:
+    """Parse the XML of a LOCK element into a ``Lock``; None if it is empty."""
     return LOCK.parse(element) if element else None
 
 

@@ -42,7 +42,9 @@ class AttributeCipher:
         self._signing_key = hmac.digest(key, b"signatures", "sha256")
 
     def sign(self, text: str) -> str:
-        """The HMAC-SHA256 of ``text``, in hexadecimal, under a key derived from this one."""
+        """Return the hexadecimal HMAC-SHA256 of ``text``, under a key derived from the current
+        key.
+        """
         return hmac.digest(self._signing_key, text.encode(), "sha256").hex()
 
     def seal(self, text: str) -> str:
@@ -113,9 +115,10 @@ def _change(template: Template, paths: Iterable[str], change: Callable[[str], st
 
 
 def _changed(value: Value, item: str, change: Callable[[str], str]) -> Value:
-    """Return ``value`` with ``change`` applied to its vector item ``item``, or else to its text.
+    """Return an attribute's ``value`` with the function ``change`` applied.
 
-    The value is returned unchanged if it lacks that item, or is a vector while ``item`` is empty.
+    If ``item`` is given, only that item of a vector is changed. If it is empty, only a plain text
+    is changed. Any other value is returned as it is.
     """
     if isinstance(value, Vector):
         return Vector({**value, item: change(value[item])}) if item and item in value else value

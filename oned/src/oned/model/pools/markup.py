@@ -39,9 +39,9 @@ def find(body: str, markup: str, start: int = 0, end: int | None = None) -> int:
 
 
 def is_text(body: str, at: int, start: int = 0) -> bool:
-    """Return True if offset ``at`` is in a CDATA section.
+    """Return True if the offset ``at`` lies inside a CDATA section of ``body``.
 
-    ``start`` is an earlier one that is not.
+    ``start`` is an earlier offset that is known to be outside CDATA. The search begins there.
     """
     return body.find(_OPEN, max(start, body.rfind(_CLOSE, start, at)), at) >= 0
 
@@ -129,6 +129,7 @@ def spliced(body: str, changes: Iterable[tuple[int, int, str]]) -> str:
 
 
 def has_root(stored: str, name: str) -> bool:
+    """Return True if the XML ``stored`` begins with the tag ``<name>``."""
     return stored.startswith(f"<{name}>")
 
 
@@ -154,14 +155,13 @@ def count_values(stored: str) -> int:
 
 
 def split_vectors(stored: str, name: str, key: str) -> tuple[list[str], list[str]] | None:
-    """Split the XML of consecutive vector attributes called ``name``.
+    """Split ``stored``, the XML of consecutive vector attributes called ``name``, into the vectors.
 
-    Users' text cannot confuse this: both patterns contain the end of a CDATA section, which no
-    value does.
+    Users' text cannot confuse the search, because it matches on ``]]>``, which no value contains.
 
     Returns:
-        The XML of each vector, and the digits in each one's item ``key``. None if ``stored`` has
-        any other form.
+        Two parallel lists: each vector's XML, and the digits in its item ``key``. None if
+        ``stored`` has any other form.
     """
     *parts, rest = re.split(rf"(\]\]></\w++></{name}>)", stored)
     vectors = list(map(str.__add__, parts[::2], parts[1::2]))

@@ -132,7 +132,7 @@ class Kind:
 
     @cached_property
     def rows(self) -> Layout:
-        """The layout of its table."""
+        """The ``Layout`` of this kind's table, which reads rows and builds SQL statements."""
         columns = ("oid", *_COLUMNS, *self.columns)
         return Layout(
             self.table, columns, key=1, lookups=[("name",)], level=self.level, shared=self.shared
@@ -196,7 +196,7 @@ class PoolObject:
 
     @property
     def cluster_ids(self) -> frozenset[int]:
-        """The clusters that it is in, for access rules."""
+        """The IDs of the object's clusters, for ACL rules. Empty unless a subclass overrides it."""
         return frozenset()
 
     @property
@@ -212,6 +212,7 @@ class PoolObject:
         return Body(f"<BODY>{self.unknown_xml}</BODY>").text(READ_ONLY)
 
     def make_read_only(self, reason: str) -> None:
+        """Mark an imported object as read-only, in memory. An earlier ``reason`` is kept."""
         if not self.read_only:
             self.unknown_xml += f"<{READ_ONLY}>{xml.escape(reason)}</{READ_ONLY}>"
 
@@ -265,11 +266,17 @@ class PoolObject:
         )
 
     def insert(self) -> Statement:
-        """Render an INSERT for a bootstrap entry. Decisions write through ``Draft``."""
+        """Return the INSERT statement for the object's row.
+
+        This is for setting up a zone. API handlers write through ``Draft`` instead.
+        """
         return self.KIND.rows.insert(self.row())
 
     def update(self) -> Statement:
-        """Render an UPDATE for a bootstrap entry. Decisions write through ``Draft``."""
+        """Return the UPDATE statement that stores the object in its existing row.
+
+        This is for setting up a zone. API handlers write through ``Draft`` instead.
+        """
         return self.KIND.rows.update(self.row())
 
     def delete(self) -> Statement:
@@ -291,7 +298,11 @@ class PoolObject:
 
     @classmethod
     def _loaded(cls, reader: Reader, body: str) -> Self:
-        """Parse a body into an object whose reference sets read their rows through ``reader``."""
+        """Parse ``body``, and return the object.
+
+        Its ID sets that are stored as separate rows will read those rows through ``reader``, on
+        demand.
+        """
         instance = cls.parse(body)
         for relation, members in instance.reference_sets().items():
             members.bind(reader, relation, instance.oid)
