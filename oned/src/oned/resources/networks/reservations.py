@@ -127,9 +127,12 @@ def _extend(
 
 
 def _windows(parent: Network, size: int, wanted: Mapping[str, str]) -> list[tuple[Range, range]]:
-    """Return the parent's spans of indexes in which to search for the requested addresses.
+    """Return (address range, span of positions in it) pairs in which to search for ``size``
+    addresses.
 
-    Each comes with its range. Spans that contain a gateway's address come last.
+    ``wanted`` may limit the search to one range (AR_ID), and to a first address. Without an
+    address, spans that contain a gateway come last. Refuses an unknown or shared AR_ID, and an
+    address without AR_ID or outside that range.
     """
     among = [part for part in parent.ranges if not part.is_draining]
     if "AR_ID" in wanted:
@@ -154,9 +157,10 @@ def _windows(parent: Network, size: int, wanted: Mapping[str, str]) -> list[tupl
 
 
 def give_back(draft: Draft, network: Network, part: Range) -> None:
-    """Free a reservation's removed range in the parent, if still there, and refund the quota.
+    """Return the addresses of ``part``, a range removed from a reservation, to the parent network.
 
-    Does nothing if ``network`` is not a reservation.
+    The owner's quota is refunded, even if the parent or its range is gone. Does nothing if
+    ``network`` is not a reservation.
     """
     if not network.is_reservation:
         return
@@ -169,7 +173,10 @@ def give_back(draft: Draft, network: Network, part: Range) -> None:
 
 
 def quota_usage(network: Network) -> usage.Usage:
-    """Return a reservation's quota usage, a parent's lease for each address; {} for others."""
+    """Return a network's quota usage, which is {} unless it is a reservation.
+
+    Each reserved address counts as one lease in the parent network.
+    """
     size = sum(each.size for each in network.ranges)
     return _usage(network, size) if network.is_reservation else {}
 
@@ -185,15 +192,19 @@ def _holder(reservation: Network) -> int:
 
 
 def link_attributes(values: checks.Values) -> dict[str, str]:
-    """Return the attributes that a reservation keeps if an update leaves them out."""
+    """Return the non-empty driver, bridge, VLAN, MTU and bandwidth settings in ``values``.
+
+    A reservation keeps these if an update leaves them out.
+    """
     return checks.given({key: values.get(key, "") for key in _LINK})
 
 
 def check_link(call: Call, network: Network) -> None:
     """Refuse changes that would separate a reservation from its parent's bridge or VLAN.
 
-    Only administrators may change a reservation's VLAN, MTU or limits. For a network that has
-    reservations, see ``_check_parent``.
+    If ``network`` is a reservation, only administrators may change its bridge, VLAN, MTU or limits.
+    If it has reservations, nobody may change its VLAN or device settings, and other changes that
+    the reservations do not follow add a warning to the call and the template.
     """
     _check_parent(call, network)
     if not network.is_reservation or call.caller.is_admin:

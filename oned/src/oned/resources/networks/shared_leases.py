@@ -1,4 +1,7 @@
-"""Stores the leases of shared ranges, in which an address may have several holders."""
+"""Stores the leases of shared ranges, in which an address may have several holders.
+
+A *holder* is the number that identifies the VM or virtual router with the lease.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +28,10 @@ ROWS = Table("shared_leases", SharedLease, key=4, level=Level.OPERATIONS, shared
 
 
 def take(draft: Draft, network_id: int, lease: Lease, holder: int) -> bool:
-    """Add a holder to an address. Return False if the address is on hold."""
+    """Count one more NIC of ``holder`` on an address, and return True.
+
+    Return False, and change nothing, if the address is on hold.
+    """
     address = network_id, lease.range.id, lease.offset
     if draft.get(ROWS, *address, HELD):
         return False

@@ -15,6 +15,7 @@ class StoredRanges(MutableSequence[Range]):
     """A list of ranges. Each stays the text that was stored until it is used."""
 
     def __init__(self, texts: Sequence[str], ids: Sequence[str]) -> None:
+        """Keep the unparsed ``<AR>`` elements ``texts``, with the AR_ID of each in ``ids``."""
         self._items: list[Any] = list(texts)
         self._ids = list(map(int, ids))
 

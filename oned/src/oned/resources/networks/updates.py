@@ -82,7 +82,10 @@ def advance(call: Call, oid: int) -> None:
 
 
 def _mark(draft: Draft, network: Network, sweep: Sweep) -> None:
-    """Give a sweep's status to its next batch of VMs, then store its position or end it."""
+    """Set ``sweep.status`` for the sweep's next batch of VMs.
+
+    Then store where the sweep continues, or delete the sweep if no VM is left.
+    """
     if sweep.only_failed:
         marks = draft.find(MARKS, network_id=network.oid)
         vms = {each.vm_id for each in marks if each.status == ERROR}
@@ -106,14 +109,14 @@ def set_status(draft: Draft, oid: int, vm: int, status: str) -> None:
 
 
 def forget(draft: Draft, network: Network) -> None:
-    """Delete the rows of a deleted network. The leader removes any marks one by one."""
+    """Delete the version and sweep of a deleted network. The leader removes its marks later."""
     if draft.get(VERSIONS, network.oid):
         draft.delete(VERSIONS, network.oid)
         draft.delete(SWEEPS, network.oid)
 
 
 def pending(call: Call, network: Network) -> dict[int, str]:
-    """Return the status of each VM that is not updated."""
+    """Return OUTDATED, UPDATING or ERROR for each VM that is not up to date, by VM ID."""
     if not version(call, network.oid):
         return {}
     statuses = {it.vm_id: it.status for it in MARKS.find(call.reader, network_id=network.oid)}

@@ -44,7 +44,7 @@ def all_in_list(call: Call, oids: list[int], bodies: list[str]) -> list[str]:
 
 
 def summary(call: Call, network: Network) -> Steps[str]:
-    """Render a network with only the number of its leases."""
+    """Render a network's XML with the number of its leases, but without listing them."""
     ranges = []
     used = 0
     for address_range in network.ranges:
@@ -193,7 +193,10 @@ def _ends(of: Range) -> Iterator[tuple[str, str]]:
 
 
 def _statuses(call: Call, network: Network, vms: set[int]) -> dict[str, str]:
-    """Return the XML of STATE and of the VM lists, such as OUTDATED_VMS, by tag."""
+    """Return the XML of STATE and of the VM lists, such as OUTDATED_VMS, by tag.
+
+    The lists have the VMs in ``vms``, and those visible to the caller that are not up to date.
+    """
     pending = updates.pending(call, network)
     state = updates.UPDATE_FAILURE if updates.ERROR in pending.values() else updates.READY
     shown = vms | _visible(call, set(pending)) if pending else vms

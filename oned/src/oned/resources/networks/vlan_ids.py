@@ -88,10 +88,11 @@ def _untagging(call: Call) -> Failure:
 def _choose(
     call: Call, network: Network, name: str, present: str, *, is_automatic: bool
 ) -> tuple[str, bool]:
-    """Return the ID for the attribute ``name`` ("" for none), and whether it is automatic.
+    """Choose the network's VLAN_ID or OUTER_VLAN_ID (``name``) according to its template.
 
-    ``present`` and ``is_automatic`` are the current values; an automatic ID is kept. Removes
-    AUTOMATIC_* from the template, and, as in OpenNebula, an automatic ID too.
+    Returns the ID ("" for none), and whether it is automatic. ``present`` and ``is_automatic`` are
+    the current values: an ID that stays automatic is kept. Removes ``AUTOMATIC_<name>`` from the
+    template. As in OpenNebula, ``name`` is removed too if the ID is automatic.
     """
     template = network.template
     flag = f"AUTOMATIC_{name}"
@@ -107,10 +108,10 @@ def _choose(
 
 
 def _free(call: Call, network: Network, name: str, most: int) -> int:
-    """Return an unused ID up to ``most``, within the caller's VLAN rules if there are any.
+    """Return an unused ID up to ``most`` for the attribute ``name``. Refuse if none is left.
 
-    Refuses if none is left. The ID that OpenNebula would derive from the network's ID is preferred,
-    so that a freed one is not reused immediately.
+    A tenant whose groups have VLAN rules gets an ID within them. Otherwise the ID that OpenNebula
+    would derive from the network's ID is preferred, so that a freed one is not reused immediately.
     """
     is_vlan = most == drivers.VLAN_MAX
     start = (call.config.vlan_ids if is_vlan else call.config.vxlan_ids).start
@@ -186,10 +187,11 @@ def _authorize(call: Call, network: Network, former: Network | None, preset: Tem
 def _authorize_automatic(
     call: Call, network: Network, former: Network | None, preset: Template | None
 ) -> None:
-    """Refuse a tenant without a VLAN rule who turns on automatic IDs.
+    """Refuse to turn on automatic IDs, unless one of the tenant's groups has a VLAN rule.
 
-    This applies to a change from ``former`` or ``preset``. An ID that is free in the zone may be in
-    use outside it.
+    Nothing is refused if they were on in ``former`` (the stored network) or, for a new network, in
+    ``preset``; nor if both are None. A rule is needed because an ID that is free in the zone may be
+    in use outside it.
     """
     if former:
         allowed = [former.vlan_id_automatic, former.outer_vlan_id_automatic]
@@ -228,7 +230,11 @@ def _require_own(call: Call, network: Network, name: str, number: int) -> None:
 
 
 def claim(draft: Draft, network: Network, links: Iterable[Mapping[str, str]]) -> None:
-    """Store claims for the VLAN IDs in ``links``. Former ones stay while the network has VMs."""
+    """Store the network's claims for the VLAN IDs in ``links``, its own and its ranges' settings.
+
+    Its other claims are deleted, unless it has VMs, which may still use those IDs. Refuses more
+    than ``CLAIMS_MAX`` claims.
+    """
     wanted = {int(link[name]) for link in links for name in drivers.IDS if name in link}
     held = {each.vlan_id for each in draft.find(CLAIMS, network_id=network.oid)}
     if held - wanted and updates.vms_of(draft.call, network):

@@ -1,6 +1,8 @@
 """Compiles security groups, and the networks that their rules name, to the form that hosts get.
 
 The *weight* of either estimates the firewall entries that it needs on a host.
+
+``Steps[T]`` is a generator that the server can pause, and that returns a ``T``.
 """
 
 from __future__ import annotations
@@ -83,6 +85,10 @@ class Compiler:
     def __init__(
         self, call: Call, known: MutableMapping[Key, Group | Addresses] | None = None
     ) -> None:
+        """Create a compiler that reads through ``call``, and caches its results in ``known``.
+
+        ``known`` may be shared between compilers. Its owner must remove the objects that change.
+        """
         self._call = call
         self._known = {} if known is None else known
         self.used: dict[Key, Group | Addresses] = {}
@@ -107,7 +113,10 @@ class Compiler:
         return _digest(text)
 
     def _compiled(self, kind: Kind, oid: int, build: Callable[[str], T]) -> Steps[T]:
-        """Return an object's cached form, or ``build`` and cache it. Record it in ``used``."""
+        """Return an object's compiled form from the cache, or else by calling ``build`` on its XML.
+
+        A missing object's XML is "". The result is cached, and recorded in ``self.used``.
+        """
         key = kind.table, oid
         if compiled := self.used.get(key) or self._known.get(key):
             self.used[key] = compiled

@@ -81,10 +81,11 @@ def hosts(reader: Reader) -> list[int]:
 def build(
     call: Call, host_id: int, compiler: Compiler, left_out: set[int] | None = None
 ) -> Steps[Wanted]:
-    """Build a host's rule set. The NICs of the VMs that exceed the host's budget are closed.
+    """Return a host's rule set, with the generations and rows to store once the host has loaded it.
 
-    After a restore, a host may have newer filters for a VM than the database. It keeps those of
-    the guests that its rule set does not name. Such VMs are added to ``left_out``.
+    VMs whose rules exceed the host's size limit get ports that block their traffic. After a restore
+    of the zone, a host may have newer filters for a VM than the database. Such a VM is omitted, so
+    that the host keeps its filters, and its ID is added to ``left_out``.
     """
     may_differ = _may_differ(call, host_id)
     port_rows = []
@@ -142,7 +143,7 @@ def _may_differ(call: Call, host_id: int) -> Callable[[int], bool]:
 
 
 def _on_host(call: Call, host_id: int) -> Iterator[tuple[int, Ports]]:
-    """Yield (ID of the VM's owner, ``Ports`` row) for each VM on a host, ordered by VM."""
+    """Yield (owner's ID, ``Ports`` row) for each VM with ports on a host, ordered by VM."""
     last = -1
     while page := call.reader.rows(*_ON_HOST(host_id, last)):
         for vm, uid, body, state in page:

@@ -37,9 +37,9 @@ def _delete_blocker(call: Call, group: SecurityGroup) -> str | None:
 
 
 def _authorize_networks(call: Call, group: SecurityGroup, former: Template) -> None:
-    """Require USE on each network that the rules name, and that ``former`` did not.
+    """Require USE on each network that the group's rules name, and its ``former`` template did not.
 
-    A VM's XML reveals the address ranges of those networks.
+    A VM's XML reveals the address ranges of those networks. Administrators are not checked.
     """
     added = sorted(rules.network_ids(group.template) - rules.network_ids(former))
 
@@ -61,7 +61,7 @@ def _with_vms(call: Call, oids: list[int], bodies: list[str]) -> list[str]:
 
 
 def _vm_lists(call: Call, oids: list[int]) -> Steps[list[list[str]]]:
-    """Return, for each group, the XML of its lists of VMs, one for each of ``STATES``."""
+    """Return each group's XML elements UPDATED_VMS, OUTDATED_VMS, UPDATING_VMS and ERROR_VMS."""
     compiler = Compiler(call)
     lists = []
     for oid in oids:
@@ -141,9 +141,10 @@ def _insert(call: Call, group: SecurityGroup) -> int:
 
 
 def _commit(call: Call, oid: int, recover: bool) -> int:
-    """Delete the hosts' confirmations of a group, so that they confirm it again. Return ``oid``.
+    """Have all hosts confirm again that they have loaded group ``oid``'s rules. Return ``oid``.
 
-    With ``recover`` nothing changes: the leader retries outdated and failed hosts by itself.
+    This deletes their stored confirmations. With ``recover`` nothing changes: the leader retries
+    outdated and failed hosts by itself.
     """
     group = call.load_authorized(SecurityGroup, oid, Right.MANAGE)
     with Draft(call) as draft:
