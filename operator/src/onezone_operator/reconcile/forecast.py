@@ -74,7 +74,11 @@ _NEW = "forecast"
 
 @compat.takes_address_type
 def forecast(zone: OneZone, observed: ObservedZone, now: datetime) -> tuple[Step, ...]:
-    """Return the steps until the operator is done, or waits for something external."""
+    """Return the steps that the operator would take next, in order, without executing any.
+
+    The list ends with the first step that changes nothing or cannot be simulated, or after
+    ``STEPS_MAX`` steps.
+    """
     steps: list[Step] = []
     for _ in range(STEPS_MAX):
         step = plan(zone, observed, now)
@@ -106,12 +110,14 @@ def _after(_step: Step, _world: _World) -> ObservedZone | None:
 
 @_after.register
 def _(step: CreateAuthority, world: _World) -> ObservedZone:
+    """Return the facts with a new CA for the zone."""
     uuid = step.zone_uuid or world.zone.metadata.uid
     return replace(world.observed, authority=ObservedAuthority(uuid, step.bootstrapped, _NEW))
 
 
 @_after.register
 def _(_: RecordBootstrap, world: _World) -> ObservedZone:
+    """Return the facts with the zone's database recorded as created."""
     assert world.observed.authority is not None
     return replace(world.observed, authority=replace(world.observed.authority, bootstrapped=True))
 
@@ -134,6 +140,7 @@ def _(_: WriteConfigSecret, world: _World) -> ObservedZone:
 
 @_after.register
 def _(step: PatchObject, world: _World) -> ObservedZone:
+    """Return the facts with the object patched, or with its pending label patch marked as done."""
     key = (step.kind, step.name)
     observed = world.observed
     if key not in observed.label_patches:
@@ -151,6 +158,9 @@ def _(_: ProtectObjects, world: _World) -> ObservedZone:
 
 @_after.register
 def _(step: SetCredentialsOwner, world: _World) -> ObservedZone:
+    """Return the facts in which the OneZone owns ``step.secret`` exactly if ``step.owned`` is
+    set.
+    """
     return _with_secret(world, step.secret, owned=step.owned)
 
 
@@ -221,16 +231,21 @@ def _(step: ReplacePod, world: _World) -> ObservedZone:
 
 @_after.register
 def _(step: FenceServer, world: _World) -> ObservedZone:
+    """Return the facts with ``step.server`` marked as fenced (cut off from the zone) or
+    unfenced.
+    """
     return _with_fence(world.observed, step.server, is_fenced=step.is_fenced)
 
 
 @_after.register
 def _(step: ResetRoute, world: _World) -> ObservedZone | None:
+    """Return the facts with the leader Service pointing at the leader in ``step.repair``."""
     return _after(step.repair, world)
 
 
 @_after.register
 def _(step: RepairRoute, world: _World) -> ObservedZone:
+    """Return the facts with the leader Service pointing at ``step.leader``."""
     return replace(world.observed, route=ObservedRoute((step.address,), step.leader, step.term))
 
 
@@ -247,17 +262,20 @@ def _(step: ExpandVolume, world: _World) -> ObservedZone:
 
 @_after.register
 def _(step: HandOver, world: _World) -> ObservedZone:
+    """Return the facts after ``step.leader`` has transferred leadership to another voter."""
     return _handed_over(world.observed, step.leader, to=step.server)
 
 
 @_after.register
 def _(step: SendBackupReport, world: _World) -> ObservedZone:
+    """Return the facts in which the leader reports ``step.report`` as the state of the backups."""
     report = replace(world.observed.reports[step.leader], backup=step.report)
     return replace(world.observed, reports={**world.observed.reports, step.leader: report})
 
 
 @_after.register
 def _(step: HoldLevel, world: _World) -> ObservedZone:
+    """Return the facts in which upgrades of the storage format are on hold if ``step.is_held``."""
     leader = world.observed.reports[step.leader]
     assert leader.level is not None
     report = replace(leader, level=replace(leader.level, is_held=step.is_held))
@@ -282,7 +300,10 @@ def _(step: WaitForCatchUp, world: _World) -> ObservedZone:
 
 @_after.register
 def _(step: Wait, world: _World) -> ObservedZone | None:
-    """Simulate the first server's start if that is awaited. Otherwise return None, to stop."""
+    """If the step waits for a new zone's first server, return the facts with that server leading.
+
+    For any other wait, return None, which ends the forecast.
+    """
     return _with_seed(world.zone, world.observed) if step.reason == "SeedStarting" else None
 
 
@@ -349,9 +370,10 @@ def _with_object(observed: ObservedZone, manifest: Manifest, now: datetime) -> O
 
 
 def _is_new_template(manifest: Manifest, live: Manifest | None) -> bool:
-    """Whether the manifest makes the pods of the live StatefulSet outdated.
+    """Return True if applying ``manifest`` would change the pod template of StatefulSet ``live``.
 
-    If only the hash differs, a field was removed, and only the template has removable fields.
+    That includes a difference only in the annotation with the manifest's hash. It means that a
+    field was removed, and only the template has removable fields.
     """
     drift = find_drift(manifest, live)
     if live is None or any(path.startswith("spec.template") for path in drift):

@@ -2,6 +2,9 @@
 
 The request is the OneZoneTask that ``kubectl onezone replace --keep-volume`` creates. Tasks run one
 at a time, and ``reconcile.tasks`` guards the quorum.
+
+A member is *lost* if it is unreachable, and its node is down or deleted. To *plan* an action is to
+return a ``Step`` that describes it, which the caller executes.
 """
 
 from __future__ import annotations
@@ -32,9 +35,11 @@ _AWAITS_SERVERS = frozenset({"ServerNotReady", "ServerNotStarting", "CatchUp", "
 def plan_healing(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> Step | None:
-    """Plan to create the next ReplaceServer task that is due, or to fail an obsolete one.
+    """Plan to create a ReplaceServer task for a lost member, once its replacement is due.
 
-    An earlier task for the same member is deleted first. Return None if there is nothing to do.
+    This requires spec.replaceUnreachableAfterSeconds. If an earlier task for that member exists,
+    plan its deletion instead. While any task is active, only plan to fail it if it is an obsolete
+    replacement. Return None if there is nothing to do.
     """
     lost = find_lost(zone, observed, diagnosis)
     if (task := active_task(observed)) is not None:
@@ -53,9 +58,10 @@ def plan_healing(
 
 
 def explain_lost_node(zone: OneZone, observed: ObservedZone, step: Step, now: datetime) -> Step:
-    """Return ``step``, or the wait NodeLost if it awaits a server while a member's node is lost.
+    """Replace a step that waits for a server by a ``Wait`` that names a lost member, if one exists.
 
-    That wait's message explains how the member is replaced.
+    Its reason is NodeLost, and its message says how the member gets replaced. In all other cases,
+    return ``step`` unchanged.
     """
     if step.awaited not in _AWAITS_SERVERS:
         return step
@@ -78,7 +84,10 @@ def explain_lost_node(zone: OneZone, observed: ObservedZone, step: Step, now: da
 def _find_delay(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, member: Member, now: datetime
 ) -> str:
-    """Return what the automatic replacement of a lost member waits for, or ""."""
+    """Return why the lost ``member`` cannot be replaced automatically yet, or "" if it can.
+
+    The text continues "Its replacement waits", as in "for a healthy majority".
+    """
     limit = zone.spec.replace_unreachable_after_seconds
     assert limit is not None
     if not Topology(zone, observed).has_node_for(member.name):

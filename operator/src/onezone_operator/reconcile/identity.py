@@ -15,10 +15,11 @@ def zone_uuid(zone: OneZone, observed: ObservedZone) -> str | None:
 
 
 def zone_memo(zone: OneZone, observed: ObservedZone) -> Memo | None:
-    """Return the OneZone's memo (its saved status), or None if it is absent or for another zone.
+    """Return the status saved in the OneZone's memo annotation, if it describes this zone.
 
-    The memo's zone UUID must be the known one, or, if none is known, that of a volume. A saved
-    manifest that is applied without its CA or volumes declares a new zone.
+    Return None if there is no memo, or its zone UUID differs from that in the CA's Secret or the
+    status. If neither has a UUID, one of the volumes must have the memo's. So a saved manifest that
+    is applied without its CA or volumes declares a new zone.
     """
     if (memo := read_memo(zone.metadata)) is None:
         return None

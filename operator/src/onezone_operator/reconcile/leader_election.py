@@ -65,10 +65,10 @@ def decide(lease: LeaseFacts | None, *, me: str, unchanged_seconds: float) -> In
 
 
 def may_write(*, renewed_before_seconds: float | None) -> bool:
-    """Whether a holder may still write.
+    """Return True if this replica renewed the Lease recently enough to keep making changes.
 
     Args:
-        renewed_before_seconds: since it *sent* the last renewal that succeeded, None if it holds
-            no Lease.
+        renewed_before_seconds: the seconds since it *sent* its last successful renewal, or None if
+            it does not hold the Lease.
     """
     return renewed_before_seconds is not None and renewed_before_seconds < RENEW_DEADLINE_SECONDS

@@ -59,7 +59,11 @@ def recall(zone: OneZone, observed: ObservedZone, now: datetime) -> tuple[OneZon
 
 
 def plan_zone_memo(zone: OneZone, observed: ObservedZone) -> dict[str, str]:
-    """Return the annotations to write on the OneZone; none if its memo is up to date."""
+    """Return the annotations that update the OneZone's memo, or {} if it is current.
+
+    The result is also {} while the status has no zone UUID. If the OneZone has the record of a
+    restore from an encrypted backup, that annotation is included, with the current UID.
+    """
     if zone.status.zone_uuid is None:
         return {}
     # A join is the last step of a plan, so its token is recorded ahead of the status.
@@ -98,7 +102,10 @@ def _kept(status: OneZoneStatus) -> dict[str, Any]:
 
 
 def _recall_zone(zone: OneZone, observed: ObservedZone) -> OneZone:
-    """Return the zone with its memo's fields, if its status has no UUID and the memo is valid."""
+    """Return ``zone`` with its lost status fields filled in from its memo.
+
+    Return it unchanged if its status still has the zone's UUID, or if it has no valid memo.
+    """
     if zone.status.zone_uuid is not None or (memo := zone_memo(zone, observed)) is None:
         return zone
     try:
@@ -112,9 +119,10 @@ def _recall_zone(zone: OneZone, observed: ObservedZone) -> OneZone:
 def _recall_task(
     zone: OneZone, observed: ObservedZone, task: OneZoneTask, now: datetime
 ) -> OneZoneTask:
-    """Return a restored task with its saved result, or failed, unless it can safely continue.
+    """Return ``task`` with its lost status rebuilt from its memo, or unchanged if none was lost.
 
-    A task that has not lost its status is returned unchanged.
+    A finished task gets its result back. An unfinished one is marked as failed, unless it still
+    awaits confirmation, or is a rebuild that the servers' ConfigMap already requests.
     """
     if not _lacks_result(task):
         return task
@@ -131,9 +139,10 @@ def _recall_task(
 
 
 def _recall_backup(observed: ObservedZone, backup: OneZoneBackup, now: datetime) -> OneZoneBackup:
-    """Return a restored backup with its saved result, or failed if that is missing or refused.
+    """Return ``backup`` with its lost status rebuilt from its memo, or unchanged if none was lost.
 
-    A backup that has not lost its status is returned unchanged.
+    It is marked as failed if the memo has no result, or names a file that is not allowed or not its
+    own.
     """
     if not _lacks_result(backup):
         return backup
@@ -162,7 +171,11 @@ def _find_refused_file(backup: OneZoneBackup, observed: ObservedZone) -> str | N
 
 
 def _lacks_result(request: Request) -> bool:
-    """Whether the request was restored, or has lost its status, and does not show a result."""
+    """Return True if the request's status has to be rebuilt from its memo.
+
+    That is so if it shows no result, and either a backup tool has restored it, or its memo records
+    progress while its status says that it has not started.
+    """
     if request.is_finished:
         return False
     memo = read_memo(request.metadata)
@@ -189,7 +202,11 @@ def _check_times(*times: str | None) -> None:
 
 
 def _finished(request: R, now: datetime) -> R:
-    """Return the request with its result in all conditions, or failed if it has none."""
+    """Return a copy of the request with the status conditions of a finished one.
+
+    An existing result is kept. Without one, the request is marked as failed, with the reason
+    NotRepeated.
+    """
     verdict = _NOT_REPEATED
     if request.is_finished and (outcome := request.status.outcome):
         verdict = Verdict(outcome.status, outcome.reason, outcome.message)

@@ -5,6 +5,9 @@ the leader Service's endpoints, the number of servers, and last the rollout of o
 
 A planner returns None if it has nothing to do. A ``Rest`` is a step that changes nothing. A step
 that Kubernetes has refused blocks the later ones, unless it is wrapped in ``optional``.
+
+To *plan* an action is to return a ``Step`` that describes it, which the caller executes. A
+``Diagnosis`` names the zone's Raft leader, its members and their health.
 """
 
 from __future__ import annotations
@@ -154,10 +157,11 @@ def plan(zone: OneZone, observed: ObservedZone, now: datetime) -> Step:
 
 
 def _plan_staged(zone: OneZone, observed: ObservedZone, now: datetime) -> Step:
-    """Choose the next step, once status.tls needs no change.
+    """Choose the next step, given that no switch between HTTP and HTTPS is due.
 
-    This chooses oned.conf and plans the servers. If they need no change, it plans less urgent work,
-    such as the console, joining a federation, FireEdge and OneFlow.
+    The configuration (oned.conf), the Kubernetes objects and the servers come first. If they need
+    no change, less urgent work is planned, such as the console, joining a federation, FireEdge and
+    OneFlow.
     """
     optional = partial(unless_refused, zone, observed)
     zone, refusal = choose_config(zone, observed)
@@ -204,10 +208,10 @@ def _plan_staged(zone: OneZone, observed: ObservedZone, now: datetime) -> Step:
 
 
 def _with_companions(zone: OneZone, observed: ObservedZone, rest: Rest, now: datetime) -> Step:
-    """Return a change for FireEdge or OneFlow if one is due, or else the wait to report.
+    """Return the step that changes the companion services FireEdge or OneFlow, if one is due.
 
-    That is ``rest``, unless they wait for something and the zone is idle or only has a fenced
-    server.
+    Otherwise return ``rest``, the step that was planned for the zone itself. A companion's ``Wait``
+    replaces ``rest`` if the zone is idle, or only waits for a server that was isolated on purpose.
     """
     diagnosis = diagnose(observed, zone_uuid=zone_uuid(zone, observed))
     steps = plan_companions(zone, observed, diagnosis, partial(plan_drift, zone, observed), now)
@@ -284,7 +288,10 @@ def _prefer_change(*steps: Step | None) -> Step | None:
 def _plan_broken(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> Step | None:
-    """Plan to replace a broken pod, unless the zone is hibernated, Uncertain or split."""
+    """Plan to delete a broken server pod so that it is recreated, or return None.
+
+    Nothing is planned while the zone is hibernated, or its health is Uncertain or SplitBrain.
+    """
     if diagnosis.health in _UNCLEAR or zone.spec.hibernated:
         return None
     return plan_broken_pod(observed, now)
@@ -296,9 +303,10 @@ def _plan_objects(
     diagnosis: Diagnosis,
     now: datetime,
 ) -> Step | None:
-    """Plan to write missing Secrets, then to correct the zone's other Kubernetes objects.
+    """Plan the next change to the zone's Secrets or other Kubernetes objects, or return None.
 
-    During an import's dry run, only that and the objects it needs are planned.
+    Secrets come first. While an import of an OpenNebula database is in its dry run, only the dry
+    run and the objects that it needs are planned.
     """
     if (dry_run := plan_dry_run(zone, observed)) is not None:
         children = build_children(zone, _shape(zone, observed, diagnosis))
@@ -309,7 +317,11 @@ def _plan_objects(
     can_continue = observed.statefulset and observed.authority and observed.authority.fingerprint
 
     def optional(step: Step | None) -> Step | None:
-        """Return the step, or None if it is refused and the CA and StatefulSet already exist."""
+        """Return ``step``, or None to skip it if Kubernetes has refused it.
+
+        No step is skipped until the zone's CA and StatefulSet exist, because all later steps need
+        them.
+        """
         return unless_refused(zone, observed, step) if can_continue else step
 
     if secrets := optional(plan_secrets(zone, observed, servers=servers, now=now)):
@@ -344,7 +356,10 @@ def _servers(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> int
 def _plan_certificates(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> Step | None:
-    """Plan certificate work that is not urgent, only while all members are healthy."""
+    """Plan to drop unused certificates, update the request to cert-manager, or rotate the CA.
+
+    None of this is urgent, so return None while any member is unhealthy.
+    """
     if any(member.name not in diagnosis.healthy for member in diagnosis.members):
         return None
     return (
@@ -386,7 +401,10 @@ def _shape(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Shape
 def _plan_without_quorum(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, shape: Shape
 ) -> Step | None:
-    """Return None if the zone has a quorum. Otherwise plan its missing pods, or else a wait."""
+    """For a zone without a confirmed leader, plan to create its missing pods, or return a ``Wait``.
+
+    Return None if the zone has a leader with a quorum.
+    """
     if diagnosis.is_quorate:
         return None
     step = plan_lost_quorum(zone, observed, diagnosis, shape)
