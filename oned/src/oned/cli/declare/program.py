@@ -204,7 +204,7 @@ DISABLE = Command("disable", "Disable {plural}.", "disabled", method="enable", p
 
 
 def create(template: TemplateFile, *parameters: Parameter) -> Command:
-    """Return the ``create`` command of a resource that is described by a template."""
+    """Declare a ``create`` command that passes a template, then ``parameters``, to ``allocate``."""
     sources = "a file, a pipe or the options" if template.parts else "a file or a pipe"
     description = f"Create {{one}} from {sources}."
     return CREATE._replace(description=description, parameters=(template, *parameters))

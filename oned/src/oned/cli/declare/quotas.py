@@ -50,7 +50,10 @@ def _megabytes(amount: str) -> str:
 
 
 def _limit(quota: _Element, name: str) -> str:
-    """Return the effective limit: the quota's own, or else the default."""
+    """Return the limit ``name``, such as "CPU", of a quota element, or else the default limit.
+
+    "-2" means unlimited, and is also returned if there is no default.
+    """
     limit = quota.findtext(name) or _DEFAULT
     if limit != _DEFAULT:
         return limit
@@ -60,7 +63,10 @@ def _limit(quota: _Element, name: str) -> str:
 
 @functools.lru_cache(maxsize=1)
 def _defaults(root: _Element) -> dict[tuple[str, str | None], _Element]:
-    """Index the default limits in an answer by kind and ID. Cached, since every cell needs them."""
+    """Return the default quota elements in an API answer, keyed by XML tag and object ID.
+
+    An example of a key is ``("DATASTORE", "1")``. The result is cached, since every cell needs it.
+    """
     return {
         (str(quota.tag), quota.findtext("ID")): quota
         for defaults in root
@@ -73,7 +79,8 @@ def _defaults(root: _Element) -> dict[tuple[str, str | None], _Element]:
 def _used_of(name: str, width: int, show: _Show) -> Value:
     """Return a function that formats the usage and limit of ``name`` in a quota, as ``2 /   5``.
 
-    No limit is shown as ``-``. ``show`` formats each number, which is padded to ``width``.
+    An unlimited quota has ``-`` as its limit. ``show`` formats each number, which is padded to
+    ``width``.
     """
 
     def value(quota: _Element) -> str:
@@ -86,9 +93,10 @@ def _used_of(name: str, width: int, show: _Show) -> Value:
 
 
 def _vm_quotas(owner: _Element) -> Iterator[_Element]:
-    """Yield the VM quota elements of a user or group, from a list's XML or the object's own.
+    """Yield the VM quota elements of the user or group ``owner``.
 
-    If VM_QUOTA is empty, an empty quota is first added to the XML, so that the default limits are
+    They are inside ``owner``, or in the following element if ``owner`` comes from a list. If
+    VM_QUOTA is empty, an empty quota is first added to the XML, so that the default limits are
     shown. That is not done for oneadmin.
     """
     quotas = owner.find("VM_QUOTA")
@@ -104,10 +112,17 @@ def _vm_quotas(owner: _Element) -> Iterator[_Element]:
 
 
 def _in_list(value: Value) -> Value:
-    """Return a function that formats one VM quota of a user or group with ``value``."""
+    """Turn ``value``, which formats a VM quota, into a formatter for a user's or group's XML.
+
+    The result formats the VM quota that applies to all clusters, or else the first one. It gives
+    "-" if there is none.
+    """
 
     def shown(owner: _Element) -> str:
-        """Format the owner's VM quota for all clusters, or else its first; "-" if it has none."""
+        """Format the VM quota of a user or group that applies to all clusters.
+
+        Fall back to the first VM quota, or to "-" if there is none.
+        """
         quotas = list(_vm_quotas(owner))
         for quota in quotas:
             if not quota.findtext("CLUSTER_IDS"):

@@ -77,7 +77,11 @@ OPTIONS = (
 
 
 def template(action: str, arguments: Sequence[Scalar]) -> Composed:
-    """Return the parameter that builds the SCHED_ACTION template for ``schedadd`` from options."""
+    """Declare the template parameter of the API method ``schedadd``.
+
+    Its text is built later from the scheduling options: a SCHED_ACTION that runs ``action`` with
+    ``arguments``.
+    """
     return Composed(OPTIONS, partial(_compose, action, ",".join(map(str, arguments))))
 
 

@@ -104,7 +104,9 @@ def share(used: str, total: str, show: Callable[[int], str] = str) -> Value:
     """Return a formatter for usage, such as ``100 / 800 (12%)``. ``show`` formats each amount."""
 
     def value(element: _Element) -> str:
-        """Format ``used / total (percent)``; ``used / -`` without a total, ``-`` without both."""
+        """Format ``used / total (percent)``: ``used / -`` if the total is 0, and ``-`` if both
+        are 0.
+        """
         part = number(element, used)
         whole = number(element, total)
         if whole:

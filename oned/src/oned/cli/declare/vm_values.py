@@ -83,7 +83,11 @@ def disks(vm: _Element) -> list[_Element]:
 
 
 def disk_image(disk: _Element) -> str:
-    """Return the name of a disk's image, or else "CONTEXT", a swap size, or format and size."""
+    """Return the text of a disk's IMAGE column, which is normally the name of its image.
+
+    It is "CONTEXT" for the context CD, the size for a swap disk, and format and size for any other
+    disk without an image.
+    """
     if disk.tag == "CONTEXT":
         return "CONTEXT"
     if text("TYPE")(disk).lower() == "swap":

@@ -43,13 +43,17 @@ _ACTION = (
 
 
 def _sum(show: Callable[[int, int], int], kind: str, unit: int) -> Callable[[_Element], str | None]:
-    """Return a function that formats ``show(total, used)``, summed over a cluster's hosts.
+    """Return a formatter for a cluster's total, occupied or available "CPU" or "MEM" (``kind``).
 
-    ``kind`` is "CPU" or "MEM". Each host's amounts are divided by ``unit``.
+    The formatter divides each host's capacity and allocation by ``unit``, adds them up, and returns
+    ``show(total, used)`` as text. It returns None if no host is listed.
     """
 
     def value(cluster: _Element) -> str | None:
-        """Return the capacity figure of the cluster's hosts, or None if none is listed."""
+        """Sum the capacity and allocation of the cluster's hosts, and format ``show(total, used)``.
+
+        Return None if no host is listed.
+        """
         shares = [
             host.find("HOST_SHARE")
             for host in cluster.iterfind("HOST_POOL/HOST")

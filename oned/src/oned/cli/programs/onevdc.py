@@ -51,7 +51,10 @@ def _count(tag: str, vdc: _Element) -> str:
 
 
 def _commands(noun: str, called: str, *parameters: Argument) -> tuple[Command, Command]:
-    """Declare the commands ``add<noun>`` and ``del<noun>``. ``called`` is used in their help."""
+    """Declare the commands ``add<noun>`` and ``del<noun>``, which take ``parameters``.
+
+    ``called`` names the added or removed object in their help, such as "a group".
+    """
     return (
         Command(f"add{noun}", f"Add {called} to VDCs.", f"{noun} added", parameters=parameters),
         Command(

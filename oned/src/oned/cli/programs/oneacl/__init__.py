@@ -42,7 +42,11 @@ def _words(rule: _Element) -> list[str]:
 
 
 def _mask(number: int, letters: dict[str, str]) -> Value:
-    """Return a function that formats the rule's word at index ``number`` as a mask: ``um--``."""
+    """Return a function that formats a rule's resource types or rights as a mask, like ``um--``.
+
+    ``number`` is the position of that part in the rule's text: 1 for types, 2 for rights.
+    ``letters`` maps each possible name to its letter.
+    """
 
     def value(rule: _Element) -> str:
         """Return a letter for each resource type or right in the rule, and ``-`` for the rest."""
