@@ -98,7 +98,10 @@ class FixtureMemory:
     arrivals: dict[str, datetime] = field(default_factory=dict)
 
     def note_arrivals(self, fixtures: list[AnyFixture], now: datetime) -> dict[str, datetime]:
-        """Record ``now`` for the specs that are new, and return the times of all these fixtures."""
+        """Return, by uid, when each fixture's current spec was first seen.
+
+        For a spec that was not seen before, ``now`` is recorded and returned.
+        """
         uids = (fixture.metadata.uid for fixture in fixtures)
         return {uid: self.arrivals.setdefault(uid, now) for uid in uids}
 
@@ -168,7 +171,11 @@ class FixtureReconciler:
     departures: Departures = field(default_factory=Departures)
 
     async def run_pass(self, namespace: str, name: str) -> Outcome:
-        """Reconcile a zone's fixtures once. The zone need not exist.
+        """Reconcile the fixtures of the zone ``name`` once, and return a summary and when to
+        repeat.
+
+        The zone need not exist. Fixtures with a ``loginSecretRef`` are left to
+        ``handlers.tenants``.
 
         Raises:
             OperatorError: Kubernetes could not be read.
@@ -231,8 +238,9 @@ class FixtureReconciler:
     def pause(self, memory: FixtureMemory, *, busy: int, items: int) -> float:
         """Count a reconciliation in ``memory``, and return the seconds until the next one.
 
-        The pause is shortest if any fixtures were ``busy``, and then doubles. It grows with
-        ``items``, the number of fixtures and objects read.
+        ``busy`` is the number of fixtures that needed work. The pause is shortest if there were
+        any, and doubles with each idle reconciliation, up to a limit. It also grows with ``items``,
+        the number of fixtures and objects read.
         """
         longest = max(self.settings.steady_seconds, SECONDS_PER_ITEM * items)
         # What follows from a change, such as a host's first report, tends to follow soon.

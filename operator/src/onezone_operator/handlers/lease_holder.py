@@ -48,6 +48,11 @@ class LeaseHolder:
     def __init__(
         self, lease: LeaseClient | None, *, clock: Callable[[], float] = time.monotonic
     ) -> None:
+        """Prepare the leader election, which ``run`` starts.
+
+        ``lease`` is None if this is the only replica, which is then always active. ``clock``
+        returns monotonic seconds.
+        """
         self._lease = lease
         self._clock = clock
         self._renewed: float | None = None
@@ -72,7 +77,11 @@ class LeaseHolder:
         return self._problem
 
     async def run(self, work: Callable[[], AbstractAsyncContextManager[None]]) -> None:
-        """Enter ``work`` whenever the Lease is acquired, and exit it when the Lease is lost."""
+        """Enter the context ``work()`` whenever the Lease is acquired, and exit it when it is lost.
+
+        This runs until it is cancelled. If no Lease is configured, the context is entered
+        immediately.
+        """
         lease = self._lease
         if lease is None:
             await _work(work)
@@ -119,7 +128,11 @@ class LeaseHolder:
                         await _wait(lease, current, seconds)
 
     def _unchanged(self, current: LeaseFacts | None) -> float:
-        """Remember the Lease's version, and return the seconds since it was first seen."""
+        """Return for how many seconds this process has seen the Lease at the version of
+        ``current``.
+
+        A new version is remembered, and restarts the count.
+        """
         version = current.version if current is not None else ""
         if version != self._seen:
             self._seen = version
@@ -132,7 +145,10 @@ class LeaseHolder:
         held: LeaseFacts,
         work: Callable[[], AbstractAsyncContextManager[None]],
     ) -> None:
-        """Run the work and renew the Lease until it is lost. Release it on cancellation."""
+        """Run the work and renew the Lease, until it is lost, the work fails, or this is cancelled.
+
+        In each case, block further writes, cancel the work, and try to release the Lease.
+        """
         tasks = Supervisor()
         working = tasks.awaited("work", _work(work))
         try:

@@ -40,10 +40,13 @@ class MemoKeeper:
     budget: int = RESOURCES_MAX
 
     async def update(self, stored: ObservedZone) -> tuple[OneZone, ObservedZone]:
-        """Write outdated memos, and the statuses of restored requests.
+        """Write the memos that are outdated, and the statuses that restored requests have lost.
 
-        Returns the zone and the facts to plan with. They have the recalled statuses, whether or not
-        these could be written.
+        At most ``self.budget`` resources are written, and none if the zone is being deleted.
+
+        Returns:
+            The OneZone and the observations ``stored``, with lost statuses recovered from memos,
+            whether or not they could be written.
         """
         zone, observed = recall(self.zone, stored, self.now)
         if zone.is_deleted:
@@ -76,11 +79,12 @@ class MemoKeeper:
     async def _write(
         self, kind: str, metadata: M, annotations: dict[str, str], status: Manifest | None = None
     ) -> M:
-        """Write any ``status`` and then the memo, and return the resource's latest metadata.
+        """Write a resource's ``status``, if given, and then its memo (``annotations``), if any.
 
-        This uses one unit of ``budget``. Nothing is written if that is spent, or a failed write is
-        not due for a retry. A conflict is ignored; other API errors are reported, and zero the
-        budget.
+        Returns the resource's latest metadata. Decrements ``self.budget``, the number of resources
+        that this reconciliation may still write. Nothing is written if that is 0, or a failed write
+        is not due for a retry. A conflict or a missing resource is ignored. Other API errors are
+        reported, not raised, and set the budget to 0.
         """
         if not (
             (annotations or status) and self.budget and self.failures.is_due(metadata, self.now)

@@ -136,10 +136,10 @@ def note_backups(namespace: str, zone: str, status: BackupStatus | None) -> None
 
 
 def note_fixtures(namespace: str, group: str, fixtures: Iterable[AnyFixture]) -> None:
-    """Export a series for each stalled fixture, and remove the group's other series.
+    """Export a series for each stalled one of ``fixtures``, and remove the group's other series.
 
-    ``group`` names the fixtures that are reconciled together, usually by their zone, which need not
-    exist.
+    Fixtures are resources such as OneHost. ``group`` names those that are reconciled together,
+    usually by their zone, which need not exist.
     """
     stalled = {
         (namespace, fixture.spec.zone_ref.name, fixture.kind, fixture.name, stall.reason)

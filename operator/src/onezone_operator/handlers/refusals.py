@@ -1,4 +1,8 @@
-"""Remembers the steps of one zone that Kubernetes has refused, and when to retry them."""
+"""Remembers the steps of one zone that Kubernetes has refused, and when to retry them.
+
+A *step* is the action of one reconciliation. Its *key* is a string that identifies it across
+retries.
+"""
 
 from __future__ import annotations
 
@@ -39,9 +43,9 @@ class Refusals:
         return {key: failure.refused for key, failure in self._failures.items() if failure.refused}
 
     def note_inputs(self, zone: OneZone, observed: ObservedZone) -> None:
-        """Forget all failures if the spec, the credentials or the token changed since last time.
+        """Forget all failures if the zone's spec, credentials or federation token have changed.
 
-        A user may have corrected their cause.
+        A user may have corrected their cause. The current values are remembered for the next call.
         """
         credentials = observed.objects.get(("Secret", zone.auth_secret_name), {})
         version = credentials.get("metadata", {}).get("resourceVersion")
@@ -53,7 +57,11 @@ class Refusals:
     def note_failure(
         self, key: str, refused: RefusedStep, now: datetime, *, is_answered: bool
     ) -> bool:
-        """Record a failed attempt, and return whether the step counts as refused."""
+        """Record a failed attempt of the step ``key``, and return True if it now counts as refused.
+
+        It counts as soon as the API server has rejected it (``is_answered``), or after
+        ``UNANSWERED_MAX`` attempts without a usable answer.
+        """
         before = self._failures.get(key, _Failure(None, 0, now))
         attempts = before.attempts + 1
         counts = is_answered or before.refused is not None or attempts >= UNANSWERED_MAX
@@ -63,7 +71,9 @@ class Refusals:
         return counts
 
     def due(self, now: datetime) -> set[str]:
-        """Return the refused steps whose pause is over, also if the clock was set back."""
+        """Return the keys of the refused steps whose retry is due, also if the clock was set
+        back.
+        """
         return {
             key
             for key, failure in self._failures.items()

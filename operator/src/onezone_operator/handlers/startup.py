@@ -84,10 +84,12 @@ class Runtime:
             self.wakeups.wake(namespace, name)
 
     def wake_fixtures(self, namespace: str, name: str) -> None:
-        """Queue a reconciliation of zone ``name``'s fixtures, if this operator is active.
+        """Queue a reconciliation of the zone ``name``'s fixtures, if this replica is the active
+        one.
 
-        For ``WITH_LOGIN`` or a tenant's namespace, queue the namespace's fixtures with a login
-        instead.
+        Fixtures are resources such as OneHost. If ``name`` is the placeholder ``WITH_LOGIN``, or
+        the namespace is a tenant's, queue all of the namespace's fixtures that have a
+        ``loginSecretRef`` instead.
         """
         if name == WITH_LOGIN or namespace in self.settings.tenant_namespaces:
             if self.tenant_wakeups is not None:
@@ -276,11 +278,16 @@ class _Backoffs:
     """Endless retry delays, in seconds: kopf would exit after the last one."""
 
     def __iter__(self) -> Iterator[float]:
+        """Return endless retry delays for kopf, which grow from 0.5 to 15 seconds."""
         return itertools.chain((0.5, 1.0, 2.0, 4.0, 8.0), itertools.repeat(15.0))
 
 
 def configure(settings: kopf.OperatorSettings, own: Settings) -> None:
-    """Override kopf's defaults, which are slow and meant for other kinds of handlers."""
+    """Set kopf's timeouts and retries in ``settings``, and turn off the features that are unused.
+
+    These are its Events, its peering and its scanning for new kinds. ``own`` is the operator's
+    settings. kopf's defaults are slow, and meant for other kinds of handlers.
+    """
     settings.posting.enabled = False
     settings.peering.standalone = True
     settings.scanning.disabled = True
