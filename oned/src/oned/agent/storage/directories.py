@@ -39,14 +39,15 @@ async def require(attempt: Attempt, directory: str) -> None:
 
 
 async def mark(attempt: Attempt, directory: str) -> None:
-    """Record that a directory is this VM's."""
+    """Write the directory's ``.owner`` file, which names the order's VM as its owner."""
     await files.replace(attempt.system, f"{directory}/{OWNER}", _owner(attempt))
 
 
 async def claim(attempt: Attempt, directory: str, suffix: str = "") -> None:
-    """Create the VM's directory unless it exists. Another VM's is renamed to ``*.aside-*``.
+    """Create ``directory`` with the order's VM as its owner, unless the VM has it already.
 
-    ``suffix`` is added to the temporary name, to keep hosts apart.
+    Any other directory at that path is first renamed to ``*.aside-*``. ``suffix`` is added to the
+    temporary name, so that hosts on shared storage do not collide.
     """
     system = attempt.system
     scratch = scratch_path(attempt, directory, suffix)
@@ -71,9 +72,12 @@ async def delete(
     suffix: str = "",
     check_unused: Callable[[str], Awaitable[None]] | None = None,
 ) -> None:
-    """Delete the VM's directory, unless ``check_unused`` raises. That of another VM stays.
+    """Delete ``directory`` if it belongs to the order's VM.
 
-    Files that the order does not expect are kept, in a directory that hosts report as an orphan.
+    ``check_unused`` is called with the directory's path, and raises to prevent the deletion. Files
+    that the order does not list as known are kept, with a warning, in a directory ``*.aside-*``,
+    which hosts report as an orphan. ``suffix`` is added to the temporary name, so that hosts on
+    shared storage do not collide.
     """
     await attempt.mounts.space(split(directory)[0])
     system = attempt.system
@@ -151,9 +155,9 @@ def _owner(attempt: Attempt) -> bytes:
 
 
 def scratch_path(attempt: Attempt, directory: str, suffix: str) -> str:
-    """Return a directory's temporary path for creation or deletion.
+    """Return the temporary path that a VM's directory has while it is created or deleted.
 
-    ``suffix`` keeps hosts apart.
+    ``suffix`` is appended, so that hosts on shared storage do not collide.
     """
     return f"{split(directory)[0]}/.{quote(journal.name_of(attempt.order), safe='')}{suffix}"
 
@@ -161,6 +165,7 @@ def scratch_path(attempt: Attempt, directory: str, suffix: str) -> str:
 def _locked(system: System, directory: str) -> AbstractAsyncContextManager[object]:
     """Return a context manager that locks the directory's name on this host.
 
-    Two VMs with the same ID are two subjects, so the subject's lock is not enough.
+    The order's own lock is not enough, because after a restore two different VMs can have the same
+    ID.
     """
     return files.locked(system, journal.lock_path(system, f"{basename(directory)}.directory"))

@@ -31,7 +31,10 @@ def display(location: Location) -> str:
 
 
 def mounts(locations: Iterable[Location | None]) -> list[str]:
-    """Return the directories of those locations that are files which need no SSH."""
+    """Return the parent directory of each location that is a file on this host.
+
+    Skip all others, and None.
+    """
     local_files = (
         location
         for location in locations
@@ -43,10 +46,12 @@ def mounts(locations: Iterable[Location | None]) -> list[str]:
 async def publish(
     attempt: Attempt, target: Location, write: Callable[[str], Awaitable[None]]
 ) -> None:
-    """Call ``write`` with a temporary path, then sync that file and rename it to ``target``.
+    """Call ``write`` with a temporary path, then sync that file and rename it to ``target``,
+    replacing any file there.
 
-    A complete copy from an earlier attempt at the order is reused. After ``Failed`` or
-    ``Superseded``, the order's temporary files are deleted.
+    A complete copy from an interrupted run of the same order is reused. Otherwise all unfinished
+    copies of ``target`` are deleted first. After ``Failed`` or ``Superseded``, the order's
+    temporary files are deleted.
     """
     system = attempt.system
     host = target["host"]

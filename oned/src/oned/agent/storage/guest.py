@@ -40,10 +40,10 @@ class Guest:
             await self._thaw()
 
     async def copy_to(self, path: str, disk_format: str) -> None:
-        """Copy the disk into an existing file that has the same size and backing file.
+        """Copy the disk into the existing file ``path``, which has the same size and backing file.
 
-        The copy has the disk's content at the end, when the guest's file systems are briefly
-        frozen.
+        The guest keeps running. The copy shows the disk as of the moment when copying ends, for
+        which the guest's file systems are frozen if it has a guest agent.
         """
         attempt = self.attempt
         libvirt = self.attempt.system.facet(MIGRATIONS)

@@ -55,16 +55,25 @@ class Store(Protocol):
         """Raise ``Failed`` unless the directory is this VM's and no later epoch owns it."""
 
     async def activate(self) -> None:
-        """Check the directory as ``require`` does, and lock out earlier epochs for good."""
+        """Take the VM's directory over for this placement, which permanently locks out earlier
+        ones.
+
+        Raises ``Failed`` if the directory is not this VM's, or a later placement owns it.
+        """
 
     async def create(self, disk: Disk) -> None:
         """Create an empty volume or clone an image. An existing volume stays as it is."""
 
     async def delete(self, name: str) -> None:
-        """Delete a volume and its unfinished copies, but never its image."""
+        """Delete the disk ``name`` and its unfinished copies, but never the image that it came
+        from.
+        """
 
     async def delete_all(self) -> None:
-        """Delete the VM's directory, except files unknown to the order. Another VM's stays."""
+        """Delete the VM's directory, unless it belongs to another VM.
+
+        Files that the leader's order does not list as known are kept.
+        """
 
 
 class Tracked(Protocol):
@@ -72,14 +81,18 @@ class Tracked(Protocol):
 
     @property
     def open_file(self) -> DiskFile | None:
-        """The file that a guest has open, if only libvirt's backup job can copy the disk."""
+        """The disk's file if a running guest has it open, so that libvirt's backup job must copy
+        it; otherwise None.
+        """
 
     @property
     def exports_checkpoint(self) -> bool:
         """Whether ``export`` reads the checkpoint, so that even a full backup needs one."""
 
     async def checkpoints(self) -> dict[str, bool] | None:
-        """Return by name whether each checkpoint is valid, or None if the disk supports none."""
+        """Return a map from the name of each checkpoint to whether it is valid, or None if the
+        disk supports none.
+        """
 
     async def add(self, name: str) -> None:
         """Create a checkpoint with this name."""
@@ -145,7 +158,11 @@ class Volume(ABC):
 
     @abstractmethod
     async def delete(self) -> None:
-        """Delete the volume and its unfinished copies, but not its image or unexpected data."""
+        """Delete the disk and its unfinished copies.
+
+        The image that it came from is kept, and so is data that the leader's order does not list as
+        known.
+        """
 
     @abstractmethod
     async def track(self, device: str) -> Tracked:
@@ -177,7 +194,10 @@ class Volume(ABC):
         raise NotImplementedError
 
     async def activate(self, *, is_open: bool) -> None:  # noqa: B027
-        """Take the disk over, and lock out earlier epochs. ``is_open``: the guest runs here."""
+        """Take the disk over for this placement, and lock out earlier ones. By default, do nothing.
+
+        ``is_open`` means that the guest already runs on this host.
+        """
 
     async def deactivate(self) -> None:  # noqa: B027
         """Release the disk when the VM leaves this host.
@@ -186,10 +206,14 @@ class Volume(ABC):
         """
 
     async def evict(self) -> None:  # noqa: B027
-        """Revoke a fenced host's hold on the disk, so that ``activate`` can follow."""
+        """Revoke the access of the VM's former host, which was fenced, so that this host can
+        activate the disk.
+
+        By default, do nothing.
+        """
 
     async def adopt(self) -> None:  # noqa: B027
-        """Mark a volume of OpenNebula as this VM's."""
+        """Record this VM as the owner of a disk that OpenNebula created. By default, do nothing."""
 
 
 class Exports(NamedTuple):
@@ -230,12 +254,19 @@ class Backend(ABC):
 
     @abstractmethod
     async def measure(self, mounts: Mounts, query: Measure) -> Result:
-        """Return a datastore's ``space``, and its ``orphans`` if the query lists the known VMs."""
+        """Return a result with a datastore's ``space``.
+
+        If the query lists the known VMs, the result also has ``orphans``: the names of data that
+        belongs to none of them.
+        """
 
     async def diagnose(self, mounts: Mounts, place: Measure) -> list[str]:
-        """Return why this host cannot use a datastore's volumes, or raise it. Change nothing.
+        """Check that this host can use a datastore, and return a message for each problem.
 
-        Each finding is as in ``oned.agent.protocol.checks``.
+        Change nothing.
+
+        A problem may also be raised, as ``Failed`` or ``Unavailable``. By default, this only
+        measures the datastore.
         """
         await self.measure(mounts, place)
         return []
@@ -266,7 +297,11 @@ class Backend(ABC):
 
     @abstractmethod
     async def open_image(self, attempt: Attempt, image: Location, disk_format: str) -> Content:
-        """Return the data of an image that no VM uses, or raise ``Failed`` if it is another's."""
+        """Return the ``Content`` through which the data and snapshots of an image that no VM uses
+        are changed.
+
+        Raises ``Failed`` if the volume at ``image`` belongs to another image or VM.
+        """
 
     @asynccontextmanager
     async def reading(self, attempt: Attempt, image: Location) -> AsyncIterator[None]:  # noqa: ARG002
@@ -274,10 +309,17 @@ class Backend(ABC):
         yield
 
     async def release_image(self, attempt: Attempt, image: Location) -> None:  # noqa: B027
-        """Give up an image that an interrupted order was reading on this host."""
+        """End this host's access to an image that an interrupted order was reading.
+
+        By default, do nothing.
+        """
 
     async def abandon_image(self, attempt: Attempt, image: Location) -> None:  # noqa: B027
-        """Clean up after an ``export`` to this image, which a fenced host may have begun."""
+        """Clean up after an interrupted export of a disk to ``image``, even one that a fenced host
+        began.
+
+        By default, do nothing.
+        """
 
     async def export_image(self, attempt: Attempt, image: Location, path: str) -> None:
         """Copy an image to a new file. The default is for images that are files."""

@@ -1,8 +1,8 @@
-"""Finds the data that an order does not expect, and so must not delete.
+"""Finds the data that a leader's order does not expect, and so must not delete.
 
-An order that deletes lists the disks, snapshots and files that the zone's database has: see
+An order that deletes data has a list of the disks, snapshots and files in the zone's database: see
 ``oned.agent.protocol.expectations``. Other data is *unexpected*, as after a restore of an older
-database. If an order has no such list, nothing is.
+database. If an order has no such list, no data counts as unexpected.
 """
 
 from __future__ import annotations
@@ -31,7 +31,10 @@ _DISPOSABLE = re.compile(
 
 
 def snapshots(attempt: Attempt, disk: str, names: Iterable[str]) -> list[str]:
-    """Return those of a disk's snapshot names that are not IDs which the zone has assigned."""
+    """Return the unexpected ones among the snapshot ``names`` of ``disk``.
+
+    A name is expected if it is a number below the disk's next snapshot ID.
+    """
     if (expected := _expected(attempt)) is None:
         return []
     next_id = expected["disks"].get(disk, 0)
@@ -64,7 +67,12 @@ async def files(attempt: Attempt, directory: str) -> list[str]:
 
 
 async def delete_the_rest(attempt: Attempt, directory: str) -> None:
-    """Delete all but the unexpected files of a former directory of a VM, and report those."""
+    """Delete everything but the unexpected files from a VM's former directory, and warn about the
+    kept ones.
+
+    If a system snapshot is unexpected, only hidden files are deleted, because its data is inside
+    the disks.
+    """
     system = attempt.system
     kept = await files(attempt, directory)
     # A system snapshot's data is inside the disks.
@@ -88,7 +96,10 @@ async def report(attempt: Attempt, names: list[str], place: str) -> None:
 
 
 async def new_name(attempt: Attempt, name: str, infix: str) -> str:
-    """Return a unique name for unknown data that is in the way, and add a warning that says so."""
+    """Return ``name`` with ``infix`` and a unique suffix, as the new name for unexpected data.
+
+    The caller renames the data. This adds a warning with both names to the order's result.
+    """
     renamed = f"{name}{infix}{attempt.unique_name()}"
     await attempt.warn(f"Kept an unknown {name} as {renamed}")
     return renamed

@@ -50,7 +50,11 @@ class CephBackend(Backend):
             await attempt.system.facet(CEPH)(cluster, attempt.lock).provide_secret()
 
     async def measure(self, mounts: Mounts, query: Measure) -> Result:
-        """Return a datastore's ``space``, and its ``orphans`` if the query lists the known VMs."""
+        """Return a result with the ``space`` of a datastore's pool.
+
+        If the query lists the known VMs, the result also has up to ``ORPHANS_MAX`` ``orphans``: the
+        disks of other VMs, and RBD images that were renamed to ``*.aside-*``.
+        """
         cluster = mounts.system.facet(CEPH)(cluster_of(query))
         pool = query["directory"]
         result = Result(outcome="done", space=await cluster.space(pool))
@@ -82,7 +86,11 @@ class CephBackend(Backend):
         await adoption.claim(attempt, work["image"])
 
     async def open_image(self, attempt: Attempt, image: Location, disk_format: str) -> RbdContent:  # noqa: ARG002
-        """Return the data of an image that no VM uses, or raise ``Failed`` if it is another's."""
+        """Return the object through which the data and snapshots of an image that no VM uses are
+        changed.
+
+        Raises ``Failed`` if another image or VM of this zone owns the RBD image.
+        """
         await RbdImage(attempt, image).require_no_other_owner()
         return RbdContent(attempt, image, None)
 

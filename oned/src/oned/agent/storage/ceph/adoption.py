@@ -15,9 +15,12 @@ from oned.agent.storage.files.adoption import write_lock
 
 
 async def claim(attempt: Attempt, location: Location) -> None:
-    """Mark an ownerless RBD image with its owner, and record which images have its old snapshots.
+    """Store the owner (the zone, and the VM or image) in the metadata of an RBD image that
+    OpenNebula created.
 
-    Raises ``Failed`` if the image is missing or has another owner.
+    Also store the names of the RBD images in which OpenNebula's reverts left its older snapshots.
+    Do nothing if it has the right owner already. Raises ``Failed`` if it is missing or has another
+    owner.
     """
     image = RbdImage(attempt, location)
     metadata = await image.metadata()

@@ -37,6 +37,7 @@ async def add(attempt: Attempt, work: Blocklist) -> Result:
 
 
 async def remove(attempt: Attempt, work: Blocklist) -> Result:
+    """Remove ``work["addresses"]`` from the blocklist of each cluster in ``work``."""
     for cluster in _clusters(attempt, work):
         for entry in map(_entry, work["addresses"]):
             await attempt.check()
@@ -50,9 +51,11 @@ def _clusters(attempt: Attempt, work: Blocklist) -> list[Cluster]:
 
 
 def _lacking(entries: list[str], listed: dict[str, int]) -> list[str]:
-    """Return the entries that are not ``listed``, or have under half of their lifetime left.
+    """Return the ``entries`` that are not in the blocklist, or expire within half of
+    ``LIFETIME_SECONDS``.
 
-    No restart of a VM has relied on an entry that expires so soon.
+    ``listed`` has the remaining seconds of each entry in the blocklist. A short-lived entry is safe
+    to replace, because no VM was restarted in reliance on it.
     """
     return [entry for entry in entries if listed.get(entry, 0) < LIFETIME_SECONDS // 2]
 

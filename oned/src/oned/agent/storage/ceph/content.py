@@ -64,7 +64,11 @@ class RbdContent:
             await self._image.remove_former_snapshot(former)
 
     async def export(self, image: Location, snapshot: int | None) -> None:
-        """Copy a snapshot or the present content to a standalone image. A guest may be writing."""
+        """Copy a snapshot, or for None the present content, to the standalone RBD image ``image``,
+        unless that exists.
+
+        An interrupted revert is finished first. A running guest may be writing to the disk.
+        """
         await self.settle()
         await RbdImage(self._attempt, image).publish(partial(self._copy, snapshot))
         await self._image.remove_snapshots(EXPORT)
@@ -94,8 +98,11 @@ class RbdContent:
             await self._cluster.create_snapshot(snapshot)
 
     async def _former(self) -> dict[str, str]:
-        """Map short to full names for the snapshots that OpenNebula's reverts left in other
-        images.
+        """Return this image's snapshots that are stored in other RBD images, as a map from ``N`` to
+        ``pool/image@N``.
+
+        OpenNebula reverts by renaming the image and cloning a snapshot, which leaves the older
+        snapshots in the renamed image.
         """
         return await self._image.former_snapshots(await self._image.metadata())
 

@@ -62,6 +62,9 @@ def _steps(paths: Sequence[str], target: str) -> Generator[bool, None, None]:
 
 class _Export:
     def __init__(self, file: BinaryIO, disk: BinaryIO) -> None:
+        """Prepare to read the export or diff in ``file``, and to write its data to the raw
+        ``disk``.
+        """
         self._file = file
         self._disk = disk
         self._snapshot = b""
@@ -69,7 +72,8 @@ class _Export:
     def apply(self) -> Iterator[bool]:
         """Write this export or diff to the raw file, yielding True after each chunk.
 
-        An export is applied only up to the snapshot of its backup.
+        A full export is applied only up to the snapshot that OpenNebula took for the backup,
+        without later writes.
         """
         banner = self._line()
         if banner != _IMAGE:

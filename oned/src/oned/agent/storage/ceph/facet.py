@@ -25,7 +25,10 @@ class Cluster(Protocol):
         """Return the names of the images in a pool, without the pool's name."""
 
     async def metadata(self, image: str) -> dict[str, str] | None:
-        """Return an image's metadata, or None if it is missing. Clones and copies inherit it."""
+        """Return an image's metadata, or None if the image is missing.
+
+        Clones and copies inherit the metadata.
+        """
 
     async def set_metadata(self, image: str, key: str, value: str) -> None: ...
 
@@ -76,7 +79,10 @@ class Cluster(Protocol):
         """Copy an image to a new raw file, with its holes."""
 
     async def back_up(self, snapshot: str, since: str, path: str) -> None:
-        """Copy a snapshot to a new qcow2 file; with ``since``, only its changes after that one."""
+        """Copy a snapshot to a new qcow2 file at ``path``.
+
+        If ``since`` names an earlier snapshot, copy only the changes between the two.
+        """
 
     async def flatten(self, image: str) -> None:
         """Make a clone independent of its parent. A guest may be writing."""
@@ -88,7 +94,10 @@ class Cluster(Protocol):
         """Give the image the snapshot's content and size."""
 
     async def remove(self, image: str) -> None:
-        """Delete an image without snapshots, or its remains. ``Unavailable`` while it is open."""
+        """Delete an image that has no snapshots, or finish its interrupted deletion.
+
+        Raises ``Unavailable`` while a client has the image open.
+        """
 
     # An address is ``IP:0/NONCE`` for one client, and ``IP:0/0`` for all clients on a host.
 

@@ -45,6 +45,10 @@ async def create(attempt: Attempt, work: Work) -> Result:
 
 
 async def remove(attempt: Attempt, work: Work) -> Result:
-    """Delete the RBD image and its staging file."""
+    """Delete the RBD image with its snapshots, and its staging file.
+
+    An RBD image with another owner stays. One with snapshots that the zone's database lacks is
+    renamed instead.
+    """
     await RbdImage(attempt, work["volume"]).delete()
     return await images.remove(attempt, Remove(action="remove", path=work["path"]))
