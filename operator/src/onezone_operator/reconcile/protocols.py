@@ -9,6 +9,9 @@ forward calls. So a switch has three stages, and the way back is the same:
 
 The next stage is derived from the pods and the servers' reports. It is written to the status before
 anything acts on it, and all builders and clients read it from there, as ``OneZone.api``.
+
+To *plan* an action is to return a ``Step`` that describes it, which the caller executes. A *wait*
+is a step that changes nothing, and tells the user why.
 """
 
 from __future__ import annotations
@@ -111,7 +114,12 @@ def _advance(
 
 
 def _wait_for_level(diagnosis: Diagnosis) -> Wait | None:
-    """Return a ``Wait`` until a leader reports zone level ``BOTH_LEVEL`` or higher, then None."""
+    """Return None if the leader reports a zone level that supports both protocols, or else a
+    ``Wait``.
+
+    The *level* is the version of features and formats that all servers support. It must be at least
+    ``BOTH_LEVEL``.
+    """
     if diagnosis.leader is None:
         return _wait("a leader")
     level = diagnosis.leader.level
@@ -172,7 +180,10 @@ def _wait_for_servers(
 def _unmoved_clients(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> Iterator[str]:
-    """Yield a phrase for each thing to wait for before the servers may drop the old scheme."""
+    """Yield a description of each thing that keeps the servers from dropping the old protocol.
+
+    Examples are "the restart of FireEdge and OneFlow" and "the end of a running backup".
+    """
     leader = diagnosis.leader
     drift = partial(plan_drift, zone, observed)
     if leader is None:

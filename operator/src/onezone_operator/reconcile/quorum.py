@@ -1,7 +1,8 @@
-"""Diagnoses a zone: its leader, its members, and whether they have a quorum.
+"""Diagnoses a zone, a Raft cluster: its leader, its members, and whether they have a quorum.
 
-Two sources must agree before anything is changed: the leader's view of its followers, and the
-reports of a majority of the servers. Otherwise the zone is Uncertain, and nothing is forced.
+A *report* is one server's answer to ``/status``. A leader is *confirmed* if two sources agree: its
+own view of its followers, and the reports of a majority of the voters. Otherwise the zone is
+Uncertain, and nothing is forced.
 """
 
 from __future__ import annotations
@@ -74,7 +75,7 @@ class Diagnosis:
 
     @property
     def is_quorate(self) -> bool:
-        """Whether there is a leader with a confirmed quorum: only then may anything be changed."""
+        """Whether the zone has a leader that a majority of the voters confirms."""
         return self.leader is not None
 
     @property
@@ -94,7 +95,12 @@ def majority(voters: int) -> int:
 
 
 def diagnose(observed: ObservedZone, *, zone_uuid: str | None) -> Diagnosis:
-    """Diagnose the zone from the reports of the servers that have its ``zone_uuid``."""
+    """Return the zone's health, leader and members, as derived from the servers' reports.
+
+    Servers that have no database or are fenced (isolated on purpose) are ignored. So are those with
+    another UUID than ``zone_uuid``, if that is given, except that a second leader among them counts
+    as a split brain.
+    """
     reports = {
         name: report
         for name, report in observed.reports.items()
@@ -122,10 +128,11 @@ def _is_split(reports: Iterable[ServerReport]) -> bool:
 
 
 def _with_leader(leader: ServerReport, reports: Mapping[str, ServerReport]) -> Diagnosis:
-    """Diagnose a zone in which ``leader`` claims to lead: Healthy, Partial or Uncertain.
+    """Diagnose a zone in which the server ``leader`` claims to lead.
 
-    It is Uncertain unless a majority of voters follow that server, and it is in contact with a
-    majority.
+    The health is Uncertain unless a majority of the voters report following that server, and it
+    reports contact with a majority. Then it is Healthy if all members follow and are caught up, or
+    else Partial.
     """
     voters = [member for member in leader.members if member.voter]
     following = {member.name for member in leader.members if _is_following(member, leader, reports)}

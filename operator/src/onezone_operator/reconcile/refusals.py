@@ -4,6 +4,9 @@ A *refusal* is the rejection of a step, for example by a quota or an admission p
 controller's failure to create a pod or assign an address. A refused step becomes a ``Wait``, which
 blocks the steps after it. Where those do not need it, the plan drops it with ``unless_refused``.
 ``handlers.refusals`` stores and retries refused steps.
+
+A *step* is one planned action of the operator. A *wait* is a step that changes nothing, and tells
+the user why.
 """
 
 from __future__ import annotations
@@ -63,7 +66,10 @@ def step_key(part: Step) -> str:
 
 
 def find_refusal(zone: OneZone, observed: ObservedZone, step: Step | None) -> Wait | None:
-    """Return the wait that replaces a step which is refused, or which needs a refused one."""
+    """Return a ``Wait`` to use instead of ``step`` if it was refused or needs a refused step.
+
+    Return None if the step may be executed, or is None.
+    """
     if step is None or not observed.refused_steps:
         return None
     for part in split_step(step):
@@ -95,7 +101,10 @@ def plan_refused_jobs(zone: OneZone, observed: ObservedZone) -> Step | None:
 
 
 def holds_servers(zone: OneZone, observed: ObservedZone, part: Step) -> bool:
-    """Whether new pods of the servers would be wrong, or could not start, without this step."""
+    """Return True if a refusal of the step ``part`` must also block scaling and rollouts.
+
+    That is so if new server pods would be misconfigured, or could not start, without that step.
+    """
     match part:
         case ApplyObjects(manifests=(manifest,)):
             key = _key(manifest)
@@ -128,13 +137,17 @@ def _changes_servers(zone: OneZone, observed: ObservedZone, part: Step) -> bool:
 
 
 def needs_more_pods(zone: OneZone, observed: ObservedZone, step: RegisterMember) -> bool:
-    """Whether the StatefulSet has to grow for this server."""
+    """Return True if the StatefulSet must be scaled up to have a pod for ``step.server``."""
     ordinal = naming.server_ordinal(zone.name, step.server) or 0
     return observed.statefulset is not None and ordinal >= observed.statefulset.replicas
 
 
 def explain_refusals(zone: OneZone, observed: ObservedZone, step: Step, now: datetime) -> Step:
-    """Return ``step``, or a ``Wait`` that names the refusal which is blocking progress."""
+    """Return a ``Wait`` that names a refusal in place of ``step``, or else ``step`` itself.
+
+    The step is replaced if it is refused or needs a refused step, if it waits for a server whose
+    StatefulSet cannot create pods, or if it is ``Nothing`` while anything is refused.
+    """
     if isinstance(step, Nothing):
         return next(iter(_list_refusals(observed, now)), step)
     if step.awaited in _AWAITS_PODS:
@@ -143,9 +156,9 @@ def explain_refusals(zone: OneZone, observed: ObservedZone, step: Step, now: dat
 
 
 def judge_admission(zone: OneZone, observed: ObservedZone, now: datetime) -> dict[str, Verdict]:
-    """Return the condition Admitted by its type, which is False while anything is refused.
+    """Return ``{"Admitted": verdict}``, a status condition that is False while anything is refused.
 
-    The result is empty for a zone that has never had a refusal.
+    Return {} if nothing is refused and the zone's status does not have that condition yet.
     """
     if waits := _list_refusals(observed, now):
         messages = list(dict.fromkeys(wait.message for wait in waits))

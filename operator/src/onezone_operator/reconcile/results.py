@@ -1,6 +1,8 @@
-"""Restates the result of a finished task or backup whose status would mislead kstatus.
+"""Plans to refresh the conditions of a finished OneZoneTask or OneZoneBackup (a *request*).
 
-Either its spec has changed since, or it failed under an operator that did not write Stalled.
+GitOps tools judge a resource by the rules of kstatus. They would misread a request whose spec has
+changed since it finished, or that failed under an older operator, which did not write the condition
+Stalled.
 """
 
 from __future__ import annotations
@@ -17,7 +19,9 @@ from onezone_operator.reconcile.verdict import Verdict, progress
 
 
 def plan_results(zone: OneZone, observed: ObservedZone, now: datetime) -> Step | None:
-    """Plan to refresh the outdated conditions of one finished task or backup, or return None."""
+    """Return the step that refreshes the first finished request with outdated conditions, or
+    None.
+    """
     for task in observed.tasks:
         if fields := _restated(task, now):
             return ReportTask(task, task.status.model_copy(update=fields))

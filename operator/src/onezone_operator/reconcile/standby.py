@@ -12,10 +12,10 @@ from onezone_operator.reconcile.steps import PromoteStandby, Wait, rounded_lag
 
 
 def plan_promotion(zone: OneZone, diagnosis: Diagnosis) -> PromoteStandby | None:
-    """Return the step that promotes the standby if the spec asks for it, or else None.
+    """Return the step that makes the standby an active zone, if spec.standby.promote is set.
 
-    A planned promotion waits for the primary's handover. The zone itself checks that promotion is
-    safe.
+    Return None if it is unset, if no leader reports a standby, or if the mode is Planned and the
+    primary has not handed over yet. The zone itself checks that promotion is safe.
     """
     spec = zone.spec.standby
     leader = diagnosis.leader

@@ -17,7 +17,12 @@ from onezone_operator.reconcile.steps import (
 
 
 def plan_steady(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Step:
-    """Return a ``Wait`` for whatever is still pending, or ``Nothing`` if the zone is as desired."""
+    """Return the step ``Nothing`` if the zone is as desired, or a ``Wait`` that says what is
+    pending.
+
+    That may be an unready server, the StatefulSet's controller, a standby zone's problem, or a
+    server that is isolated by spec.fencedServers.
+    """
     fenced = fenced_servers(observed)
     for member in diagnosis.members:
         if member.name in fenced:

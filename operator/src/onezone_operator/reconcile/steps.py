@@ -26,9 +26,9 @@ _LAG_SHOWN = 64
 
 
 def rounded_lag(lag: int) -> int:
-    """Round a lag to 0 below 64, else up to a power of two.
+    """Round a replication lag for the status: to 0 if it is below 64, or else up to a power of two.
 
-    Otherwise a busy zone's status would be rewritten in every reconciliation.
+    With exact figures, a busy zone's status would be rewritten in every reconciliation.
     """
     return 0 if lag < _LAG_SHOWN else 1 << (lag - 1).bit_length()
 

@@ -81,9 +81,10 @@ def plan_finished_tasks(observed: ObservedZone, now: datetime) -> Step | None:
 def plan_task(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> Step | None:
-    """Plan the next step of a HandOver, ReleaseLeader or ReplaceServer task.
+    """Return the next step of the active HandOver, ReleaseLeader or ReplaceServer task.
 
-    Requires a quorum. Returns None if there is no such task, or if it needs the rest of the plan.
+    Return None if there is no such task, if the zone has no confirmed leader, or if the task only
+    waits for work that other planners do, such as starting a pod.
     """
     task = active_task(observed)
     if task is None or diagnosis.leader is None:
@@ -138,7 +139,9 @@ def _plan_hand_over(
 
 
 def _who_leads(task: OneZoneTask, leader: str, fitness: Fitness) -> str:
-    """Return the success message of a HandOver task, with any caveat on the leader's fitness."""
+    """Return the success message of a HandOver task, which names ``leader`` and warns of its
+    faults.
+    """
     text = f"{leader} leads" if task.is_started else f"{leader} leads already"
     return text + qualify(leader, fitness, is_asked_to_stay=bool(task.spec.despite))
 
@@ -255,7 +258,11 @@ def _begin_replacement(
 def _plan_volume_deletion(
     observed: ObservedZone, task: OneZoneTask, *, ordinal: int, zone: OneZone, leader: str
 ) -> Step | None:
-    """Plan to delete the old PVC and its pod, or to wait for that. Return None once it is gone."""
+    """Return the step that deletes the old PVC and the pod of the server that ``task`` replaces.
+
+    Return a ``Wait`` while they are terminating, and None once that PVC is gone. The deletion of a
+    pod on a lost node is forced.
+    """
     server = str(task.spec.server)
     volume = observed.volume(naming.volume_name(zone.name, ordinal))
     if volume is None or not task.status.volume_uid or volume.uid != task.status.volume_uid:
@@ -295,7 +302,8 @@ def _unfinished(diagnosis: Diagnosis, server: str) -> str:
 def start(task: OneZoneTask, message: str, now: datetime, **record: Any) -> ReportTask:
     """Return the step that marks the task as running, and stores ``record`` in its status.
 
-    This records the task's parameters before the zone is changed.
+    ``record`` has further status fields, such as ``server``. So the task's parameters are saved
+    before the zone is changed.
     """
     running = Verdict("Unknown", "Running", message)
     return _status_step(task, running, now, started_at=timestamp(now), **record)
@@ -334,7 +342,10 @@ def report(
 def _status_step(
     task: OneZoneTask, verdict: Verdict, now: datetime, *, is_refused: bool = False, **record: Any
 ) -> ReportTask:
-    """Return the step that writes ``verdict`` and the fields in ``record`` to the task's status."""
+    """Return the step that writes the task's status, with ``verdict`` as its condition Succeeded.
+
+    ``record`` has further status fields to set. ``is_refused`` sets the condition Stalled.
+    """
     if "preview" in record:
         record["preview"] = [line[:TEXT_MAX] for line in record["preview"]]
     fields = task.status.model_dump() | record | progress(task, verdict, now, is_refused=is_refused)
