@@ -59,10 +59,12 @@ class Declared(Protocol):
     """What is needed of a ``Kind``."""
 
     @property
-    def root(self) -> str: ...
+    def root(self) -> str:
+        """The root XML tag of a kind's bodies, such as "VM"."""
 
     @property
-    def elements(self) -> Sequence[Element]: ...
+    def elements(self) -> Sequence[Element]:
+        """The declared children of the root, in the order in which they are stored."""
 
 
 def _uncaptured(pattern: str) -> str:
@@ -71,7 +73,10 @@ def _uncaptured(pattern: str) -> str:
 
 
 def _pattern(element: Element) -> str:
-    """Return a pattern, with one group, for an element's usual form or else its ordinary XML."""
+    """Return a regular expression with one group that matches ``element``.
+
+    This is the element's usual form if it has one. Otherwise the group captures the whole element.
+    """
     if element.usual:
         return element.usual.pattern
     # Outside of CDATA, the next mention of its name must be its end tag.
@@ -124,6 +129,12 @@ class BodyPath:
     """
 
     def __init__(self, kind: Declared | None, path: str) -> None:
+        """Prepare to find the elements at ``path`` below the root of a body of ``kind``.
+
+        A step may be ``A|B``, and ``**/NAME`` matches at any depth. If ``kind`` is None, the path
+        applies to any stored XML. Otherwise, raise ``ValueError`` if the kind does not declare the
+        first step.
+        """
         self._steps = path.removeprefix(_ANY_DEPTH).split("/")
         self._names = [step.split("|") for step in self._steps]
         self._openings = [f"<{name}>" for name in self._names[-1]]
@@ -150,7 +161,10 @@ class BodyPath:
 
     @cached_property
     def _trail(self) -> re.Pattern[str]:
-        """A pattern from the first step's element, which it captures, to the end of the body."""
+        """A pattern that matches from the element of the path's first step to the end of the body.
+
+        Group 1 captures that element.
+        """
         element, *after = self._elements[self._at :]
         own = rf"{_uncaptured(_pattern(element))}|<{element.tag}/>"
         return re.compile(rf"({own}){_skipping(after)}</\w++>\Z")
@@ -284,7 +298,10 @@ class BodyPath:
         return f"{body[: span[0]]}{new}{body[span[3] :]}" if span else body
 
     def cut(self, body: str) -> tuple[str, str]:
-        """Return the body without the first element's content, and that content."""
+        """Cut the content out of the first element at this path, and keep its tags.
+
+        Return (remaining body, content), or (body, "") if there is no such element.
+        """
         _, start, end, _ = self.first(body) or (0, 0, 0, 0)
         return body[:start] + body[end:], body[start:end]
 
@@ -412,9 +429,10 @@ class UsualBodies:
     def __init__(
         self, root: str, elements: Sequence[Element], mostly_same: Collection[str] = ()
     ) -> None:
-        """Compile one pattern for entire bodies, if all elements have a usual form.
+        """Compile one pattern for entire bodies, if all ``elements`` have a usual form.
 
-        The tags in ``mostly_same`` need none: their elements are parsed, and the results cached.
+        Elements whose tag is in ``mostly_same`` need no usual form: they are parsed, and the
+        results are cached. Without a pattern, ``read`` always returns None.
         """
         self._cut = {it.tag: it.name for it in elements[:-1] if it.is_template}
         forms = [_form(it) if it.tag in mostly_same else it.usual for it in elements]

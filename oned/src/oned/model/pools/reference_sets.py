@@ -112,12 +112,14 @@ class ReferenceSet(MutableSet[int]):
         return (stored - self.removed) | self.added | self.inline
 
     def add(self, value: int) -> None:
+        """Add an ID in memory. Its row is written when the owner is stored."""
         if value in self.removed:
             self.removed.remove(value)
         elif value not in self:
             self.added.add(value)
 
     def discard(self, value: int) -> None:
+        """Remove an ID in memory, if present. Its row is deleted when the owner is stored."""
         if value in self.added or value in self.inline:
             self.added.discard(value)
             self.inline.discard(value)

@@ -54,8 +54,9 @@ def printable(text: str, length: int = 4000) -> str:
 def leaves(body: str) -> dict[str, list[str]]:
     """Return the texts of all childless elements in a body, by path.
 
-    Each is listed under its absolute path, such as ``/VM/TEMPLATE/CPU``, and its suffixes,
-    ``TEMPLATE/CPU`` and ``CPU``. A suffix that several paths share stands for the first one.
+    Each list of texts appears under its absolute path, such as ``/VM/TEMPLATE/CPU``, and under the
+    suffixes ``TEMPLATE/CPU`` and ``CPU``. If several paths end in the same suffix, the suffix has
+    the texts of the first path only.
     """
     by_path: dict[str, list[str]] = {}
 

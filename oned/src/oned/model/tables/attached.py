@@ -36,7 +36,10 @@ class Attached(Table[OfUser | OfGroup]):
         return row.body if row else None
 
     def read_all(self, reader: Reader, oids: Iterable[int]) -> dict[int, str]:
-        """Return the bodies that exist, by id."""
+        """Return the stored XML of the users or groups ``oids``, by ID.
+
+        Those without a row are omitted.
+        """
         numbers = ", ".join([str(int(oid)) for oid in oids])
         rows = reader.rows(f"{self._select} WHERE {self.key[0]} IN ({numbers})")
         return {int(row[0] or 0): str(row[1]) for row in rows}

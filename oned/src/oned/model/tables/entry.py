@@ -89,9 +89,10 @@ def encode(change: Change, stamp: Stamp | None = None) -> bytes:
 
 
 def stamp_of(data: bytes) -> Stamp | None:
-    """Return the proposal time and archive index that a log entry is stamped with, or None.
+    """Return the ``Stamp`` at the end of the encoded log entry ``data``, or None if it has none.
 
-    Only the entry's end is read.
+    A stamp has the time when the entry was proposed, and the last log index known to be archived
+    then.
     """
     match = _STAMP.search(data[-STAMP_BYTES:])
     return Stamp(int(match[1]), int(match[2])) if match else None

@@ -26,8 +26,9 @@ def despite(reader: Reader, server: ServerId) -> tuple[str, ...]:
 
 
 def _identity(reader: Reader, server: ServerId) -> str:
-    """Return a text that identifies the server by its ID and the zone's history.
+    """Return the server's ID, joined with a text that changes whenever the zone is restored.
 
-    So the choice applies neither to a replacement of the server, nor in a restored zone.
+    The choice of a leader is stored with this identity, so it applies neither to a replacement
+    server nor in a restored zone.
     """
     return f"{server} {zone_history.read(reader)}"

@@ -52,18 +52,22 @@ def of(reader: Reader) -> int:
 
 
 def is_held(reader: Reader) -> bool:
-    """Whether an administrator holds the level, so that an upgrade can be rolled back."""
+    """Return True if an administrator keeps the level from being raised, to allow a rollback."""
     return attributes.read(reader, HELD.name) is not None
 
 
 def supports(latest: int) -> tuple[str, ...]:
-    """Return the handshake capabilities that announce the level ``latest``; none for the first."""
+    """Return the capability names by which a server announces its highest level, ``latest``, to
+    peers.
+
+    That is ``("level-N",)``, or an empty tuple for the first level.
+    """
     return (f"level-{latest}",) if latest > FIRST else ()
 
 
 @lru_cache(maxsize=16)  # asked for every message
 def supported(names: tuple[str, ...]) -> int:
-    """Read the level that a server supports from its handshake."""
+    """Return the highest level in a peer's capability ``names``, such as "level-4"; 1 if none."""
     matches = (_SUPPORTED.fullmatch(name) for name in names)
     return max((int(match[1]) for match in matches if match), default=FIRST)
 
@@ -74,5 +78,5 @@ def lagging(known: Mapping[str, int], wanted: int) -> tuple[str, ...]:
 
 
 def reached(level: int) -> tuple[Statement, ...]:
-    """Build the change that raises the zone to this level."""
+    """Return the statements that set the zone's level. The first level needs none."""
     return attributes.put(LEVEL, str(level)) if level > FIRST else ()

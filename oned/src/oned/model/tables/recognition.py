@@ -55,7 +55,7 @@ def renewed(known: tuple[bytes, ...], key: str) -> tuple[Statement, ...]:
 
 
 def prove(keys: tuple[bytes, ...], *, sender: str, receiver: str) -> tuple[bytes, ...]:
-    """Build the proofs for ``receiver`` that ``sender`` knows these keys."""
+    """Return one proof for each of ``keys``: an HMAC of the names ``sender`` and ``receiver``."""
     names = f"{sender}/{receiver}".encode()
     return tuple(hmac.digest(key, names, "sha256")[:PROOF_BYTES] for key in keys)
 

@@ -66,10 +66,12 @@ def register(form: Form) -> Form:
 
 
 def places(columns: Sequence[str], lookups: Iterable[Sequence[str]]) -> _Places:
-    """Return (comma-joined names, getter) for each column group in ``lookups``.
+    """Return a (name, getter) pair for each group of columns in ``lookups``, to build conflict
+    keys.
 
-    The getter extracts the group's values from a tuple ordered like ``columns``. Groups with other
-    columns are skipped.
+    The name is the group's column names, joined by commas. The getter extracts the group's values
+    from a tuple ordered like ``columns``. A group is skipped if ``columns`` lacks one of its
+    columns.
     """
     return tuple(
         (",".join(lookup), itemgetter(*map(columns.index, lookup)))
@@ -142,15 +144,19 @@ def search(table: str, sql: str) -> Form:
 
 @cache
 def loose(table: str, sql: str) -> Form:
-    """Return a form whose rows are not tracked for conflicts.
+    """Register and return a form for ``sql`` whose rows are not tracked for conflicts.
 
-    Such a read never waits. Such a write delays only the reads of the entire table.
+    As a read, it conflicts with nothing. As a write, it conflicts only with reads of the entire
+    table.
     """
     return register(Form(sql, table))
 
 
 def foreign(table: str, sql: str) -> Form:
-    """Return the form of a statement from another zone's log; untracked if it is not known here."""
+    """Return the registered form of ``sql``, a statement copied from another zone's log.
+
+    If there is none, register one whose individual rows are not tracked for conflicts.
+    """
     return _FORMS.setdefault(sql, Form(sql, table))
 
 

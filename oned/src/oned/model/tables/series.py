@@ -31,6 +31,7 @@ class Series:
     """A table with numbered pieces of XML for each VM."""
 
     def __init__(self, table: str, *, has_counter: bool = False) -> None:
+        """Declare the table ``table``. With ``has_counter``, it also gets an ID counter."""
         self.table = table
         self.rows = Table(table, Piece, level=Level.VMS, has_counter=has_counter, shared=False)
 
@@ -39,7 +40,11 @@ class Series:
         return Piece(key(oid, number), body)
 
     def read(self, reader: Reader, oid: int, having: str = "", most: int = READ_MAX) -> str:
-        """Return a VM's newest pieces of XML that contain ``having``, oldest first."""
+        """Return the concatenated XML of the rows of the VM ``oid``, oldest first.
+
+        Only rows that contain the text ``having`` are included, and of those only the newest
+        ``most``.
+        """
         rows = reader.rows(
             f"SELECT body FROM {self.table} WHERE oid >= ? AND oid < ?"  # noqa: S608  # a constant
             " AND instr(body, ?) ORDER BY oid DESC LIMIT ?",
