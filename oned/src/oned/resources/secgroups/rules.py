@@ -63,6 +63,7 @@ def network_id(vector: Mapping[str, str]) -> int | None:
 
 
 def network_ids(template: Template) -> set[int]:
+    """Return the IDs of the networks that the template's rules name."""
     return {oid for oid in map(network_id, template.vectors("RULE")) if oid is not None}
 
 

@@ -3,6 +3,10 @@
 A host loads all rules in one transaction, so without a budget one user could make that fail for
 all. Nothing is withheld while everything fits. Otherwise the heaviest users lose their newest VMs'
 rules, and never one who needs less than an equal share. Rules only allow, so this opens nothing.
+
+A *port* is a filtered NIC. A ``_Need`` is one part of the rule set, such as a port or a security
+group, with the weight that it takes from the budget. The generators here also yield integers:
+estimates of their CPU cost, by which the server decides when to pause them.
 """
 
 from __future__ import annotations
@@ -32,7 +36,8 @@ class _Need(NamedTuple):
 def admit(compiler: Compiler, by_user: Mapping[int, Vms]) -> Steps[set[int]]:
     """Return the IDs of the VMs whose rules fit in the budget.
 
-    Little more than their rules is compiled, however many VMs do not fit.
+    ``by_user`` has the ports of each user's VMs. Compiling stops for a user at the first part that
+    does not fit, so the work is bounded.
     """
     admitted = set[int]()
     paid = set[object]()
@@ -56,9 +61,9 @@ def admit(compiler: Compiler, by_user: Mapping[int, Vms]) -> Steps[set[int]]:
 
 
 def _needs(compiler: Compiler, vms: Vms, admitted: set[int]) -> Iterator[_Need | int | None]:
-    """Yield the parts of the rule set that each VM needs, mixed with the costs of this work.
+    """Yield a ``_Need`` for each part of the rule set that ``vms`` need, and cost estimates.
 
-    A VM is added to ``admitted`` when the consumer continues past its last part.
+    A VM is added to ``admitted`` when the consumer continues past that VM's last part.
     """
     for vm, ports in vms.items():
         for tap, port in ports.items():
@@ -78,9 +83,10 @@ def _needs(compiler: Compiler, vms: Vms, admitted: set[int]) -> Iterator[_Need |
 
 
 def _flows(compiler: Compiler, ports: list[Port]) -> Iterator[_Need | int | None]:
-    """Yield a ``_Need`` for each group on each Open vSwitch bridge, mixed with work costs.
+    """Yield a ``_Need`` for each security group on each bridge of ``ports``, and cost estimates.
 
-    Each bridge has its own copy of a group, which can match only prefixes.
+    Each Open vSwitch bridge has its own copy of a group. The weight is the number of flows, since a
+    flow can match only a prefix, not a range.
     """
     for bridge, oid in sorted({(it["bridge"], oid) for it in ports for oid in it["groups"]}):
         group = yield from compiler.group(int(oid))
@@ -92,5 +98,8 @@ def _flows(compiler: Compiler, ports: list[Port]) -> Iterator[_Need | int | None
 
 
 def closed(port: Port) -> Port:
-    """Return a port that passes nothing but ARP and the like, and keeps its spoofing filters."""
+    """Return a copy of ``port`` without security groups, which passes only ARP and the like.
+
+    Its spoofing filters are reduced to the first MAC and IP address.
+    """
     return {**port, "groups": [], "macs": port["macs"][:1], "ips": port["ips"][:1]}

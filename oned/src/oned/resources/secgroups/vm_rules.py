@@ -1,4 +1,7 @@
-"""Renders a VM's SECURITY_GROUP_RULE attributes. Unlike OpenNebula, a VM stores no copy of them."""
+"""Renders a VM's SECURITY_GROUP_RULE attributes. Unlike OpenNebula, a VM stores no copy of them.
+
+Functions that return ``Steps`` yield cost estimates, so that the server can pause them.
+"""
 
 from __future__ import annotations
 

@@ -146,10 +146,10 @@ def _clone(call: Call, oid: int, name: str) -> int:
 
 
 def _insert(call: Call, name: str, new: Template, original: Template, *, is_trusted: bool) -> int:
-    """Validate and store a new template of the caller, and return its ID.
+    """Validate and store a network template with the content ``new``, and return its ID.
 
-    ``original`` is the cloned content, or empty. ``is_trusted`` says that an administrator wrote
-    the privileged values.
+    The caller becomes its owner. ``original`` is the cloned content, or empty. ``is_trusted`` says
+    that an administrator wrote its AS_UID and AS_GID, which choose the owner of its networks.
     """
     verbs.check_free_name(call, RESOURCE, name)
     new.remove("NAME")
@@ -181,8 +181,8 @@ def _instantiate(call: Call, oid: int, name: str, given: TemplateArgument) -> in
 def _merged(call: Call, base: Template, extra: Template) -> Template:
     """Return a copy of ``base`` merged with ``extra``. Refuse restricted extra attributes.
 
-    Extra attributes replace the template's, but address ranges are added, and removed from
-    ``extra``.
+    Attributes of ``extra`` replace those of ``base``, except that AR attributes are appended. As a
+    side effect, AR is removed from ``extra``.
     """
     ranges = definitions.vectors_of(extra, call)
     extra.remove("AR")

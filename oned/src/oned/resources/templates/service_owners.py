@@ -33,7 +33,11 @@ def for_service_owner(
 
     @wraps(handler)
     def handle(call: Call, /, *arguments: _P.args, **options: _P.kwargs) -> int:
-        """Run the handler, as the service's owner if the caller is serveradmin and names one."""
+        """Run the handler, and return its result.
+
+        If serveradmin calls with a template whose SERVICE_ID names a service, the handler runs, and
+        is audited, as that service's owner.
+        """
         before = call.caller, call.author
         if call.caller.uname == services.NAME and call.caller.is_admin:
             (given,) = (it for it in arguments if isinstance(it, TemplateArgument))

@@ -83,17 +83,20 @@ def _for_caller(call: Call, vm: Vm, template: Template) -> Template:
 
 
 def _is_trusted(vm: Vm, template: Template) -> bool:
-    """Return whether the template's privileged values count as written by an administrator.
+    """Return True if a template made from ``vm`` counts as written by an administrator.
 
-    They do not if it has host paths, and the VM is a user's imported or legacy one: OpenNebula lets
-    any user name a kernel on the host.
+    It does not if it names paths on hosts, and the VM was imported or created by an older release,
+    unless oneadmin owns the VM. OpenNebula lets any user name a kernel on the host.
     """
     is_checked = vm.uid == ONEADMIN or not (hardware.is_legacy(vm) or hardware.is_imported(vm))
     return is_checked or not authorship.host_paths(template)
 
 
 def _load(call: Call, oid: int, created: Kind) -> Vm:
-    """Load a VM, and require the rights to save its disks and to create a ``created`` object."""
+    """Return VM ``oid``, if the caller may save its disks and create objects of kind ``created``.
+
+    Otherwise refuse.
+    """
     vm = call.load(Vm, oid)
     call.authorize(needs(lifecycle.right(call, "disk-saveas"), vm, Vm.KIND), create(created))
     return vm
@@ -151,9 +154,11 @@ def _clone(call: Call, oid: int, name: str, hold: bool) -> int:
 
 
 def _generalize(draft: Draft, vm: Vm, template: Template, original: VmTemplate) -> None:
-    """Copy user inputs, context variables and ``_OF_ORIGINAL`` from ``original`` to ``template``.
+    """Add to ``template`` the settings of the VM's ``original`` template that a VM does not keep.
 
-    ``original`` is the template that the VM came from. The answers to password inputs are removed.
+    These are SCHED_ACTION, SUBMIT_ON_HOLD, TM_MAD_SYSTEM, USER_INPUTS and the variables in CONTEXT.
+    Inputs for restricted attributes are copied only if an administrator wrote them. The answers to
+    password inputs are removed.
     """
     call = draft.call
     written = original.template

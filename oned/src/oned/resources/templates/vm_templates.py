@@ -2,6 +2,8 @@
 
 *Privileged* values, such as paths on hosts, may be set only by administrators. A template is
 *trusted* if an administrator wrote those.
+
+A *draft* collects the writes of one transaction.
 """
 
 from __future__ import annotations
@@ -105,9 +107,10 @@ def _check_limits(given: Template) -> None:
 
 
 def _check_user_inputs(call: Call, new: Template, old: Template) -> None:
-    """Refuse new user inputs that would set a restricted attribute.
+    """Refuse a non-administrator's new USER_INPUTS that would set a restricted attribute.
 
-    Clients send the answers with the rights of whoever instantiates, who may be an administrator.
+    Inputs that ``old`` has too are accepted. The answers are applied with the rights of the user
+    who instantiates the template, who may be an administrator.
     """
     added = authorship.user_inputs(call, new) - authorship.user_inputs(call, old)
     if added and not call.caller.is_admin:
@@ -242,9 +245,10 @@ def _allocate(call: Call, given: TemplateArgument, app_id: int = NO_OID) -> int:
 
 
 def _vouched_by_app(call: Call, oid: int, new: Template) -> Template:
-    """Return the VM template of app ``oid`` if an administrator wrote it, else an empty one.
+    """Return the VM template of app ``oid``, whose privileged values ``new`` may then have too.
 
-    Refuses if ``new`` has privileged values from an untrusted app.
+    Returns an empty template unless an administrator wrote the app, and it is in an http or s3
+    marketplace. Refuses if ``new`` has privileged values from an untrusted app.
     """
     app = call.load_authorized(App, oid, Right.USE)
     text = app_texts.vm_template(app)
@@ -295,6 +299,8 @@ def _clone_images(draft: Draft, made: VmTemplate, uid: int, *, persistent: bool)
     """Clone the image of each DISK, and change the template ``made`` to use the clones.
 
     Images that are given by name are by default looked up among those of user ``uid``.
+
+    ``persistent`` makes the clones persistent, except for CD-ROMs.
     """
     vectors = made.template.vectors("DISK")
     made.template.remove("DISK")
@@ -357,6 +363,7 @@ def _create_vm(
 
 
 def is_for_routers(source: VmTemplate) -> bool:
+    """Return True if the template has VROUTER = YES, and so is only for virtual routers."""
     return source.template.get("VROUTER").upper() == "YES"
 
 
@@ -398,14 +405,21 @@ def _check_answers(call: Call, stored: Template, extra: Template) -> None:
 
 @contextmanager
 def for_owner(call: Call, source: VmTemplate) -> Iterator[None]:
-    """Run the block as the template's AS_UID and AS_GID, if set. That user needs USE on it."""
+    """Run the block as the user and group in the template's AS_UID and AS_GID, if set.
+
+    Removes those attributes from ``source``. Refuses unless the acting user has USE on the
+    template.
+    """
     with acting.as_owner(call, acting.take_owner(call, source.template)):
         call.authorize(needs(Right.USE, source, KIND))
         yield
 
 
 def create_vm(draft: Draft, source: VmTemplate, name: str, origin: Origin, *, hold: bool) -> Vm:
-    """Add a new VM to the draft, from a template that ``merge`` has prepared, and return it."""
+    """Create a VM from the template ``source`` in the draft, and return the VM.
+
+    Call ``merge`` first, which adds the extra attributes to ``source`` and returns ``origin``.
+    """
     new = source.template.copy()
     new.set("NAME", name)
     new.set("TEMPLATE_NAME", source.name)
@@ -429,7 +443,11 @@ def _image_ids(call: Call, found: VmTemplate) -> list[int]:
 
 
 def _delete(call: Call, oid: int, recursive: bool) -> int:
-    """Delete a template, and if ``recursive`` those of its images that can be. Return ``oid``."""
+    """Delete template ``oid``, and return ``oid``.
+
+    With ``recursive``, also start deleting its images. Images that are in use, or that the caller
+    may not delete, are skipped silently.
+    """
     vm_template = call.load_authorized(VmTemplate, oid, Right.MANAGE)
     with Draft(call) as draft:
         verbs.remove(draft, RESOURCE, vm_template)

@@ -61,8 +61,8 @@ def take(call: Call, host: Host, report: Report) -> list[Sample]:
 def _load(last: VmSample | None, host_id: int, clock_ms: int, cpu_ms: int) -> int:
     """Return a VM's CPU load since its ``last`` sample, where 10,000 is one full core.
 
-    An earlier leader may have taken that sample. Its load is reused if the two cannot be compared.
-    Without a sample, the load is 0.
+    An earlier leader may have taken that sample. Returns ``last.load`` if the VM has changed hosts,
+    its CPU counter was reset, or under half a second has passed. Returns 0 without a sample.
     """
     if last is None:
         return 0
