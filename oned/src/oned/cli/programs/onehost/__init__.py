@@ -66,7 +66,11 @@ def _amounts(kind: str, used: str, show: Callable[[str], Value]) -> tuple[tuple[
 
 
 def _set_status(command: str, status: int, description: str, done: str) -> Command:
-    """Declare a command that calls ``one.host.status`` with ``status``."""
+    """Declare a command that enables hosts (``status`` 0), disables them (1) or sets them offline
+    (2).
+
+    ``done`` is the success message that ``--verbose`` prints.
+    """
     return Command(command, description, done, method="status", parameters=(status,))
 
 

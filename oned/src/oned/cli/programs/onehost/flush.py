@@ -1,4 +1,7 @@
-"""Empties hosts: marks their VMs for rescheduling, and follows them until they have left."""
+"""Empties hosts: marks their VMs for rescheduling, and follows them until they have left.
+
+A VM is *stuck* if it cannot move without the user's help, for example because its migration failed.
+"""
 
 from __future__ import annotations
 
@@ -38,13 +41,13 @@ class Flush:
     def run(self, *, wait: bool) -> None:
         """Disable the hosts, mark their VMs for rescheduling, and print the progress.
 
-        With ``wait``, poll until every VM has left or is stuck.
+        Offline hosts stay offline. With ``wait``, poll until every VM has left or is stuck.
 
         Raises:
             CommandError: a VM is stuck, or could not be marked yet.
         """
         # All hosts first, so that no VM moves to another of them.
-        for oid in [it for it in self._hosts if STATE(self._host(it)) != "OFFLINE"]:
+        for oid in [host_id for host_id in self._hosts if STATE(self._host(host_id)) != "OFFLINE"]:
             self._session.call("one.host.status", oid, _DISABLE)
         through_outages(self._poll)
         while wait and self._shown.keys() - self._stuck:
@@ -88,7 +91,11 @@ class Flush:
         return number(vm, f"{LAST_RECORD}/HID") in self._hosts
 
     def _advance(self, oid: int, vm: _Element) -> str:
-        """Mark the VM for rescheduling if it is ready, or record it as stuck. Return its status."""
+        """Mark the VM for rescheduling once its state allows that, and return a status line.
+
+        The VM is recorded as stuck if it has failed, or if the marking, scheduling or migration
+        fails. A VM that is only busy is left alone.
+        """
         state = State((number(vm, "STATE"), number(vm, "LCM_STATE")))
         error = vm.findtext("USER_TEMPLATE/ERROR") or f"see: onevm log {oid}"
         if state not in _MOVABLE or not self._is_here(vm):

@@ -45,7 +45,9 @@ def monitoring(session: Session, hostid: str, attr: str, **options: Any) -> None
         for sample in session.document("one.host.monitoring", oid)
     ]
     start, end, unit, separator = (options[name] for name in ("start", "end", "unit", "csv"))
-    points = [(at, it) for at, it in points if (start or at) <= at <= (end or at)][-options["n"] :]
+    points = [(at, amount) for at, amount in points if (start or at) <= at <= (end or at)][
+        -options["n"] :
+    ]
     if not points:
         echo("No monitoring data found", err=True)
         return

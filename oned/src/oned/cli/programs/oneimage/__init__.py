@@ -82,7 +82,10 @@ TEMPLATE = TemplateFile(tuple(_ATTRIBUTES.values()), _compose)
 
 
 def _snapshot(verb: str, description: str, doing: str) -> Command:
-    """Declare the command ``snapshot-<verb>``. ``doing`` begins its message for ``-v``."""
+    """Declare the command ``snapshot-<verb>``, which acts on one snapshot of an image.
+
+    ``doing`` is the verb in the message that ``--verbose`` prints, as in "deleting snapshot".
+    """
     return Command(
         f"snapshot-{verb}",
         description,

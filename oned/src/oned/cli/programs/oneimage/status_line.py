@@ -31,7 +31,7 @@ class StatusLine:
         self._due = now + (_TERMINAL_SECONDS if self._is_terminal else _LOG_SECONDS)
 
     def close(self) -> None:
-        """Erase the line."""
+        """Erase the progress line if standard error is a terminal."""
         if self._is_terminal:
             sys.stderr.write("\r\x1b[K")
             sys.stderr.flush()

@@ -1,4 +1,7 @@
-"""Creates an image from a file on this machine."""
+"""Creates an image from a file on this machine.
+
+The file is sent in parts, through a server, to the *host* that stores the datastore's images.
+"""
 
 from __future__ import annotations
 
@@ -39,10 +42,11 @@ _DELETE = "7"
 
 
 def choose(session: Session, text: str, is_required: bool) -> Template | None:
-    """Decide whether to upload: return the parsed template, with an absolute PATH, or None.
+    """Parse the image template ``text``, and return it if its file can be uploaded, else None.
 
     An upload needs a PATH that is a readable local file, and a zone that accepts uploads. If either
-    is missing and ``is_required`` is set, ``CommandError`` is raised.
+    is missing and ``is_required`` is set, ``CommandError`` is raised. Text that cannot be parsed
+    always gives None. The returned template's PATH is absolute.
     """
     try:
         template = Template.parse(text)
@@ -66,8 +70,9 @@ def choose(session: Session, text: str, is_required: bool) -> Template | None:
 def create(session: Session, template: Template, datastore: int, *, unchecked: bool) -> int:
     """Create an image, upload the file at the template's PATH, and return the ID once ready.
 
-    If the upload is refused, the image is deleted. After an interruption it is kept, so that the
-    command can resume. ``unchecked`` skips the check for free space.
+    If the upload is refused or the import fails, the image is deleted. After an interruption it is
+    kept, so that the command can resume. ``unchecked`` skips the check for free space. SHA256 and
+    UPLOAD_BYTES are set in ``template``.
     """
     with closing(StatusLine()) as status, Path(template.get("PATH")).open("rb") as file:
         status.show("Checking the file")
@@ -108,7 +113,9 @@ def _delete(servers: Servers, oid: int) -> bool:
 def _check_archive(file: BinaryIO, template: Template) -> None:
     """Raise ``CommandError`` if the file is a tar archive in which no single disk is selected.
 
-    So the user is asked for --member before an OVA is uploaded. The host makes all other checks.
+    So the user is asked for --member before an OVA is uploaded. KERNEL, RAMDISK and CONTEXT images
+    are not checked, nor are archives that this machine cannot read. The host makes all other
+    checks.
     """
     stream = Lookahead(file)
     kind = types.bare(template.get("TYPE")).upper()
@@ -185,9 +192,10 @@ class _Upload:
         return True
 
     def _is_verifying(self, server: Session, oid: int) -> bool:
-        """Pause, show the host's progress, and return True while it has not accepted the upload.
+        """Return True if the host has not yet accepted the file, although all of it was sent.
 
-        If the host reports that it lacks data, reset the offset so that sending resumes.
+        Sleep briefly before asking, and show the host's progress. If the host reports that it lacks
+        data, clear the saved offset so that sending resumes.
         """
         time.sleep(_POLL_SECONDS)
         order = server.document("one.image.orders", oid)
