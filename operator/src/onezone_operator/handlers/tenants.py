@@ -213,7 +213,10 @@ class TenantReconciler:
         return turn
 
     def _forget_others(self, namespace: str, groups: dict[Group, list[AnyFixture]]) -> None:
-        """Drop the namespace's state for logins not in ``groups``, except for failed logins."""
+        """Drop what is remembered about the namespace's logins that are not in ``groups``.
+
+        The counts of failed login attempts are kept.
+        """
         memory = self.memories[namespace]
         for known in (memory.served, memory.silent_since, memory.last_read):
             for group in known.keys() - groups.keys():
@@ -294,9 +297,10 @@ class TenantReconciler:
     async def _log_in(
         self, address: ApiAddress, logins: Logins, secret: str, session: str
     ) -> tuple[ZoneObjects, ZoneObject]:
-        """Verify a session, and return (a client that calls the zone with it, its user).
+        """Log in to the zone, and return (a client with that login, the logged-in user).
 
-        The result is recorded in ``logins``, which limits failed attempts.
+        ``session`` is ``username:password``, from the Secret named ``secret``. Success or refusal
+        is recorded in ``logins``, which limits failed attempts.
 
         Raises:
             Halt: the zone refuses the session, or it may not be tried now.
@@ -317,9 +321,10 @@ class TenantReconciler:
         return objects, user
 
     async def _find_zone(self, key: ZoneKey, namespace: str) -> Connection | Outage:
-        """Return a connection to a zone's leader, or an outage, as ``namespace`` may see it.
+        """Return oneadmin's connection to the leader of the zone ``key``, or an outage.
 
-        A zone that this namespace may not use looks as if it did not exist.
+        If ``namespace`` may not use the zone, the outage does not reveal whether it exists. The
+        cause of any other outage is shown only to the zone's own namespace.
         """
         is_remote = key[0] != namespace
         if not self.fixtures.settings.manages(key[0]):
@@ -336,7 +341,7 @@ class TenantReconciler:
         return login.unavailable(key, zone) if is_remote and isinstance(zone, Outage) else zone
 
     async def _list_shared(self, key: ZoneKey) -> list[AnyFixture]:
-        """List the fixtures in a zone's own namespace. Only those that have changed are parsed."""
+        """Return all of the zone's fixtures in its own namespace, reusing those already parsed."""
         known = (
             self.fixtures.memories.get(key) or self.memories.get(key[0], TenantMemory()).fixtures
         )

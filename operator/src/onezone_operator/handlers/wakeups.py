@@ -45,6 +45,14 @@ class Wakeups:
         backoff_max_seconds: float,
         has_metrics: bool = True,
     ) -> None:
+        """Create an empty queue.
+
+        Args:
+            run_pass: reconciles one zone, given its namespace and name.
+            concurrent_passes: the most zones that are reconciled at the same time.
+            backoff_max_seconds: the longest pause after errors.
+            has_metrics: whether this queue updates the metrics of zones and waiting times.
+        """
         self._has_metrics = has_metrics
         self._run_pass = run_pass
         self._slots = asyncio.Semaphore(concurrent_passes)

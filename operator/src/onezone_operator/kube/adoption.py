@@ -13,12 +13,13 @@ from onezone_operator.models.observed import Manifest
 
 
 async def release_fields(kube: KubeApi, manifest: Manifest, live: Manifest) -> Manifest:
-    """Remove the other field managers of an object that ``manifest`` is about to adopt.
+    """Remove all field managers but the operator from ``live``, if it is about to be adopted.
 
-    No value changes. Returns the object as it is then; ``live`` if it needs no adoption.
+    That is so if the existing object ``live`` has no owner, and ``manifest`` gives it one. Only
+    ``managedFields`` is patched. Returns the patched object, or otherwise ``live``.
 
     Raises:
-        FactsChanged: it was changed or deleted since it was read as ``live``.
+        FactsChanged: the object was changed or deleted since it was read.
     """
     if live["metadata"].get("ownerReferences") or not manifest["metadata"].get("ownerReferences"):
         return live

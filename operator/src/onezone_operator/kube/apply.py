@@ -38,6 +38,9 @@ async def apply_objects(
 ) -> None:
     """Apply manifests in order, since later ones may depend on earlier ones.
 
+    ``seen`` has the existing objects as they were observed. One without an owner, as after a
+    restore, first loses its other field managers if its manifest gives it an owner.
+
     A request of a killed operator may arrive after its successor has moved on. An object that was
     not observed is therefore only created, never updated: it would be foreign, or newer. A
     StatefulSet or ConfigMap is updated only if it is unchanged since it was observed. A delayed
@@ -95,7 +98,8 @@ async def replace_secret(
 ) -> None:
     """Replace all values of a Secret, unless it has changed since it was read as ``live``.
 
-    It is created if ``live`` is None. An annotation whose value is None is removed.
+    ``annotations`` are merged, and one whose value is None is removed. If ``live`` is None, the
+    Secret is created with the type ``kind``, and ``annotations`` are ignored.
 
     Raises:
         FactsChanged: it was created or changed in the meantime.
@@ -129,11 +133,13 @@ async def create_secret(
     annotations: dict[str, str] | None = None,
     kind: str = "Opaque",
 ) -> None:
-    """Create a Secret whose values cannot be regenerated. Never overwrite an unobserved one.
+    """Create the Secret ``name`` with ``values``, or overwrite the unusable Secret ``live``.
 
-    A request of a killed operator may arrive after its successor has created the Secret, and the
-    servers already use it. ``live`` is an unusable Secret to overwrite, or None. With ``owned``,
-    the Secret is deleted together with the OneZone.
+    ``kind`` is the Secret's type. With ``owned``, it is deleted together with the OneZone.
+
+    No other Secret is overwritten, because its values could not be regenerated. A request of a
+    killed operator may arrive after its successor has created the Secret, and the servers already
+    use it.
 
     Raises:
         FactsChanged: it was created or changed in the meantime.

@@ -125,7 +125,10 @@ def _issue(
 
 
 def announce(authority: Mapping[str, bytes], zone_uuid: str) -> dict[str, bytes]:
-    """Return the current CA's data with a new next CA, which is trusted but issues nothing yet."""
+    """Generate the next CA, and return the Secret's data with the current and the next one.
+
+    This begins a rotation. The next CA is trusted, but issues nothing yet.
+    """
     coming = create_authority(zone_uuid)
     return {
         **_present(authority),
@@ -135,7 +138,9 @@ def announce(authority: Mapping[str, bytes], zone_uuid: str) -> dict[str, bytes]
 
 
 def promote(authority: Mapping[str, bytes]) -> dict[str, bytes]:
-    """Return data in which the next CA issues. The previous one stays trusted, without its key.
+    """Return the Secret's data with the next CA made the current one, which issues certificates.
+
+    The former CA's certificate stays trusted, but its key is dropped.
 
     Raises:
         OperatorError: there is no usable next CA.
@@ -152,7 +157,7 @@ def promote(authority: Mapping[str, bytes]) -> dict[str, bytes]:
 
 
 def retire(authority: Mapping[str, bytes]) -> dict[str, bytes]:
-    """Return the data without the old and the next CA, which ends a rotation."""
+    """Return the Secret's data with only the current CA, which ends a rotation."""
     return _present(authority)
 
 
@@ -188,7 +193,11 @@ def fingerprint(authority: Mapping[str, bytes]) -> str | None:
 def certificate_ends(
     authority: Mapping[str, bytes], peers: Mapping[str, bytes]
 ) -> dict[str, datetime]:
-    """Return the expiry of each server's certificate that has its key and is from this CA."""
+    """Return when each server's certificate expires, by the server's name.
+
+    ``peers`` is the data of the Secret with these certificates. One that lacks its key, or that the
+    current CA did not issue, is left out. The result is empty if the CA is unusable.
+    """
     try:
         parent, _ = _load(authority)
     except OperatorError:

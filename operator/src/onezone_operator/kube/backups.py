@@ -21,7 +21,11 @@ _WAITING_IS_NORMAL = frozenset({"ContainerCreating", "PodInitializing"})
 
 
 async def _backups(kube: KubeApi, zone: OneZone) -> tuple[OneZoneBackup, ...]:
-    """List all backups of the namespace, oldest first. Users create them, so they have no label."""
+    """Return the OneZoneBackups of all zones in this zone's namespace, oldest first.
+
+    Users create them, so they have no label to select by. Those that cannot be parsed are skipped,
+    and without the CRD there are none.
+    """
     try:
         manifests = await kube.list_objects(naming.BACKUP_KIND, zone.namespace, selector="")
     except NotFound:
@@ -156,7 +160,10 @@ def _containers(pod: Manifest | None) -> list[dict[str, Any]]:
 
 
 def _termination_message(pod: Manifest | None) -> str:
-    """Return the message of the operator's container, not that of an injected sidecar."""
+    """Return the termination message of the pod's backup or import container, or "".
+
+    Injected sidecars are ignored.
+    """
     for container in _containers(pod):
         ended = (container.get("state") or {}).get("terminated")
         if ended and container["name"] in {naming.BACKUP_CONTAINER, naming.IMPORT_CONTAINER}:

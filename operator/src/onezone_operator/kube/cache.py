@@ -46,18 +46,7 @@ Key = tuple[str, str, str]
 
 
 class CachedKube:
-    """A write-through cache of the Kubernetes API.
-
-    Args:
-        api: the API server.
-        store: the objects received from watches.
-        is_fresh: whether the store is recent enough to use.
-        check: raises if the store must not answer for a kind in a namespace.
-        restart_watches: called when a write does not appear in the store in time.
-        may_write: raises if this process must not write.
-        clock: monotonic seconds.
-        cluster: answers for Nodes and PersistentVolumes.
-    """
+    """A write-through cache of the Kubernetes API."""
 
     @compat.takes_doubt
     def __init__(
@@ -72,6 +61,18 @@ class CachedKube:
         clock: Callable[[], float] = time.monotonic,
         cluster: ClusterCache | None = None,
     ) -> None:
+        """Put a cache in front of ``api``.
+
+        Args:
+            api: the API server.
+            store: the objects received from watches.
+            is_fresh: whether the store is recent enough to use.
+            check: raises if the store must not answer for a kind in a namespace.
+            restart_watches: called when a write does not appear in the store in time.
+            may_write: raises if this process must not write.
+            clock: monotonic seconds.
+            cluster: answers for Nodes and PersistentVolumes.
+        """
         self._api = api
         self._store = store
         self._is_fresh = is_fresh
@@ -87,8 +88,8 @@ class CachedKube:
     async def get(self, kind: str, namespace: str, name: str) -> Manifest:
         """Return an object from the cache, or from the API server after a miss.
 
-        Raises ``NotFound``, which is cached briefly for watched kinds, or ``Unavailable`` if the
-        cache is stale.
+        A miss of a watched OneZone is final. Raises ``NotFound``, which is cached briefly for
+        watched kinds, or ``Unavailable`` if the cache is stale.
         """
         if kind == "PersistentVolume" and self._cluster is not None:
             return await self._cluster.get_volume(name)
@@ -116,7 +117,12 @@ class CachedKube:
             raise
 
     async def list_objects(self, kind: str, namespace: str, *, selector: str) -> list[Manifest]:
-        """List from the store if the selector is empty or a zone's label, else from the API."""
+        """List the objects that match a label selector.
+
+        The store answers if the kind is watched, and the selector is empty or a zone's label. It
+        raises ``Unavailable`` if it is stale. Other lists go to the API server, except that
+        ``cluster``, if set, answers with all Nodes.
+        """
         if kind == "Node" and self._cluster is not None:
             return await self._cluster.list_nodes()
         label, _, zone = selector.partition("=")
