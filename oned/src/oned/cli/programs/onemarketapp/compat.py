@@ -28,7 +28,7 @@ def check_restricted(session: Session, app: _Element, template: Template) -> Non
     for wanted in privileged_attributes(session, app):
         name, _, item = wanted.partition("/")
         vectors = template.vectors(name)
-        if any(item == "*" or item in it for it in vectors) if item else name in template:
+        if any(item == "*" or item in vector for vector in vectors) if item else name in template:
             raise CommandError(
                 f"This app of {app.findtext('UNAME')} sets the restricted attribute {wanted}."
                 " If you trust it, create the template with onetemplate create"

@@ -34,6 +34,11 @@ class Export:
     """One export into a datastore. ``files`` is the file datastore, or -1 for the first."""
 
     def __init__(self, session: Session, datastore: int, files: int) -> None:
+        """Prepare an export whose disk images go to the datastore with the ID ``datastore``.
+
+        Kernels and other plain files go to the file datastore ``files``, or for -1 to the first
+        one.
+        """
         self._session = session
         self._datastore = datastore
         self._files = files
@@ -61,9 +66,11 @@ class Export:
     def _export_image(
         self, app: _Element, name: str, vm_name: str, base: int, *, only_image: bool
     ) -> None:
-        """Create an image app's image and, unless ``only_image``, a VM template that uses it.
+        """Create the image ``name`` from an image app, and a VM template ``vm_name`` that uses it.
 
-        The template is a copy of ``base``, or if that is -1 the app's own, if it has one.
+        The template is a copy of the VM template with the ID ``base``. If ``base`` is -1, the app's
+        own template is used. No template is created with ``only_image``, or if there is none to
+        copy.
         """
         has_own = not only_image and base < 0 and bool(app.findtext("TEMPLATE/VMTEMPLATE64"))
         template = apps.parsed(app, "TEMPLATE/VMTEMPLATE64") if has_own else Template()
@@ -93,7 +100,7 @@ class Export:
         self._create_template(app, template, vm_name)
 
     def _note_other_zone(self, app: _Element, template: Template) -> None:
-        """Print a warning if the template refers to objects of the app's zone, not this one."""
+        """Print a warning if ``app`` is from another zone and ``template`` names objects there."""
         notes = apps.foreign_references(template, app, lambda: zones.answering(self._session) or 0)
         for note in notes:
             echo(note, err=True)
@@ -105,7 +112,11 @@ class Export:
         return self.created.call("one.image.allocate", template.to_text(), datastore), template
 
     def _file_datastore(self) -> int:
-        """Return the ID of the chosen file datastore, or the first. Raise if there is none."""
+        """Return the ID of the file datastore that the user chose, or else of the zone's first one.
+
+        Raises:
+            CommandError: the zone has no file datastore.
+        """
         if self._files >= 0:
             return self._files
         for datastore in self._session.pool(Resource("datastore")):

@@ -32,7 +32,9 @@ _Attribute = tuple[str, "str | dict[str, str]"]
 
 
 def choose_market(session: Session, given: int) -> int:
-    """Return the marketplace ID ``given``, or for -1 that of the only one that accepts apps.
+    """Return the ID of the marketplace to publish in: ``given``, unless that is -1.
+
+    For -1, look up the only enabled HTTP or S3 marketplace.
 
     Raises:
         CommandError: none was given, and there is not exactly one.
@@ -55,8 +57,9 @@ def choose_market(session: Session, given: int) -> int:
 def publish(session: Session, oid: int, market: int, name: str, *, with_images: bool) -> None:
     """Publish the VM template ``oid`` in ``market``, and print the IDs of the new apps.
 
-    Secrets and NIC addresses are left out. With ``with_images``, each disk's image becomes an app
-    too. After an error, the new apps are deleted again.
+    Secrets, NIC addresses and the VM's UUID are left out, and most NICs get ``NETWORK_MODE = auto``
+    instead of their network. With ``with_images``, each disk's image becomes an app too. After an
+    error, the new apps are deleted again.
     """
     template = session.document("one.template.info", oid)
     created = Created(session)
@@ -129,7 +132,11 @@ def _image(session: Session, template: _Element, disk: dict[str, str]) -> _Eleme
 
 
 def _publish_image(created: Created, image: _Element, market: int, position: int) -> dict[str, str]:
-    """Create an app from ``image``, and return the DISK attributes that refer to that app."""
+    """Create an app from ``image``, and return the DISK attributes that refer to that app.
+
+    ``position`` is the disk's index in the VM template. The app is recorded in ``created``, for
+    deletion after an error.
+    """
     name = _unique(image)
     kind = _IMAGE_TYPE(image)
     own = _encoded(("TYPE", kind), ("DEV_PREFIX", image.findtext("TEMPLATE/DEV_PREFIX") or "vd"))

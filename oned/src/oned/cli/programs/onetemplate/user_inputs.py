@@ -11,10 +11,13 @@ from oned.printable import one_line
 
 
 def answer(name: str, definition: str) -> str:
-    """Return the value of one user input: prompt for it on a terminal, or else use its default.
+    """Return the value of the user input ``name``, encoded as the template needs it.
+
+    ``definition`` is its entry in USER_INPUTS, such as ``M|text|Host name``. The user is prompted
+    for the value. Without a terminal, or for an input of the type "fixed", the default is used.
 
     Raises:
-        CommandError: it is mandatory, has no default, and there is no terminal.
+        CommandError: the input is mandatory, has no default, and there is no terminal.
     """
     from oned.template.types import BOOLEAN  # noqa: PLC0415 (--help needs no XML parser)
     from oned.template.user_inputs import UserInput  # noqa: PLC0415

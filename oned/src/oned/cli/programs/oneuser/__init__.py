@@ -38,14 +38,17 @@ def _groups(user: _Element) -> str | None:
 
 
 def _group_of(token: _Element) -> tuple[str, str]:
-    """Return the ID of the group that a token is restricted to, or "", and its user's group ID."""
+    """Return two IDs: the token's effective group ("" if none), and its user's primary group."""
     user = token.getroottree().getroot()
     restricted = token.findtext("EGID") or _NO_EGID
     return ("" if restricted == _NO_EGID else restricted), user.findtext("GID") or ""
 
 
 def _egid(token: _Element) -> str:
-    """Return the ID of the token's group, or if unrestricted ``*`` and the user's primary group."""
+    """Return the ID of the token's effective group.
+
+    For an unrestricted token, return the ID of the user's primary group after an asterisk: ``*1``.
+    """
     restricted, own = _group_of(token)
     return restricted or f"*{own}"
 

@@ -1,7 +1,9 @@
 """The ``oneuser`` commands that create, select and delete login tokens.
 
 A token is used in place of a password. It is saved in a file such as one_auth, from which the other
-commands read it.
+commands read it. A new token is also printed, and replaces an existing one_auth only with
+``--force`` or after a confirmation. Asking for a token that lasts 0 seconds deletes all the user's
+tokens instead.
 """
 
 from __future__ import annotations
@@ -222,7 +224,10 @@ def _has_expired(token: _Element) -> bool:
 
 
 def _file_of(user: _Element, token: _Element) -> tuple[Path, str]:
-    """Return the path of a token's file, named as by OpenNebula's commands, and its content."""
+    """Return the path and the content (``user:token``) for a token's file, without accessing it.
+
+    The path is ``~/.one/<hash>.token``, as with OpenNebula's commands.
+    """
     import hashlib  # noqa: PLC0415 (a command starts for each call: what few need is loaded late)
 
     content = f"{user.findtext('NAME')}:{token.findtext('TOKEN')}"
