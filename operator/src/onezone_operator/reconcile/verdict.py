@@ -1,4 +1,8 @@
-"""The value of a condition, and how it is written to the status of a zone, task or backup."""
+"""The value of a condition, and how it is written to the status of a zone, task or backup.
+
+A ``Verdict`` is the status, reason and message of one status condition. A ``Standing`` says which
+one of the conditions Reconciled, Reconciling and Stalled is true.
+"""
 
 from __future__ import annotations
 
@@ -34,7 +38,11 @@ class Verdict:
     def as_condition(
         self, kind: str, before: Condition | None, generation: int, now: datetime
     ) -> Condition:
-        """Build the condition. Its transition time changes only if its status does."""
+        """Return this verdict as a condition of type ``kind``.
+
+        The transition time is that of the previous condition ``before`` if the status is the same,
+        or else ``now``.
+        """
         kept = before if before is not None and before.status == self.status else None
         return Condition(
             type=kind,
@@ -84,8 +92,10 @@ class Standing:
 def as_conditions(
     verdicts: Mapping[str, Verdict], before: Iterable[Condition], generation: int, now: datetime
 ) -> list[Condition]:
-    """Build a condition for each verdict, with ``before``'s transition time if its status is the
-    same.
+    """Convert ``verdicts``, keyed by condition type, to a list of conditions.
+
+    A condition keeps its transition time if ``before``, the previous conditions, has it with the
+    same status.
     """
     known = {condition.type: condition for condition in before}
     return [
@@ -97,9 +107,11 @@ def as_conditions(
 def progress(
     request: Request, verdict: Verdict, now: datetime, *, is_refused: bool = False
 ) -> dict[str, Any]:
-    """Return the fields of a task's or backup's status that report this verdict.
+    """Return the status fields that make ``verdict`` the condition Succeeded of a task or backup.
 
-    ``is_refused`` stalls a request that has not failed, but cannot start as it is.
+    They are the conditions, the message, the observed generation and, unless the verdict is
+    Unknown, the completion time. ``is_refused`` sets Stalled on a request that has not failed, but
+    cannot start as it is.
     """
     generation = request.metadata.generation
     message = verdict.message[:TEXT_MAX]

@@ -89,11 +89,11 @@ def judge_backups(zone: OneZone, observed: ObservedZone, now: datetime) -> Verdi
 
 
 def build_backup_report(zone: OneZone, observed: ObservedZone, now: datetime) -> BackupReport:
-    """Return whether scheduled backups are failing, or else when the next one is overdue.
+    """Return a report that either scheduled backups are failing, or gives the next one's deadline.
 
-    With the deadline, the zone can detect missed backups even while the operator is down. It is the
-    second scheduled time after the newest successful backup began. Until one has succeeded, it
-    counts from the oldest scheduled one. Without an active schedule, the report is empty.
+    The deadline is the second scheduled time after the newest successful backup began, or after the
+    oldest scheduled backup if none has succeeded. It lets the zone detect missed backups while the
+    operator is down. Without an active schedule, the report is empty.
     """
     verdict = judge_backups(zone, observed, now)
     schedule = zone.spec.backup
@@ -112,10 +112,10 @@ def build_backup_report(zone: OneZone, observed: ObservedZone, now: datetime) ->
 def plan_backup_report(
     zone: OneZone, observed: ObservedZone, now: datetime
 ) -> SendBackupReport | None:
-    """Plan to send the backup report if the leader's copy differs.
+    """Return the step that sends the backup report to the zone's leader, if its copy is outdated.
 
-    Return None if it is the same, or if the zone is hibernated, has no quorum or cannot store a
-    report.
+    Return None if it is current, or if the zone is hibernated, has no quorum or is too old to store
+    a report.
     """
     diagnosis = diagnose(observed, zone_uuid=zone_uuid(zone, observed))
     leader = diagnosis.leader
@@ -134,7 +134,10 @@ def _newest_first(backups: list[OneZoneBackup]) -> list[OneZoneBackup]:
 
 
 def _failures(backups: tuple[OneZoneBackup, ...], good_since: str | None) -> list[OneZoneBackup]:
-    """Return the scheduled backups that failed since the last successful one, oldest first."""
+    """Return the failed scheduled backups that are newer than ``good_since``, in the given order.
+
+    ``good_since`` is the start time of the last successful backup. With None, all failures count.
+    """
     failed = [
         backup
         for backup in backups

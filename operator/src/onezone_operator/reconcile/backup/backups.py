@@ -46,7 +46,7 @@ _SHA256_LENGTH = 64
 
 
 def zone_backups(zone: OneZone, observed: ObservedZone) -> tuple[OneZoneBackup, ...]:
-    """Return the zone's own backups, oldest first. The facts may include another zone's."""
+    """Return those of ``observed.backups`` that belong to this zone, oldest first."""
     return tuple(backup for backup in observed.backups if backup.zone == zone.name)
 
 
@@ -75,7 +75,11 @@ def plan_waiting_backup(
 def plan_backups(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> Step | None:
-    """Plan the next step for backups, if any. Requires a quorum."""
+    """Return the next step that advances a backup, schedules one or deletes an expired one, or
+    None.
+
+    Steps that Kubernetes has refused are skipped. The zone must have a leader with a quorum.
+    """
     return (
         unless_refused(zone, observed, _plan_taking(zone, observed, diagnosis, now))
         or unless_refused(zone, observed, _plan_schedule(zone, observed, now))
@@ -101,7 +105,10 @@ def plan_deposit(zone: OneZone, observed: ObservedZone) -> Step | None:
 def _plan_taking(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> Step | None:
-    """Plan the active backup's next step: start, create its Job, report, retry or finish."""
+    """Return the next step for the running or oldest pending backup, or None.
+
+    The step creates the backup's Job, or writes its start, progress, retry or result to its status.
+    """
     backup = active_backup(zone, observed)
     if backup is None:
         return None
@@ -206,7 +213,11 @@ def _try_again(
     reason: str,
     now: datetime,
 ) -> Step | None:
-    """Plan to record a new attempt, preferably on another server, or that no server is usable."""
+    """Return the step that records a retry in the backup's status, preferably on another server.
+
+    ``reason`` says why the last attempt failed. If no server is usable, the step reports that the
+    backup waits; None is returned if the status already says so.
+    """
     tried = [*backup.status.tried, *([backup.status.server] if backup.status.server else [])]
     server = _choose_server(observed, diagnosis, tuple(tried), seals=_is_sealed(backup))
     if server is None:
@@ -297,9 +308,10 @@ def _number(value: Any) -> int | None:
 
 
 def _plan_schedule(zone: OneZone, observed: ObservedZone, now: datetime) -> Step | None:
-    """Plan to create one backup for the latest scheduled time, however many were missed.
+    """Plan to create one OneZoneBackup for the latest scheduled time, however many were missed.
 
-    Return None if that time already had its backup, or while a scheduled backup is unfinished.
+    Return None if there is no active schedule, if that time already had its backup, or while a
+    scheduled backup is unfinished.
     """
     schedule = zone.spec.backup
     if schedule is None or schedule.suspend or schedule.storage is None:
@@ -325,9 +337,11 @@ def _plan_schedule(zone: OneZone, observed: ObservedZone, now: datetime) -> Step
 
 
 def _plan_retention(zone: OneZone, observed: ObservedZone, now: datetime) -> Step | None:
-    """Plan to delete the oldest expired backup, after its file if its deletion policy says so.
+    """Return the next step that deletes the oldest expired scheduled backup, or None.
 
-    Backups that an unfinished task refers to are kept.
+    With deletionPolicy Delete, a Job first deletes its file, and a later step deletes the
+    OneZoneBackup. Backups that an unfinished task refers to are kept. Nothing is deleted without an
+    active schedule, or while the operator's clock disagrees with the zone's.
     """
     schedule = zone.spec.backup
     if schedule is None or schedule.schedule is None or schedule.suspend:
@@ -381,6 +395,9 @@ def _status_step(
     is_refused: bool = False,
     **record: Any,
 ) -> ReportBackup:
-    """Return the step that writes ``verdict`` and the fields in ``record`` to a backup's status."""
+    """Return the step that writes a backup's status, with ``verdict`` as its condition Succeeded.
+
+    ``record`` has further status fields to set. ``is_refused`` sets the condition Stalled.
+    """
     fields = record | progress(backup, verdict, now, is_refused=is_refused)
     return ReportBackup(backup, backup.status.model_copy(update=fields))

@@ -80,10 +80,10 @@ def redated(backups: Iterable[OneZoneBackup], now: datetime) -> tuple[OneZoneBac
 def kept(
     backups: Sequence[OneZoneBackup], retention: Retention, time_zone: str = "UTC"
 ) -> frozenset[str]:
-    """Return the names of the successful scheduled backups that are retained.
+    """Return the names of the successful scheduled backups that ``retention`` keeps.
 
-    The newest verified one always is. Only days and weeks with a backup are counted, so nothing is
-    deleted when backups stop.
+    The newest verified backup is always included. The daily and weekly rules count only days and
+    weeks that have a backup, so nothing expires when backups stop.
     """
     try:
         zone: ZoneInfo | None = ZoneInfo(time_zone)
@@ -112,7 +112,11 @@ def kept(
 def find_expired(
     backups: Iterable[OneZoneBackup], retention: Retention, time_zone: str = "UTC"
 ) -> tuple[OneZoneBackup, ...]:
-    """Return the finished scheduled backups that are not retained, oldest first."""
+    """Return the finished scheduled backups that may be deleted, oldest first.
+
+    Those are the successful ones that ``retention`` does not keep, and the failed ones except the
+    newest ``FAILED_KEPT``.
+    """
     scheduled = sorted(
         (backup for backup in backups if backup.scheduled_for is not None and backup.is_finished),
         key=lambda backup: (str(backup.scheduled_for), backup.name),

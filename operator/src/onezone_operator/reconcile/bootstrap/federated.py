@@ -1,4 +1,9 @@
-"""What a Restore or a RecoverQuorum means for a zone of a federation."""
+"""Checks and describes the effect of a Restore or RecoverQuorum task on a zone's federation.
+
+In a federation, a *master* zone shares its users and other accounts with *slave* zones. A restored
+master takes their newer accounts, unless the task sets rollBackAccounts. A task's *preview* tells
+the user what it will do.
+"""
 
 from __future__ import annotations
 
@@ -10,8 +15,9 @@ _RECOVERY_LEVEL = 6
 
 
 def find_refusal(zone: OneZone, task: OneZoneTask) -> str | None:
-    """Return why this zone cannot honour the task's rollBackAccounts; None if it can, or if
-    unset.
+    """Return an error message if the task sets rollBackAccounts but cannot use it, or else None.
+
+    The option needs a master zone whose servers are recent enough.
     """
     if not task.spec.roll_back_accounts:
         return None
@@ -24,7 +30,9 @@ def find_refusal(zone: OneZone, task: OneZoneTask) -> str | None:
 
 
 def _is_older(zone: OneZone) -> bool:
-    """Return True if the status shows that no server supports ``_RECOVERY_LEVEL``."""
+    """Return True if the status shows that all servers are too old to recover accounts from
+    slaves.
+    """
     return zone.status.level is not None and zone.status.level.latest < _RECOVERY_LEVEL
 
 

@@ -4,6 +4,9 @@ Both tasks discard data that only the other servers have. So both show a *previe
 and need a confirmation, and a quorum is recovered only if it is certainly lost. All pods are
 stopped, and a *request* in the ConfigMap names the server to rebuild on. It starts first; the
 others then rename their old databases and join empty. Volumes are kept.
+
+A *task* is a OneZoneTask, the resource that requests one operation on a zone. To *plan* an action
+is to return a ``Step`` that describes it, which the caller executes.
 """
 
 from __future__ import annotations
@@ -81,7 +84,7 @@ class ForcedBootstrap:
 
 
 def request_of(task: OneZoneTask) -> ForcedBootstrap:
-    """Return the request of a task that has started."""
+    """Build the rebuild request for the ConfigMap from the spec and status of a started task."""
     return ForcedBootstrap(
         first_uid(task.metadata),
         str(task.status.server),
@@ -92,7 +95,11 @@ def request_of(task: OneZoneTask) -> ForcedBootstrap:
 
 
 def keeps_volumes(observed: ObservedZone) -> bool:
-    """Whether a rebuild is scaling the pods, so that volumes are kept regardless of the policy."""
+    """Return True while a RecoverQuorum or Restore task is running.
+
+    Such a task scales the pods down, and their volumes must be kept whatever the retention policy
+    says.
+    """
     task = active_task(observed)
     return task is not None and task.is_started and task.spec.type in _TYPES
 
@@ -100,7 +107,11 @@ def keeps_volumes(observed: ObservedZone) -> bool:
 def plan_previews(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> Step | None:
-    """Plan to update the first unconfirmed task whose preview has changed, or return None."""
+    """Plan to write the current preview to the first unconfirmed task whose status is outdated.
+
+    If the task could not start now, its status gets the reason instead. Return None if no status
+    would change.
+    """
     for task in observed.tasks:
         if task.is_finished or task.is_started or task.spec.confirm or not task.shows_first:
             continue
@@ -115,9 +126,10 @@ def plan_previews(
 def plan_forced_bootstrap(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, shape: Shape, now: datetime
 ) -> Step | None:
-    """Plan the next step of an active RecoverQuorum or Restore. None lets the plan continue.
+    """Return the next step of the active RecoverQuorum or Restore task, or None if none is due.
 
-    Without such a task, plan to close the request that a deleted one has left.
+    Without such a task, plan to mark as done any request that a deleted task has left in the
+    ConfigMap.
     """
     task = active_task(observed)
     if task is None or task.spec.type not in _TYPES:
@@ -331,9 +343,11 @@ def live_request(zone: OneZone, observed: ObservedZone) -> str:
 def _plan_stop(
     zone: OneZone, observed: ObservedZone, request: ForcedBootstrap, shape: Shape
 ) -> Step:
-    """Plan the next of: stop all pods, wait, clear the leader's endpoint, write the request.
+    """Return the next step that prepares a rebuild.
 
-    All servers stop first, so that each reads the request when it starts.
+    Successive calls scale the StatefulSet to zero, wait until the pods are gone, clear the leader
+    Service's endpoint, and write ``request`` to the ConfigMap. All servers stop first, so that each
+    reads the request when it starts.
     """
     assert observed.statefulset is not None
     if observed.statefulset.replicas:
@@ -358,9 +372,10 @@ def _plan_start(
     request: ForcedBootstrap,
     shape: Shape,
 ) -> Step:
-    """Plan to start the server to rebuild on, wait for a leader, then mark the request as done.
+    """Return the next step that starts the rebuilt zone.
 
-    A StatefulSet also starts all pods with lower ordinals.
+    Successive calls scale the StatefulSet up to ``request.server``, wait for a leader, and mark the
+    request as done in the ConfigMap. Scaling also starts all pods with lower ordinals.
     """
     assert observed.statefulset is not None
     ordinal = naming.server_ordinal(zone.name, request.server)

@@ -3,6 +3,9 @@
 A Job performs a dry run, a user approves its digest with an annotation, and then the zone starts as
 from a backup. Nothing is stored: each reconciliation derives the phase from the Job and the
 annotation. Until the approval, a zone has neither Secrets nor volumes.
+
+To *plan* an action is to return a ``Step`` that describes it, which the caller executes. A *wait*
+is a step that changes nothing, and tells the user why.
 """
 
 from __future__ import annotations
@@ -24,7 +27,7 @@ from onezone_operator.resources.importing import build_dry_run_job, dry_run_name
 
 
 def pending_import(zone: OneZone, observed: ObservedZone) -> ImportSource | None:
-    """Return the source to import, unless the zone already has a database."""
+    """Return spec.bootstrap.import, or None if it is unset or the zone already has a database."""
     return None if is_bootstrapped(zone, observed) else zone.pending_import
 
 
@@ -40,9 +43,10 @@ def approved_digest(zone: OneZone, observed: ObservedZone) -> str:
 
 
 def plan_dry_run(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Plan to create the dry run's Job, or to wait for its result or approval.
+    """Return the step that creates the dry run's Job, or a ``Wait`` until the import may start.
 
-    Return None once it is approved, or if no import is pending.
+    The wait is for usable Secrets, the Job's result, or the user's correction or approval. Return
+    None once the import is approved, or if none is pending.
     """
     if (source := pending_import(zone, observed)) is None:
         return None

@@ -26,7 +26,12 @@ def candidates(zone: OneZone, observed: ObservedZone) -> list[ServerReport]:
 
 
 def preview(zone: OneZone, observed: ObservedZone, task: OneZoneTask) -> tuple[str, list[str]]:
-    """Return (why the copy cannot be opened now, []), or ("", the task's preview sentences)."""
+    """Describe what the task would do to open the copy, for the user to confirm.
+
+    Returns:
+        ("", the sentences of the description), or (the reason, []) if the copy cannot be opened
+        yet.
+    """
     reports = candidates(zone, observed)
     named = [report for report in reports if task.spec.server in (None, report.name)]
     if not named:

@@ -63,6 +63,9 @@ def pinned_history(task: OneZoneTask, leader: ServerReport | None) -> str | None
 
 
 def target_of(task: OneZoneTask) -> RecoveryTarget | None:
-    """Return a started task's spec.archive with the history in its status, or None without one."""
+    """Return the task's spec.archive, with ``history`` set to the one recorded when it started.
+
+    Return None if the task has no spec.archive.
+    """
     target = task.spec.archive
     return target and target.model_copy(update={"history": task.status.history})
