@@ -46,9 +46,9 @@ def parsed(app: _Element, path: str) -> Template:
 
 
 def disks(app: _Element) -> list[dict[str, str]]:
-    """Return the items of each DISK of a VM template app.
+    """Return a dict of items for each DISK in the XML of an app that is a VM template.
 
-    APP names an image app of the same owner.
+    A disk's item APP is the name of an image app with the same owner.
     """
     return [
         {str(item.tag): item.text or "" for item in disk} for disk in app.iterfind("TEMPLATE/DISK")

@@ -74,6 +74,7 @@ class Vector(Mapping[str, str]):
     if not TYPE_CHECKING:  # Mapping's signature applies; its implementation is slow.
 
         def get(self, name: str, default: object = None) -> object:
+            """Return the item ``name``, ignoring case, or ``default``."""
             return self._values.get(name.upper(), default)
 
     def pick(self, names: Iterable[str]) -> tuple[str | None, ...]:

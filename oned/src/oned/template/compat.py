@@ -1,11 +1,12 @@
-"""How far an object may grow that release 0.1 stored above a size limit."""
+"""Computes the size limit for an object that release 0.1 stored above the current limit."""
 
 from __future__ import annotations
 
 
 def ceiling(stored: int, limit: int) -> int:
-    """Return the limit for an object of the ``stored`` size: the next multiple of ``limit``.
+    """Return how far an object of the size ``stored`` may grow.
 
-    Growing up to the result does not raise it, so repeated appends gain nothing.
+    That is ``stored`` rounded up to a multiple of ``limit``, and at least ``limit``. Growing up to
+    the result does not raise it, so repeated appends gain nothing.
     """
     return max(-(-stored // limit), 1) * limit

@@ -114,7 +114,10 @@ class Template:
 
     @cached_property
     def _unshared(self) -> MutableSet[str]:
-        """The names whose lists may grow in place. The other lists may be shared with a copy."""
+        """The names whose attribute lists only this template holds, so it may append in place.
+
+        The other lists may be shared with a copy of the template, and are copied on write.
+        """
         return set()
 
     def _named(self, name: str) -> Sequence[Attribute]:
@@ -317,7 +320,11 @@ def _by_name(attributes: Iterable[Attribute]) -> dict[str, list[Attribute]]:
 
 
 def _parse(content: str) -> tuple[dict[str, list[Attribute]], dict[Hashable, Any]]:
-    """Parse a stored template's XML. Return its attributes by name, and an empty ``derived``."""
+    """Parse a stored template's XML.
+
+    Return its attributes by name, and an empty dict to serve as the template's cache of derived
+    values.
+    """
     return _by_name(parse_stored(content)), {}
 
 

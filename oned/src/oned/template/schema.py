@@ -8,6 +8,9 @@ the first value of an attribute, through ``Type.read`` or ``canonical``.
 Validation yields *findings*. Each is either a *fault*, which can be refused, or only a warning. A
 value's *shape* is plain text or vector. In the private functions, ``old`` has the values that the
 object already stores, and ``skips_stored`` says not to validate those again.
+
+A schema refuses the misspellings of its *guarded* names, and warns of those of its *hinted* names.
+A *closed* schema refuses all undeclared names.
 """
 
 from __future__ import annotations
@@ -52,7 +55,10 @@ def refusal(name: str, error: BadValue) -> InvalidAttribute:
 
 
 def nth(vector: str, position: int, count: int) -> str:
-    """Name a vector in a failure's attribute: ``DISK``, or ``DISK[1]`` if there are several."""
+    """Return the name by which an error refers to one of ``count`` vectors called ``vector``.
+
+    That is ``DISK`` if there is only one, and otherwise has the ``position``, as in ``DISK[1]``.
+    """
     return f"{vector}[{position}]" if count > 1 else vector
 
 
@@ -126,12 +132,12 @@ class Schema:
 
         Args:
             given: the input.
-            stored: what the object has already.
-            new: the faults that are refused unless one of ``stored`` has them.
-            old: those that are refused even then.
+            stored: the values that the object already has.
+            new: the kinds of faults to refuse in values that are not in ``stored``.
+            old: the kinds of faults to refuse in values that are in ``stored``.
 
         Raises:
-            InvalidAttribute: for the first one.
+            InvalidAttribute: for the first refused fault.
         """
         if self.fields or self.closed:
             for finding in self._findings(given, self._by_name(stored), skips_stored=not old):
@@ -139,9 +145,10 @@ class Schema:
                     raise finding.error(finding.text, attribute=finding.attribute)
 
     def review(self, given: Values, *stored: Values, old: Fault = Fault.NONE) -> Iterator[str]:
-        """Yield the warnings about ``given``, and raise ``InvalidAttribute`` as ``check`` does.
+        """Yield the warnings about ``given``, and raise ``InvalidAttribute`` at its first fault.
 
-        Values that are in ``stored`` are skipped, unless ``old`` names faults to refuse in them.
+        Values that the object already has in ``stored`` are skipped, unless ``old`` names kinds of
+        faults to refuse in them too.
         """
         for finding in self._findings(given, self._by_name(stored), skips_stored=not old):
             if finding.fault & (old if finding.is_stored else Fault.ANY):
@@ -163,7 +170,11 @@ class Schema:
                 yield finding.sentence
 
     def lenient(self) -> Schema:
-        """A copy that refuses no value and no name. Its readers must use ``Type.read``."""
+        """Return a copy that only warns of invalid values and unknown names.
+
+        A ``Repeated`` attribute can still be refused for its count or shape. Code that reads the
+        values must use ``Type.read``, since they may be invalid.
+        """
         known = (*self.guarded, *self.hinted, *(self.fields if self.closed else ()))
         return Schema(lenient(self.fields), hinted=known, rewritten=self.rewritten)
 
@@ -182,9 +193,11 @@ class Schema:
         }
 
     def tidy(self, template: Template, stored: Template | None = None) -> None:
-        """Normalize the first value of each declared plain attribute in place: see ``tidied``.
+        """Strip stray quotes and blanks from the first value of each declared plain attribute, in
+        place.
 
-        Attributes that are equal in ``stored`` are left alone.
+        Attributes listed in ``rewritten`` get their standard spelling. Free text, and attributes
+        that are equal in ``stored``, are left alone.
         """
         for name in filter(template.__contains__, self.fields):
             first, *others = values = template.values(name)

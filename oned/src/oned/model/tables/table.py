@@ -49,6 +49,12 @@ class Layout:
         level: int,
         shared: bool | None = None,
     ) -> None:
+        """Describe a table, and register the forms that select, insert, update and delete its rows.
+
+        The first ``key`` columns are the primary key. ``lookups`` are further column groups by
+        which rows are found. ``level`` is the first zone level (format version) that has the table,
+        and ``shared`` says whether a federation shares its rows.
+        """
         self.name = name
         self.columns = columns
         self.level = level
@@ -80,9 +86,10 @@ class Layout:
             BY_KEY[self.select_one] = self
 
     def _form(self, sql: str, parameters: Names, lookups: Sequence[Names] = ()) -> Form:
-        """Register and return the form of ``sql``, whose parameters are the given columns.
+        """Register and return the form of ``sql``. ``parameters`` names the column of each ``?``.
 
-        Conflicts are detected on the column groups ``lookups``, by default on all of the table's.
+        Conflicts are detected on the column groups in ``lookups``. The default is the primary key
+        and all of the table's lookups.
         """
         given = rows.places(parameters, lookups or self._lookups)
         return rows.register(Form(sql, self.name, given))
@@ -96,7 +103,11 @@ class Layout:
         return Statement(self._insert.sql, tuple(row))
 
     def update(self, row: Row, before: Row = ()) -> Statement:
-        """Render an UPDATE; a shorter one, which spares the indexes, if only the body changes."""
+        """Return the UPDATE that stores ``row``.
+
+        If ``row`` differs from the stored row ``before`` only in the column ``body``, just that
+        column is set, so no index is rewritten needlessly.
+        """
         width = len(self.key)
         at = self.body_at
         if at and row[:at] == before[:at] and row[at + 1 :] == before[at + 1 :]:
@@ -162,7 +173,7 @@ class Write(NamedTuple):
     after: Row | None
 
     def statement(self) -> Statement:
-        """Render the SQL for the log."""
+        """Return the INSERT, UPDATE or DELETE that makes this change of one row."""
         if self.after is None:
             return self.table.delete(self.key)
         if self.before is None:
@@ -197,6 +208,12 @@ class Table(Layout, Generic[R]):
         unique: Mapping[str, Names] | None = None,
         has_counter: bool = False,
     ) -> None:
+        """Declare a table whose columns are the fields of the named tuple ``row``.
+
+        This registers its forms, and adds it to ``DECLARED``. The first ``key`` columns are the
+        primary key. ``level`` is the first zone level (format version) that has the table, and
+        ``shared`` says whether a federation shares its rows.
+        """
         columns: Names = cast("Any", row)._fields
         prefixes = [
             index[: end + 1] for index in (columns[:key], *indexes) for end in range(len(index))
@@ -237,7 +254,10 @@ class Table(Layout, Generic[R]):
         return None if values is None else self._make(values)
 
     def find(self, reader: Reader, /, *, limit: int | None = None, **where: Value) -> list[R]:
-        """Return the rows that match a prefix of the key or of an index, in key order."""
+        """Return up to ``limit`` rows whose columns have the values in ``where``, in key order.
+
+        The columns in ``where`` must be a prefix of the primary key or of an index.
+        """
         by, form = self._finders[frozenset(where)]
         values = (*[where[column] for column in by], -1 if limit is None else limit)
         return list(map(self._make, reader.rows(form.sql, values)))
@@ -247,7 +267,11 @@ class Table(Layout, Generic[R]):
         return int(reader.rows(self._counters[len(prefix)].sql, prefix)[0][0] or 0)
 
     def query(self, sql: str, *, prefix: int) -> Form:
-        """Declare a SELECT of the rows whose key begins with its first ``prefix`` parameters."""
+        """Register and return the form of the custom SELECT ``sql``.
+
+        Its first ``prefix`` parameters must be the values of the first key columns. It then
+        conflicts with writes of the rows that have this key prefix.
+        """
         return self._lookup(sql, self.key[:prefix])
 
 

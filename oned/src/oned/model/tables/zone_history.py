@@ -98,10 +98,10 @@ def _unique(comment: str, token: Callable[[int], str]) -> str:
 
 
 def was_rebuilt(history: str) -> bool:
-    """Return True if the history goes beyond the bootstrap, so servers may have an older one."""
+    """Return True if ``history`` has a rebuild or revert after the bootstrap."""
     return "." in history
 
 
 def is_older(history: str, than: str) -> bool:
-    """Whether the history ``than`` descends from ``history`` by one or more rebuilds."""
+    """Return True if ``than`` continues ``history`` with at least one more event."""
     return than.startswith(f"{history}.")
