@@ -47,6 +47,10 @@ class Cluster:
         self._options = {name: value for name, value in options.items() if value}
 
     async def space(self, pool: str) -> Space:
+        """Return a pool's total, used and free space within its quota.
+
+        If a data pool is configured, measure that.
+        """
         pools = (await self._query("ceph", "df", "detail"))["pools"]
         stats = {it["name"]: it["stats"] for it in pools}
         data_pool = self._ceph["data_pool"] or pool
@@ -63,7 +67,10 @@ class Cluster:
         return list(await self._query("rbd", "ls", pool))
 
     async def metadata(self, image: str) -> dict[str, str] | None:
-        """Return an image's metadata, or None if it is missing. Clones and copies inherit it."""
+        """Return an image's metadata, or None if the image is missing.
+
+        Clones and copies inherit the metadata.
+        """
         try:
             return dict(await self._query("rbd", "image-meta", "list", image))
         except ProgramFailed as error:
@@ -176,7 +183,10 @@ class Cluster:
         await self._rbd("export", "--no-progress", image, path, seconds=None)
 
     async def back_up(self, snapshot: str, since: str, path: str) -> None:
-        """Copy a snapshot to a new qcow2 file; with ``since``, only its changes after that one."""
+        """Copy a snapshot to a new qcow2 file at ``path``.
+
+        If ``since`` names an earlier snapshot, copy only the changes between the two.
+        """
         source = self.qemu_name(snapshot)
         lock = self._lock
         assert lock is not None
@@ -198,7 +208,12 @@ class Cluster:
         await self._rbd("snap", "rollback", "--no-progress", snapshot, seconds=None)
 
     async def remove(self, image: str) -> None:
-        """Delete an image without snapshots, or its remains. ``Unavailable`` while it is open."""
+        """Delete an image that has no snapshots, or finish its interrupted deletion.
+
+        A missing image is ignored.
+
+        Raises ``Unavailable`` while a client has the image open.
+        """
         await self._rbd("rm", "--no-progress", image, seconds=None, tolerated=_NO_IMAGE)
 
     async def blocklist(self) -> dict[str, int]:
@@ -218,7 +233,10 @@ class Cluster:
         await self._run("ceph", "osd", "blocklist", "rm", address)
 
     async def provide_secret(self) -> None:
-        """Store the Ceph user's key as a libvirt secret, unless an administrator has defined it."""
+        """Store the Ceph user's key as a libvirt secret.
+
+        Do nothing if the datastore names no secret, or an administrator has defined that secret.
+        """
         if self._ceph["secret"]:
             await libvirt_secrets.provide(self._ceph)
 

@@ -76,7 +76,9 @@ class RbdImage:
         await self.cluster.set_metadata(self.name, OWNER, self._owner)
 
     async def former_snapshots(self, metadata: Mapping[str, str] | None) -> dict[str, str]:
-        """Return the full names of the snapshots in the former images, by their short names."""
+        """Return the snapshots of the former images that ``metadata`` lists, as a map from ``N``
+        to ``pool/image@N``.
+        """
         snapshots: dict[str, str] = {}
         for image in (metadata or {}).get(self._former, "").split():
             if await self.cluster.metadata(image) is not None:
@@ -86,7 +88,10 @@ class RbdImage:
         return snapshots
 
     async def remove_former_snapshot(self, snapshot: str) -> None:
-        """Flatten a snapshot's clones and delete it, and its former image if it was the last."""
+        """Delete a snapshot of a former image, after flattening its clones.
+
+        The former image is deleted too if it has no other snapshot.
+        """
         attempt = self._attempt
         cluster = self.cluster
         image = snapshot.partition("@")[0]
@@ -100,10 +105,12 @@ class RbdImage:
             await attempt.interruptible(cluster.remove(image))
 
     async def publish(self, write: Callable[[str], Awaitable[None]]) -> None:
-        """Have ``write`` create a temporary image, then mark it with its owner and rename it.
+        """Create the image: ``write`` creates it under a temporary name, and it is then given its
+        owner and renamed.
 
-        Do nothing if the image exists with the right owner. One with another owner goes to
-        ``set_aside`` first.
+        Do nothing if the image exists with the right owner. Any other image of this name is first
+        renamed to ``*.aside-*``, which raises ``Failed`` if that image is in use or this zone did
+        not create it.
         """
         attempt = self._attempt
         cluster = self.cluster
@@ -128,7 +135,13 @@ class RbdImage:
         await cluster.rename(self._partial, self.name)
 
     async def create(self, disk: Disk, scratch: str) -> None:
-        """Create a thin clone, a copy or an empty image. A file system is built in ``scratch``."""
+        """Create the image as ``disk`` describes it (a thin clone, a copy or empty), unless it
+        exists with the right owner.
+
+        Another owner's image of this name is renamed first. A thin clone adds the snapshot ``BASE``
+        to its source if needed. A file system is built in a temporary file beside the local path
+        ``scratch``.
+        """
         cluster = self.cluster
         source = disk["source"]
 
@@ -170,9 +183,11 @@ class RbdImage:
         await self.cluster.rename(self.name, aside)
 
     async def delete(self, disk: str = IMAGE) -> None:
-        """Delete the image, its snapshots and an unfinished copy. That of another owner stays.
+        """Delete the image, its snapshots, its former images and any unfinished copy.
 
-        If it has snapshots that the order does not expect of ``disk``, it is renamed instead.
+        An image with another owner stays. One with snapshots that the zone's database lacks is
+        renamed to ``*.aside-*`` instead, with a warning. ``disk`` is the name under which the order
+        lists the known snapshots. Raises ``Failed`` if the image is in use.
         """
         attempt = self._attempt
         cluster = self.cluster
@@ -201,9 +216,10 @@ class RbdImage:
             await attempt.interruptible(cluster.remove(name))
 
     async def revert(self, snapshot: str) -> None:
-        """Roll the image back to a snapshot, and delete ``BASE``. Raise ``Failed`` if it is in use.
+        """Roll the image back to ``snapshot``. Raise ``Failed`` if the image is in use.
 
-        A rollback is not atomic. So it is first recorded in the metadata, and finished before any
+        The snapshot ``BASE``, from which disks are cloned, is deleted because it would be outdated.
+        A rollback is not atomic, so it is first recorded in the metadata, and finished before any
         other use. For a snapshot in a former image, pass its full name.
         """
         await self.require_unused()
@@ -213,9 +229,11 @@ class RbdImage:
         await self.finish_revert({self._reverting: snapshot})
 
     async def begin_overwrite(self) -> None:
-        """Snapshot the unused image, and record a pending revert to that snapshot.
+        """Prepare to overwrite the image: snapshot it, and record a pending revert to that
+        snapshot.
 
-        So an interrupted overwrite is undone before the image's next use.
+        So an interrupted overwrite is undone before the image's next use. Raises ``Failed`` if the
+        image is in use.
         """
         await self.require_unused()
         await self._attempt.check()
@@ -223,7 +241,11 @@ class RbdImage:
         await self.cluster.set_metadata(self.name, self._reverting, _OVERWRITTEN)
 
     async def end_overwrite(self, *, is_complete: bool) -> None:
-        """Keep the new content if ``is_complete``, or else roll back. Then delete the snapshot."""
+        """End an overwrite of the image: keep the new content if ``is_complete``, or else perform
+        the pending revert.
+
+        Then delete the snapshot that ``begin_overwrite`` took of the old content.
+        """
         if is_complete:
             await self._attempt.check()
             await self.cluster.remove_metadata(self.name, self._reverting)
@@ -270,7 +292,9 @@ class RbdImage:
         return [name for name in names if not (name in own or CHECKPOINT_NAME.fullmatch(name))]
 
     async def _format(self, image: str, disk: Disk, scratch: str) -> None:
-        """Create the disk's file system in a temporary file beside ``scratch``, and upload it."""
+        """Build the disk's file system in a temporary file beside ``scratch``, and copy it into
+        the RBD ``image``.
+        """
         system = self._attempt.system
         lock = self._attempt.lock
         await system.make_directory(dirname(scratch))

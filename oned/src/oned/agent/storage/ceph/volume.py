@@ -39,7 +39,12 @@ class RbdVolume(Volume):
         self._prefix = f"{_EPOCH}{attempt.order['subject']}.{history}."
 
     async def create(self) -> None:
-        """Create the RBD image if needed, activate it, and give libvirt the key to open it."""
+        """Create the RBD image unless it exists or is used in place, take it over, and give libvirt
+        the key to open it.
+
+        A writable image that is used in place loses its snapshot for clones (``BASE``), which the
+        guest's writes would outdate.
+        """
         if not self._is_link:
             scratch = f"{self._machine['directory']}/{self._disk['name']}"
             await self._image.create(self._disk, scratch)
@@ -63,15 +68,21 @@ class RbdVolume(Volume):
             await RbdImage(self._attempt, image).require_no_other_owner()
 
     async def set_aside(self) -> None:
-        """Free the disk's name by renaming the data of an earlier disk with this ID.
+        """Free the disk's name by renaming any RBD image that an earlier disk with this ID left to
+        ``*.aside-*``.
 
-        Raises ``Failed`` if a guest uses that data.
+        Do nothing for an image that is used in place. Raises ``Failed`` if the old image is in use,
+        or this zone did not create it.
         """
         if not self._is_link and (metadata := await self._inspect()) is not None:
             await self._image.set_aside(metadata)
 
     async def delete(self) -> None:
-        """Delete the RBD image, unless it is an image that the VM uses in place."""
+        """Delete the RBD image and its snapshots, unless it is used in place or has another owner.
+
+        If it has snapshots that the zone's database lacks, it is renamed instead. Raises ``Failed``
+        if it is in use, or a later placement owns it.
+        """
         if not self._is_link:
             await self._inspect()
             await self._image.delete(self._disk["name"])
@@ -96,17 +107,22 @@ class RbdVolume(Volume):
             await adoption.claim(self._attempt, self._disk["volume"])
 
     async def require(self) -> dict[str, str]:
-        """Return the metadata; raise ``Failed`` unless the volume is this placement's to use."""
+        """Return the image's metadata.
+
+        Raise ``Failed`` if it is missing, or another VM or a later placement owns it.
+        """
         metadata = await self._inspect()
         if metadata is None or not self._is_own(metadata):
             raise Failed(f"{self._name} is missing or belongs to another VM")
         return metadata
 
     async def activate(self, *, is_open: bool) -> None:
-        """Record this placement's epoch, which locks out earlier ones. A CD-ROM is only checked.
+        """Take the disk over: record this placement's epoch in its metadata, and remove the earlier
+        ones.
 
-        Unless the guest here has the disk open (``is_open``), first require that no client has, and
-        finish any interrupted revert.
+        ``is_open`` means that the guest already runs on this host. Otherwise this first waits for
+        all clients to close the disk, raising ``Failed`` if they do not, and finishes any
+        interrupted revert. For a CD-ROM, it only checks that the VM may use the image.
         """
         metadata = await self.require()
         key = f"{self._prefix}{self._machine['epoch']}"
@@ -123,9 +139,11 @@ class RbdVolume(Volume):
                 await self._cluster.remove_metadata(self._name, earlier)
 
     async def evict(self) -> None:
-        """Blocklist all clients that have the disk open, unless it is a CD-ROM or another VM's.
+        """Blocklist all Ceph clients that have the disk open, unless it is a CD-ROM or another
+        VM's.
 
-        They are those of a fenced host, whose lock would last for 30 more seconds.
+        Call this after the VM's former host was fenced. Ceph would otherwise keep that host's lock
+        for 30 more seconds.
         """
         if not self._disk.get("is_cdrom") and self._is_own(await self._inspect()):
             # Listed first: a later placement records its epoch before it opens the volume.
@@ -140,9 +158,12 @@ class RbdVolume(Volume):
         return metadata is not None and (self._is_link or self._image.is_owned(metadata))
 
     async def _inspect(self) -> dict[str, str] | None:
-        """Return the metadata, or None if the image is missing. A later epoch raises ``Failed``.
+        """Return the image's metadata, or None if it is missing.
 
-        Except for a CD-ROM, this also makes ``attempt.check`` repeat the check of the epoch.
+        Raise ``Failed`` if a later placement owns it.
+
+        Except for a CD-ROM, this also registers a guard, which checks the epoch again before each
+        later change by this order.
         """
         # One guard for all volumes: with one each, the cost would be quadratic in the disks.
         if not self._disk.get("is_cdrom"):

@@ -52,7 +52,12 @@ class FileBackend(Backend):
         return FileVolume(attempt, machine, disk, storage.directory(attempt, machine))
 
     async def measure(self, mounts: Mounts, query: Measure) -> Result:
-        """Return a datastore's ``space``, and its ``orphans`` if the query lists the known VMs."""
+        """Return a result with the ``space`` of a datastore's directory.
+
+        If the query lists the known VMs, the result also has up to ``ORPHANS_MAX`` ``orphans``: the
+        names of the other VM directories. The datastore must then be shared, or ``Failed`` is
+        raised.
+        """
         directory = query["directory"]
         result = Result(outcome="done", space=await mounts.space(directory))
         if "vms" in query:
@@ -79,7 +84,9 @@ class FileBackend(Backend):
         return await images.remove(attempt, cast("Remove", work))
 
     async def restore_image(self, attempt: Attempt, work: Work, fetch: Fetch) -> None:
-        """Create an image from the chain that ``fetch`` downloads, unless the image exists."""
+        """Create an image from the full backup and increments that ``fetch`` downloads, unless
+        the image exists.
+        """
 
         async def write(temporary: str) -> None:
             """Fetch the backup and its increments, and merge them into the temporary file."""

@@ -11,7 +11,12 @@ from oned.agent.storage.files.volume import data_path
 
 
 async def apply(attempt: Attempt, machine: Machine, disk: Disk) -> None:
-    """Allocate a disk that was created or grown, if it is thick. This can be repeated."""
+    """Preallocate the full size of a disk's file if the disk has SPARSE = NO, and otherwise do
+    nothing.
+
+    Call this after creating or growing a disk. It is idempotent, and raises ``Failed`` if the
+    allocation fails.
+    """
     if not disk.get("is_thick"):
         return
     system = attempt.system

@@ -28,7 +28,9 @@ class TrackedFile:
         self.open_file = file if file.uuid else None
 
     async def checkpoints(self) -> dict[str, bool] | None:
-        """Return by name whether each checkpoint is valid, or None if the disk supports none."""
+        """Return a map from the name of each checkpoint to whether it is valid, or None if the
+        disk supports none.
+        """
         return await self._qemu.checkpoints(self.file)
 
     async def add(self, name: str) -> None:
@@ -40,8 +42,9 @@ class TrackedFile:
         await self._qemu.remove_checkpoint(self.file, name, self._lock)
 
     async def export(self, name: str, since: str, path: str) -> None:  # noqa: ARG002
-        """Copy the closed disk to a qcow2 file; only its changes, if ``since`` names a
-        checkpoint.
+        """Copy the disk, which no guest may have open, to a new qcow2 file at ``path``.
+
+        If ``since`` names a checkpoint, copy only the changes after it. ``name`` is unused.
         """
         source = disks.local(self.file.path)
         await self._qemu.export(source, self.file.format, since, path, self._lock)

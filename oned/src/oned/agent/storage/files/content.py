@@ -1,9 +1,10 @@
 """Resizes, snapshots and exports a raw or qcow2 file.
 
-A snapshot is a copy of the file: of a thin clone, only of its changes. The guest keeps writing to
-the same path, so no failure can leave it unclear which file has the current data.
+A snapshot is a copy of the file, and so for a thin clone has only its changes. The guest keeps
+writing to the same path, so no failure can leave it unclear which file has the current data.
 
-After an adoption, one such name may be a link to the disk itself: see ``protocol.layer_names``.
+In a VM that was taken over from OpenNebula, one snapshot's file name may be a link to the disk
+itself: see ``protocol.layer_names``.
 """
 
 from __future__ import annotations
@@ -25,6 +26,10 @@ from oned.agent.storage.guest import Guest
 
 class FileContent:
     def __init__(self, attempt: Attempt, path: str, disk_format: str, guest: Guest | None) -> None:
+        """Open the disk or image at ``path``.
+
+        ``guest`` is the running guest that uses it, if any.
+        """
         self._attempt = attempt
         self._system = attempt.system
         self._path = path

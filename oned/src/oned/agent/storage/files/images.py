@@ -138,7 +138,9 @@ async def remove(attempt: Attempt, work: Remove) -> Result:
 
 
 def check(info: ImageInfo) -> None:
-    """Raise ``Failed`` unless a guest may use such a disk."""
+    """Raise ``Failed`` if an image has an unsupported format, a backing file or an external data
+    file.
+    """
     # Through a backing file or a data file, a guest could read any file of its host.
     if info.external:
         problem = "has a backing file or an external data file"
@@ -152,7 +154,9 @@ def check(info: ImageInfo) -> None:
 def _safe_addresses(origin: Origin, source: str) -> Sequence[str]:
     """Return the loopback and link-local networks that a download of ``source`` may reach.
 
-    The leader's copy of a file comes through a port on loopback, so that is always allowed for it.
+    These are the origin's ``safe_addresses``, by default loopback. If ``source`` is the URL at
+    which the leader serves its own copy of the file, they are always loopback, where that port is
+    forwarded.
     """
     return LOOPBACK if source == origin.get("fallback") else origin.get("safe_addresses", LOOPBACK)
 
@@ -160,7 +164,9 @@ def _safe_addresses(origin: Origin, source: str) -> Sequence[str]:
 async def _permitted_source(mounts: Mounts, origin: Origin, datastores: str) -> str:
     """Return the URL or real path to import from. Raise ``Failed`` if the path is not allowed.
 
-    If this host lacks the file and the leader offers a copy, return the URL of that.
+    A path must be outside the system's private directories and those in ``datastores``, and obey
+    RESTRICTED_DIRS and SAFE_DIRS. Uploads and URLs are not checked here. If this host lacks the
+    file and the leader offers a copy, return that copy's URL.
     """
     requested = origin["path"]
     if origin.get("is_upload"):

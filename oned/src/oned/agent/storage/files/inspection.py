@@ -17,9 +17,11 @@ from oned.agent.system import System
 
 
 async def require_kind(system: System, machine: Machine, disk: Disk) -> None:
-    """Raise ``Failed`` unless a disk is its own file, or if used in place, a link to its image.
+    """Raise ``Failed`` if a disk's entry in the VM's directory is not of the kind that ``disk``
+    describes.
 
-    A missing disk passes.
+    For an image that is used in place, the entry must be a link to that image. Any other disk must
+    not be a link to other data. A missing disk passes.
     """
     path = f"{machine['directory']}/{disk['name']}"
     if not (disk["source"] and disk.get("kind") == "link"):
@@ -58,7 +60,11 @@ async def require_link(system: System, path: str) -> None:
 
 
 async def require_savable(system: System, path: str, disk_format: str, image: Location) -> None:
-    """Raise ``Failed`` unless a disk can safely replace its persistent image."""
+    """Raise ``Failed`` unless the disk at ``path`` can safely replace its persistent ``image``.
+
+    The disk must not be a link to other data, or have a backing file. An image on this host must
+    exist and be unused.
+    """
     await require_own(system, path)
     if disk_format == "qcow2":
         if backing := (await system.facet(DISK_FILES).describe(path, disk_format)).backing:
@@ -76,9 +82,11 @@ async def require_savable(system: System, path: str, disk_format: str, image: Lo
 
 
 async def require_no_layer(system: System, path: str, disk: str) -> None:
-    """Raise ``Failed`` if the qcow2 file ``path`` is backed by ``disk`` or one of its snapshots.
+    """Raise ``Failed`` if the qcow2 file ``path`` is backed by the file ``disk`` or one of its
+    snapshots.
 
-    OpenNebula's layers are. A missing or damaged file passes.
+    That is the case in a snapshot chain from OpenNebula that was not converted. A missing or
+    damaged file passes.
     """
     try:
         backing = (await system.facet(DISK_FILES).describe(path, "qcow2")).backing

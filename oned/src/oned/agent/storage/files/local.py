@@ -44,18 +44,27 @@ class LocalStore:
             await snapshot_files.copy(self._attempt, image, copy, disk.get("snapshots", ()))
 
     async def delete(self, name: str) -> None:
-        """Delete a disk and its known snapshots. Raise ``Failed`` if a guest has it open."""
+        """Delete the disk ``name`` and its snapshots, except those that the zone's database lacks.
+
+        Raises ``Failed`` if a guest has the disk open.
+        """
         await self.require()
         await disks.delete(self._attempt, self.path(name))
         await snapshot_files.delete_expected(self._attempt, self.path(name))
 
     async def delete_all(self) -> None:
-        """Delete the VM's directory, except files unknown to the order. Another VM's stays."""
+        """Delete the VM's directory, unless it belongs to another VM.
+
+        Files that the zone's database lacks are kept in a directory ``*.aside-*``. Raises
+        ``Failed`` if a guest has a file open.
+        """
         await directories.delete(self._attempt, self._directory, "", self._check_unused)
 
     async def _check_unused(self, directory: str) -> None:
-        """Raise ``Failed`` if a guest has a file open, or a file stands in place of an image's
-        link.
+        """Raise ``Failed`` if ``directory`` is unsafe to delete.
+
+        That is so if a guest has one of its files open, or a disk that should be a link to an image
+        is a regular file.
         """
         for name in await self._system.names(directory):
             if name in self._machine.get("links", ()):
