@@ -122,6 +122,7 @@ RESOURCE: Resource[Cluster] = Resource(
 
 
 def register(registry: Registry) -> None:
+    """Register the API methods that create, show, change and delete clusters."""
     registry.write(
         "one.cluster.allocate",
         _allocate,

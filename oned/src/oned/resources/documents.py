@@ -50,6 +50,7 @@ RESOURCE: Resource[Document] = Resource(
 
 
 def register(registry: Registry) -> None:
+    """Register the API methods ``one.document.*`` and ``one.documentpool.info``."""
     registry.write(
         "one.document.allocate",
         _allocate,

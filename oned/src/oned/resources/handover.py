@@ -64,6 +64,7 @@ class Owned(NamedTuple):
 
 
 def register(registry: Registry) -> None:
+    """Register the API methods ``one.user.handover`` and ``one.user.move``."""
     rights = ("MANAGE USER", "MANAGE GROUP")
     with registry.since(LEVEL):
         registry.write(

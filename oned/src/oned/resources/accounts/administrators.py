@@ -29,6 +29,7 @@ _RESOURCES = (
 
 
 def register(registry: Registry) -> None:
+    """Register the API methods ``one.group.addadmin`` and ``one.group.deladmin``."""
     for name, handler, summary in (
         ("addadmin", _add, "Make a member an administrator of its group"),
         ("deladmin", _delete, "Make an administrator an ordinary member again"),

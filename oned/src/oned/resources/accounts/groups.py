@@ -77,6 +77,7 @@ RESOURCE: Resource[Group] = Resource(
 
 
 def register(registry: Registry) -> None:
+    """Register the API methods for groups, their quotas and their VLAN rules."""
     registry.write(
         "one.group.allocate",
         _allocate,

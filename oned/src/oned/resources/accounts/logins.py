@@ -24,6 +24,7 @@ _LENGTH_MAX = 1024
 
 
 def register(registry: Registry) -> None:
+    """Register the API method ``one.user.login``."""
     registry.write(
         "one.user.login",
         _login,

@@ -39,6 +39,7 @@ LOGOUTS = Table("user_logouts", Logouts, level=Level.OPERATIONS, shared=False)
 
 
 def register(registry: Registry) -> None:
+    """Register the API method ``one.user.logout``."""
     with registry.since(LOGOUTS.level):
         registry.write(
             "one.user.logout",

@@ -19,6 +19,7 @@ DRIVER_MANAGED = frozenset({"ldap", "oidc", "saml"})
 
 
 def register(registry: Registry) -> None:
+    """Register the API methods ``one.user.chgrp``, ``addgroup`` and ``delgroup``."""
     for name, handler, summary in (
         ("chgrp", _chgrp, "Change a user's primary group"),
         ("addgroup", _add_group, "Make a user a member of another group"),

@@ -69,6 +69,7 @@ ATTEMPTS = Table("user_codes", Attempts, level=Level.FITNESS, shared=False)
 
 
 def register(registry: Registry) -> None:
+    """Register ``one.user.enrollfactor``, ``checkcode``, ``spendcode`` and ``resetfactor``."""
     with registry.since(ATTEMPTS.level):
         registry.write(
             "one.user.enrollfactor",

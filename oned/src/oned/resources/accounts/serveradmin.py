@@ -14,6 +14,7 @@ from oned.model.pools import xml
 
 
 def register(registry: Registry) -> None:
+    """Register the API method ``one.serveradmin.info``."""
     # The name ends with ".info", so no event or hook gets the answer.
     registry.read(
         "one.serveradmin.info",

@@ -16,6 +16,7 @@ from oned.resources.images.model import Image
 
 
 def register(registry: Registry) -> None:
+    """Register the API method ``one.image.orders``."""
     registry.read(
         "one.image.orders",
         _orders,

@@ -99,6 +99,7 @@ RESOURCE: Resource[NetworkTemplate] = Resource(
 
 
 def register(registry: Registry) -> None:
+    """Register the API methods of network templates, ``one.vntemplate.*``."""
     registry.write(
         "one.vntemplate.allocate",
         _allocate,

@@ -35,6 +35,7 @@ _OF_ORIGINAL = ("SCHED_ACTION", "SUBMIT_ON_HOLD", "TM_MAD_SYSTEM")
 
 
 def register(registry: Registry) -> None:
+    """Register the API methods ``one.vm.save``, ``one.vm.savetemplate`` and ``one.vm.clone``."""
     with registry.since(Level.OPERATIONS):
         registry.write(
             "one.vm.save",

@@ -159,6 +159,7 @@ def _flag(name: str) -> Parameter:
 
 
 def register(registry: Registry) -> None:
+    """Register the API methods of VM templates, ``one.template.*``."""
     use = verbs.needed(Right.USE, KIND)
     manage = verbs.needed(Right.MANAGE, KIND)
     extra = Parameter(

@@ -36,9 +36,10 @@ def _with_members(call: Call, oid: int, body: str) -> str:
 
 
 def _updated(call: Call, group: VmGroup, old: Template) -> None:
-    """Move the ROLE attributes of an updated template into the group's roles, by name.
+    """Move the ROLE attributes of an updated template into ``group.roles``.
 
-    Refuses a change of AFFINED or ANTI_AFFINED while the group has VMs.
+    Each is merged into the role with the same name, or else added. Refuses a change of AFFINED or
+    ANTI_AFFINED while the group has VMs.
     """
     count = MEMBERS.count(call.reader, group.oid)
     if count and any(group.template.values(kind) != old.values(kind) for kind in rules.KINDS):

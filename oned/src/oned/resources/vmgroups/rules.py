@@ -1,4 +1,8 @@
-"""Reads and validates the rules of a VM group."""
+"""Reads and validates the rules of a VM group.
+
+Each VM of the group has a *role*. A rule's ``kind`` is AFFINED (the roles' VMs share a host) or
+ANTI_AFFINED (they use different hosts).
+"""
 
 from __future__ import annotations
 
@@ -52,11 +56,17 @@ class Rules:
             self._check(name)
 
     def hosts(self, role: str, kind: str) -> frozenset[int]:
-        """Return a role's HOST_AFFINED or HOST_ANTI_AFFINED."""
+        """Return the host IDs in a role's HOST_AFFINED or HOST_ANTI_AFFINED, as ``kind``
+        selects.
+        """
         return frozenset(_HOSTS.parse(self._roles[role].get(f"HOST_{kind}", "")))
 
     def _by_policy(self, kind: str) -> dict[str, set[str]]:
-        """Map each role's name to a set of just that name if its POLICY is ``kind``, else empty."""
+        """Return the rules that roles have with themselves, from their POLICY attribute.
+
+        Each role's name maps to ``{name}`` if its POLICY is ``kind``, and otherwise to an empty
+        set.
+        """
         return {
             name: {name} if _POLICY.canonical(role.get("POLICY", "")) == kind else set()
             for name, role in self._roles.items()

@@ -57,7 +57,10 @@ def _validator(call: Call, uid: int, oid: int) -> Callable[[VirtualRouter], None
 
 
 def _change_vms(draft: Draft, router: VirtualRouter, change: Callable[[Vm], None]) -> Steps[None]:
-    """Call ``change`` on each of the router's VMs in the draft, with pauses between them."""
+    """Return a pausable generator that calls ``change`` on each of the router's VMs.
+
+    The changes are saved with ``draft``.
+    """
     return long_changes.for_each(
         draft.call, Vm, router.vms, lambda vm: change(draft.edit(Vm, vm.oid))
     )
@@ -174,8 +177,8 @@ def _instantiate(  # noqa: PLR0917  # the parameters of the API
 ) -> int:
     """Create ``count`` VMs for router ``oid`` from a VM template, and return ``oid``.
 
-    The template becomes the router's default, which -1 selects. ``%i`` in ``name`` is the VM's
-    index.
+    ``template_id`` is stored as the router's default template; -1 uses the current default. ``%i``
+    in ``name`` is replaced by the VM's index within this call.
     """
     router = call.load_authorized(VirtualRouter, oid, Right.MANAGE)
     if not 0 <= count <= VMS_MAX - len(router.vms):
@@ -202,7 +205,11 @@ def _instantiate(  # noqa: PLR0917  # the parameters of the API
 
 
 def _check_count(count: int, new: Template) -> None:
-    """Refuse ``count`` VMs from ``new`` if together they exceed about the largest single VM."""
+    """Refuse to create ``count`` VMs from the template ``new`` if that is too much for one call.
+
+    Their devices, attributes and XML size are limited in total, to about those of the largest
+    allowed VM. A single VM is always accepted.
+    """
     devices = sum(len(new.vectors(name)) for name in ("DISK", "NIC", "NIC_ALIAS", "PCI"))
     sizes = (devices, DEVICES_MAX), (new.count(), NAMES_MAX), (len(new.to_xml()), spec.SIZE_MAX)
     if count > (most := max(min(limit // max(size, 1) for size, limit in sizes), 1)):
@@ -212,7 +219,11 @@ def _check_count(count: int, new: Template) -> None:
 
 
 def _prepare(draft: Draft, router: VirtualRouter, new: Template) -> None:
-    """Give a VM template the router's NICs, if it has any, and drop what only routers may set."""
+    """Adapt the VM template ``new`` for a router's VMs, in place.
+
+    Removes the attributes that only the server may set, such as VROUTER_ID. If the router has NICs,
+    they replace the template's.
+    """
     for name in VM_ATTRIBUTES:
         new.remove(name)
     for name in ("NIC", "NIC_DEFAULT", "NIC_ALIAS", "PCI"):
@@ -250,7 +261,10 @@ def _attach(call: Call, oid: int, given: TemplateArgument) -> Steps[None]:
 
 
 def _detach(call: Call, oid: int, nic_id: int) -> Steps[None]:
-    """Start detaching a NIC from all of a router's VMs. The router loses it after the last."""
+    """Start detaching NIC ``nic_id`` from a router's VMs, except those that are being terminated.
+
+    The NIC is removed from the router, and its floating address freed, once no VM has it.
+    """
     router = call.load_authorized(VirtualRouter, oid, Right.MANAGE)
     nic = next((it for it in router.nics if it["NIC_ID"] == str(nic_id)), None)
     if nic is None:

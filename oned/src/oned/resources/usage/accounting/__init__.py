@@ -12,5 +12,6 @@ from oned.resources.usage.accounting import records, showback
 
 
 def register(registry: Registry) -> None:
+    """Register the API methods for accounting records and showback."""
     records.register(registry)
     showback.register(registry)

@@ -1,4 +1,8 @@
-"""``one.vmpool.accounting``: the history records of a period, each with the VM of its time."""
+"""``one.vmpool.accounting``: the history records of a period, each with the VM of its time.
+
+A *history record* is a period in which a VM had one host, owner and size. A ``Selection`` reads the
+records that match an ownership filter and that the caller may see.
+"""
 
 # ruff: noqa: S608  # conditions are built from constants and numbers
 
@@ -53,14 +57,14 @@ def register(registry: Registry) -> None:
 
 
 def require_complete(call: Call) -> None:
-    """Refuse a call while records from before the upgrade are missing."""
+    """Refuse a call until the data migration has added all older records to the accounting."""
     if not tracking.DATA_MIGRATION.is_done(call):
         name = tracking.DATA_MIGRATION.name
         raise action_error(f"Accounting is available once the data migration {name} is complete")
 
 
 def first_time(call: Call) -> int:
-    """Return the start of the oldest record, or the present time."""
+    """Return the start time of the oldest record, or the current time if there is none."""
     return int(call.reader.rows(*_FIRST_TIME())[0][0] or call.now)
 
 

@@ -3,6 +3,8 @@
 A calculation stores only each month's prices and cut-off time, so it is one small log entry for any
 number of VMs. The *bills* follow from that and the accounting records whenever they are read. A
 *month number* counts the months since January of the year 0, in UTC.
+
+A month's *cut-off time* is its end, or the time of the calculation if that was earlier.
 """
 
 from __future__ import annotations
@@ -77,6 +79,7 @@ _IMPORTED_BEFORE = rows.loose(
 
 
 def register(registry: Registry) -> None:
+    """Register ``one.vmpool.calculateshowback`` and ``one.vmpool.showback``."""
     with registry.since(CALCULATED.level):
         registry.write(
             "one.vmpool.calculateshowback",
@@ -98,6 +101,8 @@ def _calculate(call: Call, *period: int) -> str:
     """Store the current prices and cut-off time for each month of a period. Return " ".
 
     ``period`` is the first month and year, then the last. Only group oneadmin may call this.
+
+    Future months, purged months and months before the oldest record are skipped.
     """
     if not call.caller.is_admin:
         raise unauthorized(call.caller.uid, "Action reserved for group 0 only")
@@ -117,8 +122,9 @@ def _calculate(call: Call, *period: int) -> str:
 def _purged_until(draft: Draft) -> int:
     """Return the time up to which accounting records have been purged, or 0.
 
-    If a wrong clock has put it in the future, it is reset in the draft to the month of the oldest
-    ended record. That purge deleted all ended records, so this one is younger than the purge.
+    If a wrong clock has stored a future time, this repairs it: it stores and returns the start of
+    the month in which the first remaining record ended. The wrong purge deleted all ended records,
+    so that record ended after the purge.
     """
     call = draft.call
     mark = int(attributes.read(call.reader, _PURGED) or 0)
@@ -130,7 +136,10 @@ def _purged_until(draft: Draft) -> int:
 
 
 def _calculated(call: Call) -> list[Month]:
-    """Return the calculated months, without what a wrong clock has calculated beyond today."""
+    """Return the stored calculation of each month, corrected for a wrong clock.
+
+    Future months are left out, and a future cut-off time is replaced by the current time.
+    """
     return [
         month._replace(cutoff=call.now) if is_future(month.cutoff, call.now) else month
         for month in CALCULATED.find(call.reader)
@@ -139,10 +148,10 @@ def _calculated(call: Call) -> list[Month]:
 
 
 def forget(draft: Draft, time: int) -> int:
-    """Delete the calculated months that are over at ``time``; return the start of its month.
+    """Delete the calculations of all months before the month that contains ``time``.
 
-    They are marked as purged, and cannot be calculated again: with only some of their records, the
-    bills would be wrong.
+    Returns the start of that month. The earlier months are marked as purged, and cannot be
+    calculated again: with only some of their records, the bills would be wrong.
     """
     first = _month_at(max(time, 0))
     if _start(first) > _purged_until(draft):
@@ -154,7 +163,10 @@ def forget(draft: Draft, time: int) -> int:
 
 
 def forget_imported(draft: Draft, time: int, limit: int) -> int:
-    """Delete some imported bills of the months that are over at ``time``; return how many."""
+    """Delete up to ``limit`` bills imported from OpenNebula, and return how many.
+
+    Only bills from before the month that contains ``time`` are deleted.
+    """
     keys = draft.call.reader.rows(*_IMPORTED_BEFORE(_month_at(time), limit))
     for key in keys:
         draft.clear(IMPORTED, *key)
@@ -170,7 +182,10 @@ def months(call: Call) -> dict[int, int | None]:
 
 
 def _showback(call: Call, flag: int, *period: int) -> Stream:
-    """Stream the bills that match the filter ``flag`` as XML, for a period of months."""
+    """Stream the bills that match the filter ``flag`` as XML, for a period of months.
+
+    ``period`` is the first month and year, then the last.
+    """
     wanted = _months(*period)
     selection = Selection(call, flag)
 

@@ -29,7 +29,8 @@ _UNACCOUNTED = rows.loose(
 def _track(draft: Draft, vm: Vm) -> None:
     """Open, update or close the ledger row of a VM's current history record.
 
-    If the VM's owner or size has changed, it gets a new history record first.
+    If the VM's owner or size has changed, it gets a new history record first, unless the current
+    one has ended or began in this second. Does nothing until all servers support the ledger.
     """
     call = draft.call
     record = vm.record
@@ -54,7 +55,8 @@ def _track(draft: Draft, vm: Vm) -> None:
 def _split(draft: Draft, vm: Vm, action: int) -> None:
     """End a VM's history record with ``action`` as the cause, and begin a new one now.
 
-    So a change of owner or size does not apply to the past. Open phases continue.
+    So a change of owner or size does not apply to the past. An unfinished prolog, running or epilog
+    phase continues in the new record.
     """
     call = draft.call
     former = vm.current_history
@@ -69,9 +71,9 @@ def _split(draft: Draft, vm: Vm, action: int) -> None:
 
 
 def _add_old_records(draft: Draft, oid: int) -> bool:
-    """Add ledger rows for a batch of a VM's records from zone level 3; True if more may remain.
+    """Add ledger rows for a batch of VM ``oid``'s history records that predate the ledger.
 
-    They get the VM's present owner and size.
+    They get the VM's present owner and size. Returns True if more may remain.
     """
     _track(draft, draft.call.view(Vm, oid))
     keys = series.key(oid, 0), series.key(oid + 1, 0)

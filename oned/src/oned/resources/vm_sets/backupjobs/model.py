@@ -69,15 +69,17 @@ class BackupJob(PoolObject):
 
     @property
     def settings(self) -> dict[str, str]:
-        """The items that it writes into the BACKUP_CONFIG of its VMs."""
+        """The backup settings, such as MODE, that the job copies to its VMs' BACKUP_CONFIG."""
         return {name: self.template.get(name) for name in FIELDS if name in self.template}
 
     @property
     def is_running(self) -> bool:
+        """Whether any of the job's backups is queued or in progress."""
         return bool(self.outdated_vms or self.backing_up_vms)
 
     @property
     def is_sequential(self) -> bool:
+        """Whether the VMs are backed up one at a time: EXECUTION is not PARALLEL."""
         return self.template.get("EXECUTION").upper() != "PARALLEL"
 
     def forget(self, vm: int) -> None:

@@ -2,6 +2,9 @@
 
 A floating address stays leased until the last VM has lost that NIC, even if the router is deleted.
 Otherwise another tenant could get an address that a guest still answers for.
+
+A *floating* address is leased by the router, and shared by its VMs. A *draft* collects the writes
+of one transaction.
 """
 
 from __future__ import annotations
@@ -123,10 +126,10 @@ def attached(draft: Draft, router: VirtualRouter) -> list[Vector]:
 
 
 def release(draft: Draft, router_id: int, nic: Items, vm: int = ROUTER) -> None:
-    """Record that the router, or its VM ``vm``, no longer has a NIC.
+    """Record that the router, or its VM ``vm``, no longer has ``nic``.
 
-    When the last of them releases it, its floating address is freed and refunded, and it is removed
-    from the router's template.
+    Once neither the router nor any VM has the NIC, its floating address is freed. If the router
+    still exists, the NIC is then removed from its template, and the quota is refunded.
     """
     own = port(router_id, nic, vm)
     draft.delete(PORTS, *own)

@@ -55,7 +55,11 @@ class VirtualRouter(PoolObject):
         return _TEMPLATE_ID.read(self.template.get("TEMPLATE_ID"), -1)
 
     def vm_attributes(self) -> dict[str, str]:
-        """Return the values for the TEMPLATE and CONTEXT of a new VM."""
+        """Return VROUTER_ID and the keepalived ID and password, for a new VM's TEMPLATE and
+        CONTEXT.
+
+        An empty password is left out.
+        """
         vrrp_id = _VRRP_ID.read(self.template.get("KEEPALIVED_ID"), self.oid % _VRRP_IDS + 1)
         values = (str(self.oid), str(vrrp_id), self.template.get("KEEPALIVED_PASSWORD"))
         return checks.given(dict(zip(VM_ATTRIBUTES, values, strict=True)))
