@@ -128,7 +128,9 @@ def ssh(
 
 
 def _address(vm: _Element, nic_id: int | None) -> str:
-    """Return the IPv4 address of NIC ``nic_id``, or by default of the NIC with SSH=YES or the
+    """Return the IPv4 address of the VM's NIC ``nic_id``.
+
+    For None, choose among the NICs that have an IPv4 address: the one with SSH=YES, or else the
     first.
 
     Raises:

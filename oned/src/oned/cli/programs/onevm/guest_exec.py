@@ -56,9 +56,10 @@ def cancel(session: Session, vmids: str) -> None:
 
 
 def _start(session: Session, vmids: str, method: str, *parameters: str, wait: bool) -> None:
-    """Call ``method`` for each VM to run a command in its guest, and then exit.
+    """Run a guest command in each VM through the API ``method``, and then exit this program.
 
-    With ``wait``, print each command's output, and exit with the highest of their exit codes.
+    With ``wait``, wait for each command in turn and print its output. The exit code is then the
+    highest of the commands' exit codes.
     """
     statuses = [0]
 

@@ -20,7 +20,11 @@ _RECOVERIES = (
 
 
 def action(verb: str, description: str, done: str, hard: str = "") -> Command:
-    """Declare a command that calls ``one.vm.action``; ``hard`` describes its ``--hard``."""
+    """Declare the command ``verb``, which sends the action of that name to ``one.vm.action``.
+
+    ``done`` is the success message that ``--verbose`` prints. If ``hard`` is not empty, the command
+    gets a ``--hard`` flag with that help text, which sends ``<verb>-hard`` instead.
+    """
     name = Flag("", "--hard", hard, f"{verb}-hard", verb) if hard else verb
     return Command(
         verb,

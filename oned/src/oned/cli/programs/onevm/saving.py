@@ -28,10 +28,11 @@ _IMAGE_ERROR = 5
 
 
 def save(session: Session, oid: int, name: str, *, persistent: bool) -> int:
-    """Save the powered-off VM ``oid`` as a template with copies of its disks, and return its ID.
+    """Save the powered-off VM ``oid`` as the template ``name``, and return the template's ID.
 
-    This waits for the copies. ``persistent`` makes the new images persistent. After an error, the
-    new template and images are deleted.
+    Each disk that comes from an image, except CD-ROMs, is copied to a new image, and this waits for
+    the copies. ``persistent`` makes the new images persistent. After an error, the new template and
+    images are deleted.
     """
     vm = session.document("one.vm.info", oid)
     if number(vm, "STATE") != State.POWEROFF.value[0]:

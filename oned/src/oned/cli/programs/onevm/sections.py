@@ -1,4 +1,8 @@
-"""The sections of ``onevm show``."""
+"""The sections of ``onevm show``.
+
+An *operation* is a change of a VM that is in progress, such as a migration. It runs as a series of
+*steps*, which may send *orders* (commands) to hosts.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +26,7 @@ def _cell(tag: str, width: int) -> Column:
 
 
 def addresses(*nics: _Element) -> str:
-    """Join the IPv4 and IPv6 addresses of NICs, except for link-local ones."""
+    """Join the NICs' IPv4 and IPv6 addresses, except link-local ones, with commas; "-" if none."""
     ips = (nic.findtext(tag) for nic in nics for tag in ("IP", "IP6", "IP6_GLOBAL", "IP6_ULA"))
     return ",".join(filter(None, ips)) or "-"
 
