@@ -43,7 +43,10 @@ def parse_authority(
 
 
 def parse_peers(values: Mapping[str, bytes]) -> ObservedPeers:
-    """Parse the Secret with the servers' certificates."""
+    """Return the fingerprints, server names and trusted CAs in the servers' certificate Secret.
+
+    ``values`` is that Secret's data.
+    """
     suffixes = (".crt", ".key")
     files = [name for name in values if name.endswith(suffixes) and name != naming.AUTHORITY_KEY]
     by_server = {

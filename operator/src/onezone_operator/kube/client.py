@@ -67,13 +67,7 @@ READS_MAX = 16
 
 
 class KubeClient:
-    """A connection to the API server. Use as an async context manager.
-
-    Args:
-        request_seconds: timeout of a call.
-        note_call: called after each call with verb, resource, HTTP status (or ``unavailable``) and
-            seconds.
-    """
+    """A connection to the API server. Use as an async context manager."""
 
     def __init__(
         self,
@@ -81,6 +75,13 @@ class KubeClient:
         request_seconds: float,
         note_call: Callable[[str, str, str, float], None] = lambda *_: None,
     ) -> None:
+        """Create a client, which logs in when its context is entered.
+
+        Args:
+            request_seconds: timeout of a call.
+            note_call: called after each call with verb, resource, HTTP status (or ``unavailable``)
+                and seconds.
+        """
         self._note_call = note_call
         self._timeout = aiohttp.ClientTimeout(total=request_seconds, connect=3.0)
         self._client: ApiClient | None = None
@@ -148,9 +149,10 @@ class KubeClient:
     async def list_all(
         self, kind: str, namespace: str | None, query: list[tuple[str, str]]
     ) -> tuple[list[Manifest], str]:
-        """Return all matching objects and the list's resourceVersion.
+        """Return all objects that match ``query``, and the list's resourceVersion.
 
-        This is a consistent read, which reflects every earlier write.
+        A ``namespace`` of None means all. To save memory, objects lose ``managedFields``, and Nodes
+        most of their status. This is a consistent read, which reflects every earlier write.
         """
         items: list[Manifest] = []
         page = [*query, ("limit", str(_PAGE))]
@@ -308,7 +310,7 @@ class KubeClient:
         query: list[tuple[str, str]] | None = None,
         content_type: str = "application/json",
     ) -> Manifest:
-        """Send one request, report it to ``note_call``, and return the JSON reply.
+        """Send one request, report it to the metrics callback, and return the JSON reply.
 
         Raises the ``KubeError`` for the HTTP status, or ``Unavailable`` without a usable reply.
         """

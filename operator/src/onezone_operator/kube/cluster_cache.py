@@ -26,6 +26,7 @@ class ClusterCache:
     def __init__(
         self, client: KubeClient, *, is_enabled: bool, clock: Callable[[], float] = time.monotonic
     ) -> None:
+        """Create an empty cache. Without ``is_enabled``, it makes no request and finds nothing."""
         self._client = client
         self._is_enabled = is_enabled
         self._clock = clock
@@ -35,6 +36,7 @@ class ClusterCache:
         self._cleared_at = clock()
 
     async def __aenter__(self) -> Self:
+        """Start watching the Nodes in the background, if the cache is enabled."""
         await self._informers.__aenter__()
         return self
 
@@ -42,7 +44,10 @@ class ClusterCache:
         await self._informers.__aexit__()
 
     async def list_nodes(self) -> list[Manifest]:
-        """Return all Nodes, or raise a ``KubeError`` if their watch fails."""
+        """Return all Nodes, or [] if the cache is disabled.
+
+        Waits for their first list, and raises a ``KubeError`` if their watch fails.
+        """
         if not self._is_enabled:
             return []
         await self._informers.wait_until_tried()
@@ -50,7 +55,10 @@ class ClusterCache:
         return list(self._store.all_of("Node"))
 
     async def get_volume(self, name: str) -> Manifest:
-        """Return a PersistentVolume, or raise ``NotFound`` if it is missing or forbidden."""
+        """Return a PersistentVolume, cached for up to ``VOLUME_SECONDS``.
+
+        Raises ``NotFound`` if it is missing or forbidden, or the cache is disabled.
+        """
         if self._clock() - self._cleared_at > VOLUME_SECONDS:
             self._volumes.clear()
             self._cleared_at = self._clock()

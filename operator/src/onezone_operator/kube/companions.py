@@ -52,14 +52,20 @@ async def read_companion_objects(kube: KubeApi, zone: OneZone) -> dict[ObjectKey
 
 
 async def list_companion_pods(kube: KubeApi, zone: OneZone, companion: str) -> list[Manifest]:
-    """List a companion's pods. They are not cached: the zone's label would make them servers."""
+    """List a companion's pods from the API server.
+
+    They are not cached, because they lack the zone's label, with which they would count as servers.
+    """
     labels = naming.companion_labels(zone.name, companion)
     selector = ",".join(f"{key}={value}" for key, value in labels.items())
     return await kube.list_objects("Pod", zone.namespace, selector=selector)
 
 
 async def observe_access(kube: KubeApi, zone: OneZone, answer: ZoneAnswer) -> ObservedAccess:
-    """Return the keys' version and whether the Secret has them, or why the password is unknown."""
+    """Return whether the companions' Secret has the current keys, and a digest of their version.
+
+    If serveradmin's password is unknown, the result has a problem for the user to fix instead.
+    """
     try:
         version, values = await _resolve(kube, zone, answer)
     except BadConfig as error:
@@ -70,10 +76,12 @@ async def observe_access(kube: KubeApi, zone: OneZone, answer: ZoneAnswer) -> Ob
 
 
 async def write_keys(kube: KubeApi, zone: OneZone, answer: ZoneAnswer, version: str) -> None:
-    """Write the companions' Secret.
+    """Create or replace the companions' Secret, with serveradmin's login and FireEdge's key.
+
+    ``version`` is the digest of the password that was observed earlier.
 
     Raises:
-        FactsChanged: the password has changed since the step was planned.
+        FactsChanged: the password has changed since, or the Secret does not belong to the zone.
     """
     try:
         current, values = await _resolve(kube, zone, answer)

@@ -27,7 +27,11 @@ from onezone_operator.resources.metadata import digest, is_foreign
 
 
 async def observe_config(kube: KubeApi, zone: OneZone) -> ObservedConfig:
-    """Return the desired version of the copy and whether it is written, or a problem."""
+    """Return the digest that versions the desired oned.conf, and whether the copy is up to date.
+
+    If ``spec.config`` or one of its Secrets is unusable, the result has only a message that says
+    why.
+    """
     try:
         version, values = await _resolve(kube, zone)
         live = await _read_copy(kube, zone, is_needed=bool(version))
@@ -37,10 +41,13 @@ async def observe_config(kube: KubeApi, zone: OneZone) -> ObservedConfig:
 
 
 async def write_config_secret(kube: KubeApi, zone: OneZone, version: str) -> None:
-    """Write the copy, or empty it if ``version`` is empty.
+    """Render oned.conf with the current values of the referenced Secrets, and write the copy.
+
+    ``version`` is the digest that was observed earlier. "" means that no Secret is referenced, and
+    the copy is emptied.
 
     Raises:
-        FactsChanged: a Secret has changed since the step was planned.
+        FactsChanged: a Secret has changed since it was observed.
     """
     try:
         current, values = await _resolve(kube, zone)

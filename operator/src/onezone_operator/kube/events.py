@@ -26,7 +26,10 @@ async def create_event(
     message: str,
     now: datetime,
 ) -> None:
-    """Record an Event. ``kind`` is Normal or Warning."""
+    """Create an Event about ``zone``, which may also be a resource such as a OneHost.
+
+    ``kind`` is Normal or Warning. A long message is truncated.
+    """
     moment = timestamp(now)
     manifest = {
         "apiVersion": "v1",

@@ -52,7 +52,8 @@ async def read_secret_data(kube: KubeApi, namespace: str, name: str) -> dict[str
 async def read_digest_key(kube: KubeApi, namespace: str, zone: str) -> bytes | None:
     """Return the HMAC key for fixtures' digests, or None if the zone has no ``one_key`` yet.
 
-    It is derived from ``one_key``, because a restored zone has that key too.
+    It is derived from ``one_key``, the zone's key for encrypting attributes, because a restored
+    zone has that key too.
     """
     data = await read_secret_data(kube, namespace, naming.peers_secret_name(zone))
     one_key = (data or {}).get(naming.ONE_KEY, b"").strip()

@@ -29,10 +29,10 @@ async def find_secret_problem(kube: KubeApi, zone: OneZone) -> str:
 
 
 async def read_imported_key(kube: KubeApi, zone: OneZone) -> bytes | None:
-    """OpenNebula's ``one_key``, if the zone has a pending import.
+    """Return ``one_key``, the imported database's encryption key, or None if no import is pending.
 
     Raises:
-        FactsChanged: its Secret is gone.
+        FactsChanged: its Secret is gone, or no longer has the key.
     """
     if (source := zone.pending_import) is None:
         return None

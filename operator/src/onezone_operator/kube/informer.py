@@ -149,12 +149,7 @@ class _Watch:
 
 
 class Informers:
-    """Async context manager that fills ``store`` from watches.
-
-    Args:
-        clock: monotonic seconds.
-        note_gap: called with True when a gap opens, and with False when it closes or at the exit.
-    """
+    """Async context manager that fills ``store`` from watches."""
 
     def __init__(
         self,
@@ -164,6 +159,11 @@ class Informers:
         *,
         note_gap: Callable[[Gap, bool], None] = lambda *_: None,
     ) -> None:
+        """Prepare a watch for each place of ``store``. Entering the context starts them.
+
+        ``clock`` returns monotonic seconds. ``note_gap`` is called with True when a gap opens, and
+        with False when it closes or the context exits.
+        """
         self._client = client
         self._store = store
         self._clock = clock
@@ -174,11 +174,13 @@ class Informers:
         self._restarted_at = -RESTART_INTERVAL_SECONDS
 
     async def __aenter__(self) -> Self:
+        """Start a background task for each watch, without waiting for its first list."""
         for place in self._watches:
             self._start(place)
         return self
 
     async def __aexit__(self, *_: object) -> None:
+        """Stop all watches, and report their gaps as closed."""
         await self._supervisor.stop()
         for watch in self._watches.values():
             self._set_gap(watch, None)
@@ -276,7 +278,8 @@ class Informers:
     def _fail(self, place: Place, error: Exception) -> float:
         """Record a failed list or watch, and return the seconds until the next attempt.
 
-        A lasting failure opens a gap, and clears the cached objects if the gap counts as empty.
+        A lasting failure opens a gap. It also clears the place's cached objects if the CRD is
+        missing, or an optional kind such as OneHost is forbidden.
         """
         watch = self._watches[place]
         gap = Gap(*place, _cause(error))
