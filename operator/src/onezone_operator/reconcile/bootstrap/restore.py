@@ -25,7 +25,7 @@ from onezone_operator.reconcile.tasks import active_task
 
 
 def is_restored(zone: OneZone) -> bool:
-    """Whether the zone starts from a backup, which may be the result of an import."""
+    """Return True if the spec creates the zone from existing data: a restore, standby or import."""
     bootstrap = zone.spec.bootstrap
     return (zone.restore or (bootstrap and bootstrap.import_)) is not None
 
@@ -54,9 +54,11 @@ def plan_missing_backup(zone: OneZone, observed: ObservedZone) -> Step | None:
 
 
 def forced_bootstrap_text(zone: OneZone, observed: ObservedZone) -> str:
-    """Return the ``ForcedBootstrap`` request for the ConfigMap, as JSON; empty if there is none.
+    """Return the request to restore or rebuild that the servers' ConfigMap should hold, or "".
 
-    A task's request is kept, because a server whose volume returns late must still read it.
+    It is a ``ForcedBootstrap`` as JSON. For a new zone with a source, it tells the first server to
+    restore that source, and is marked as done once the database exists. Any other request in the
+    ConfigMap is returned unchanged, because a server whose volume returns late must still read it.
     """
     text = live_request(zone, observed)
     origin = zone_origin(zone, observed)
@@ -92,7 +94,10 @@ def restore_storage(zone: OneZone, observed: ObservedZone) -> BackupStorage | No
 
 
 def mounted_source(zone: OneZone, observed: ObservedZone) -> Source | None:
-    """Return the source that a server is about to restore, if any."""
+    """Return the backup or archive that the servers' pods need for a restore in progress, or None.
+
+    It is the source of a new zone that has no database yet, or of a running Restore task.
+    """
     if not is_bootstrapped(zone, observed):
         return source_of_zone(zone, observed)
     task = active_task(observed)

@@ -55,9 +55,10 @@ def source_of_zone(zone: OneZone, observed: ObservedZone) -> Source | None:
 
 
 def source_of_task(zone: OneZone, observed: ObservedZone, task: OneZoneTask) -> Source | None:
-    """Return the source that a task restores; None if it has none, or its backup has not succeeded.
+    """Return the backup or archive that a OneZoneTask restores.
 
-    A location uses the zone's own backup storage, if both are S3 or both are volumes.
+    Return None if it names none, or its backup has not succeeded. A URL in spec.location is read
+    through the zone's own backup storage, if that is of the same kind (S3 or volume).
     """
     key = task.spec.recovery_key_secret_ref
     if task.spec.backup_ref is not None:

@@ -17,7 +17,11 @@ from onezone_operator.reconcile.quorum import Diagnosis
 
 
 def retired_request(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> str:
-    """Return the ConfigMap's request if every volume has carried it out, or else an empty text."""
+    """Return the JSON text of the ConfigMap's rebuild request if it can be or is retired, or "".
+
+    It can be retired once the rebuild has ended, and every volume belongs to a healthy voter of the
+    complete zone.
+    """
     live = observed.objects.get(("ConfigMap", naming.config_map_name(zone.name)), {})
     data: dict[str, str] = live.get("data") or {}
     if not (request := data.get(naming.FORCED_BOOTSTRAP_KEY)):

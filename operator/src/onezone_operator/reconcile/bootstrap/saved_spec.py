@@ -97,13 +97,18 @@ def inherit(
     *,
     missing_claims: Collection[tuple[str, str]] = (),
 ) -> Inheritance:
-    """Return a new zone's spec completed from its backup, and what is postponed or left out.
+    """Merge the spec in ``bundle`` into a new zone's spec, without changing any argument.
 
     Args:
         zone: the new zone.
         live: its manifest, with ``managedFields``.
-        bundle: from the backup.
-        missing_claims: section and name of the PVCs that do not exist.
+        bundle: the spec and Secrets from the backup.
+        missing_claims: (spec section, name) of each PVC that does not exist. Saved fields that need
+            one are left out.
+
+    Returns:
+        The spec to start with, the fields that are added only once the zone is active (its
+        addresses and backup schedule), the resulting zone, and the fields that are left out.
 
     Raises:
         Invalid: the result is not a valid spec.

@@ -2,6 +2,10 @@
 
 A zone is bootstrapped once. The CA's Secret, the status and every volume record that, and while any
 of them exists, no server may create a database again.
+
+The *seed* is the zone's first server. To *plan* an action is to return a ``Step`` that describes
+it, which the caller executes. A *wait* is a step that changes nothing, and tells the user why. A
+planner returns None if there is nothing to do.
 """
 
 from __future__ import annotations
@@ -134,7 +138,11 @@ def _plan_authority(zone: OneZone, observed: ObservedZone) -> Step:
 
 
 def _plan_credentials(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Plan to create oneadmin's Secret or correct its owner, or to wait for the user's Secret."""
+    """Plan to create the Secret with oneadmin's credentials, or to correct its owner reference.
+
+    If the spec names the user's own Secret, only return a ``Wait`` while that is missing or
+    unusable.
+    """
     reference = zone.spec.credentials_secret_ref
     if reference is not None:
         if observed.has_credentials:

@@ -2,6 +2,9 @@
 
 This *check* is for backups and archives that may be *sealed*: encrypted, and readable only with a
 recovery key.
+
+The *source* is the backup or archive to restore. To *plan* an action is to return a ``Step`` that
+describes it, which the caller executes.
 """
 
 from __future__ import annotations
@@ -31,7 +34,10 @@ REFUSED = "SourceRefused"
 
 
 def find_key_problem(source: Source, observed: ObservedZone) -> str | None:
-    """Return why the recovery key that the source needs cannot be mounted, if so."""
+    """Return a message if the source's recovery key is not named, not allowed or missing.
+
+    Return None if the key is available, or if the source needs none.
+    """
     if source.key is None:
         if not source.is_sealed:
             return None
@@ -46,7 +52,7 @@ def find_key_problem(source: Source, observed: ObservedZone) -> str | None:
 
 
 def checked_source(zone: OneZone, observed: ObservedZone, task: OneZoneTask) -> Source | None:
-    """Return a task's source if it may be sealed, and so must be verified first."""
+    """Return the source of a Restore task if it may be sealed, and so needs a check; else None."""
     source = source_of_task(zone, observed, task)
     if source is None or not (source.key or (zone.spec.sealing and source.storage)):
         return None
@@ -65,7 +71,11 @@ def checked_storages(zone: OneZone, observed: ObservedZone) -> tuple[BackupStora
 def plan_task_check(
     zone: OneZone, observed: ObservedZone, task: OneZoneTask, leader: ServerReport | None
 ) -> CreateObject | Wait | None:
-    """Plan to start or await a task's check. Return None if it has passed, or is not needed."""
+    """Return the step that creates the Job which checks the task's source, or a ``Wait``.
+
+    The wait is for a running Job, or has the reason ``REFUSED`` after a failure. Return None if the
+    check has passed, or is not needed.
+    """
     if (source := checked_source(zone, observed, task)) is None:
         return None
     if source.target is not None:
@@ -75,9 +85,11 @@ def plan_task_check(
 
 
 def check_job_name(zone: OneZone, observed: ObservedZone, source: Source, request: str) -> str:
-    """Return the check's Job name, with a hash of ``request``, the key's version and the pod.
+    """Return the name of the Job that checks ``source``.
 
-    So a user's correction, such as a new key, starts a new Job.
+    It contains a hash of ``request`` (which identifies the restore, such as a task's UID), the
+    recovery key's version and the pod template. So a user's correction, such as a new key, starts a
+    new Job.
     """
     version = observed.sealing.recovery_keys.get(source.key.name) if source.key else None
     pod = _build_job(zone, "", source).manifest["spec"]["template"]
@@ -87,9 +99,10 @@ def check_job_name(zone: OneZone, observed: ObservedZone, source: Source, reques
 def plan_check(
     zone: OneZone, observed: ObservedZone, source: Source, request: str
 ) -> CreateObject | Wait | None:
-    """Plan to create the check's Job for the UID ``request``, or to wait. Return None on success.
+    """Return the step that creates the Job which checks ``source``, or None once it has succeeded.
 
-    After a failure, the ``Wait`` has the reason ``REFUSED``.
+    Return a ``Wait`` while the Job runs, and one with the reason ``REFUSED`` if it has failed.
+    ``request`` identifies the restore, for example by a task's UID.
     """
     name = check_job_name(zone, observed, source, request)
     job = observed.job(name, backup="")
@@ -109,6 +122,7 @@ def plan_check(
 
 
 def _build_job(zone: OneZone, name: str, source: Source) -> CreateObject:
+    """Return the step that creates the Job ``name``, which verifies ``source``."""
     manifest = build_check_job(
         zone,
         name,

@@ -33,9 +33,11 @@ from onezone_operator.resources.services import build_access
 
 
 def plan_unsealing(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Plan to wait for the recovery key, verify the source, and then restore its settings.
+    """Return the next step that prepares a new zone's start from an encrypted source.
 
-    Return None once that is done, or if the zone needs no recovery key.
+    Successive calls wait for the recovery key, apply the access rights and NetworkPolicies that the
+    Job needs, run the Job, and restore a backup's spec and Secrets. Return None once that is done,
+    or if the zone needs no recovery key.
     """
     if is_bootstrapped(zone, observed) or (source := source_of_zone(zone, observed)) is None:
         return None
@@ -53,7 +55,11 @@ def plan_unsealing(zone: OneZone, observed: ObservedZone) -> Step | None:
 
 
 def plan_after_bundle(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Plan to delete the used bundle's Secret, then to restore an active zone's addresses."""
+    """Return the next step that finishes a restore from a bundle, or None.
+
+    The first deletes the Secret that held the bundle. The second, once the zone is active, adds the
+    original's addresses and backup schedule to the spec.
+    """
     if observed.sealing.bundle_uid:
         name = naming.bundle_secret_name(zone.name)
         return DeleteObject("Secret", name, observed.sealing.bundle_uid, "which has been used")
@@ -64,9 +70,11 @@ def plan_after_bundle(zone: OneZone, observed: ObservedZone) -> Step | None:
 
 
 def _plan_job(zone: OneZone, observed: ObservedZone, source: Source) -> Step | None:
-    """Plan to create the bundle's empty Secret if needed, then to start or await the Job.
+    """Return the next step that runs the Job which verifies ``source``.
 
-    Return None once the Job has succeeded, if no bundle is expected.
+    For a backup, the first step creates the empty Secret that the Job fills with the bundle. The
+    next creates the Job. Then a ``Wait`` reports its progress or failure. Return None once the Job
+    for an archive, which has no bundle, has succeeded.
     """
     secret = naming.bundle_secret_name(zone.name)
     if zone.is_unsealing and not observed.sealing.bundle_uid:

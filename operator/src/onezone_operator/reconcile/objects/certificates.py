@@ -3,6 +3,10 @@
 A rotation has three stages: the next CA is trusted, then it issues, then the previous one is
 dropped. Each waits until every member confirms the one before in its ``/status``. Secrets reach the
 servers at different times, but any two servers accept each other throughout.
+
+To *plan* an action is to return a ``Step`` that describes it, which the caller executes. A *wait*
+is a step that changes nothing, and tells the user why. A planner returns None if there is nothing
+to do.
 """
 
 from __future__ import annotations
@@ -96,9 +100,12 @@ def plan_peers_certificates(
 
 
 def plan_api_certificate(zone: OneZone, observed: ObservedZone, now: datetime) -> Step | None:
-    """Plan to issue the API's certificate if due, or to await an external one for a new zone.
+    """Return the next step that provides the API's TLS certificate, or None.
 
-    Running servers already have a certificate, and waiting would block more important steps.
+    With the zone's own CA, the step issues one that is missing or outdated. A usable one is not
+    renewed while the operator's clock is wrong. With an external issuer, only a zone without a
+    StatefulSet requests it from cert-manager here, or waits for it: for running servers, waiting
+    would block more important steps.
     """
     certificate = observed.api_certificate
     if certificate is None or observed.authority is None:
@@ -137,7 +144,11 @@ def plan_certificate_request(zone: OneZone, observed: ObservedZone) -> Step | No
 def plan_rotation(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> Step | None:
-    """Plan the next stage of a CA rotation, if one is due or in progress."""
+    """Plan the next stage of a CA rotation that is requested, due or in progress.
+
+    Return a ``Wait`` while servers or clients are not ready for it. While the operator's clock is
+    wrong, the first two stages are not planned.
+    """
     authority = observed.authority
     if authority is None or authority.fingerprint is None:
         return None
@@ -279,9 +290,10 @@ def _why_issue(
 
 
 def _is_due(end: datetime, authority: ObservedAuthority, horizon: datetime) -> bool:
-    """Return True if a certificate expires by ``horizon``, and a new one would last longer.
+    """Return True if a certificate's expiry ``end`` is by ``horizon``, and is not also the CA's.
 
-    No certificate outlasts its CA. Renewing such a one repeatedly would block the CA's rotation.
+    No certificate outlasts its CA. One that ends with the CA would be renewed again and again,
+    which would block the CA's rotation.
     """
     return end <= horizon and end != authority.not_after
 
@@ -336,7 +348,10 @@ def _uses_new(zone: OneZone, observed: ObservedZone) -> _Check:
     api = observed.api_certificate.fingerprint if observed.api_certificate is not None else ""
 
     def check(name: str, report: ServerReport) -> bool:
-        """Return True if each port that uses the zone's CA presents its Secret's certificate."""
+        """Return True if server ``name`` presents the certificates that are now in the Secrets.
+
+        Only the ports that use the zone's CA are checked.
+        """
         wanted = {_PEER: observed.peers.fingerprints.get(name), _API: api}
         return all(
             port in report.certificates and report.certificates[port].fingerprint == wanted[port]

@@ -2,6 +2,9 @@
 
 They are planned after the servers, so that their failures block nothing else. They run only beside
 an active zone. While the zone has no leader, they are left as they are.
+
+To *plan* an action is to return a ``Step`` that describes it, which the caller executes. A *wait*
+is a step that changes nothing, and tells the user why.
 """
 
 from __future__ import annotations
@@ -41,9 +44,10 @@ def companion_keys(zone: OneZone) -> frozenset[ObjectKey]:
 
 
 def build_companions_status(zone: OneZone, observed: ObservedZone) -> CompanionsStatus | None:
-    """Build ``status.companions`` with their URLs; None if none is configured or left over.
+    """Build ``status.companions``, with the URL of each configured companion.
 
-    Only zones with this status are searched for leftover objects.
+    Return None once no companion is configured and none of their objects is left. The operator
+    looks for leftover objects only in zones that have this status.
     """
     if not zone.spec.has_companions and (
         zone.status.companions is None or companion_keys(zone).isdisjoint(observed.objects)
@@ -58,7 +62,11 @@ def build_companions_status(zone: OneZone, observed: ObservedZone) -> Companions
 
 
 def _should_run(zone: OneZone, diagnosis: Diagnosis) -> bool:
-    """Whether the zone may have running companions, as far as is known."""
+    """Return True if companions should run beside this zone.
+
+    They should not if it is hibernated, is an unactivated copy of another zone, or its leader
+    reports that it is not active.
+    """
     phase = diagnosis.leader.activation if diagnosis.leader is not None else ""
     return not (zone.spec.hibernated or zone.copy_of) and phase in {"", "active"}
 
@@ -75,7 +83,12 @@ def is_ready(workload: Manifest) -> bool:
 def plan_companions(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, drift: PlanDrift, now: datetime
 ) -> Iterator[Step]:
-    """Yield the steps that companions need, and what they wait for."""
+    """Yield the steps that bring the companions to their desired state, and waits for problems.
+
+    Deletions of unneeded objects come first. Then follows the writing of their Secret with login
+    keys, or else at most one step for each companion. ``drift`` returns the step that applies those
+    of the given manifests that differ from the live objects.
+    """
     runs = _should_run(zone, diagnosis)
     yield from _plan_spare(zone, observed, runs=runs)
     wanted = [companion for companion in COMPANIONS if companion.spec(zone) is not None and runs]
@@ -112,7 +125,10 @@ def plan_companions(
 
 
 def _plan_spare(zone: OneZone, observed: ObservedZone, *, runs: bool) -> Iterator[Step]:
-    """Yield steps that delete objects the spec no longer needs, and workloads unless ``runs``."""
+    """Yield a step that deletes each object of a companion that the spec no longer needs.
+
+    If ``runs`` is False, that includes the Deployments and StatefulSets of configured companions.
+    """
     spare: dict[ObjectKey, str] = {}
     for companion in COMPANIONS:
         for kind, name in companion.object_keys(zone):

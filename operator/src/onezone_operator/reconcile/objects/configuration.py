@@ -2,6 +2,9 @@
 
 A ``spec.config`` that is invalid or not allowed is never written. The zone keeps the oned.conf that
 it has, and is managed as usual in every other respect.
+
+To *plan* an action is to return a ``Step`` that describes it, which the caller executes. A *wait*
+is a step that changes nothing, and tells the user why.
 """
 
 from __future__ import annotations
@@ -50,9 +53,10 @@ def plan_config_secret(observed: ObservedZone) -> Step | None:
 
 
 def plan_spare_config_secret(observed: ObservedZone) -> Step | None:
-    """Plan to empty the Secret with oned.conf, once neither spec.config nor any pod needs it.
+    """Plan to empty the Secret that holds oned.conf with secret values, or return None.
 
-    The operator may not delete that Secret.
+    That is due once spec.config refers to no Secret, and all pods are up to date. The operator has
+    no right to delete that Secret.
     """
     if observed.config.version or observed.config.is_written:
         return None

@@ -27,9 +27,10 @@ def is_dispensable(zone: OneZone, key: ObjectKey) -> bool:
 
 
 def wants_ready_only(observed: ObservedZone) -> bool:
-    """Whether the Service should leave out pods that are not ready.
+    """Return True if the console's Service should route only to ready pods.
 
-    A fenced server refuses connections, and no selector can tell its pod from the others. If no
+    That is so while one server is fenced (isolated on purpose) and an unfenced one is ready. A
+    fenced server refuses connections, and no selector can tell its pod from the others. If no
     server is ready, some refused connections are better than no console.
     """
     pods = observed.pods
@@ -49,7 +50,11 @@ def plan_spare_console(zone: OneZone, observed: ObservedZone) -> Step | None:
 
 
 def build_console_status(zone: OneZone, observed: ObservedZone) -> ConsoleStatus | None:
-    """Report the console's URL once it exists, and the Ingress for as long as it may exist."""
+    """Build ``status.console``, or return None if it would be empty.
+
+    It has the URL of an enabled console once its Service or Ingress exists, and the Ingress's name
+    while that is wanted or still exists.
+    """
     is_exposed = zone.spec.console.ingress is not None
     is_there = _own(zone, observed, INGRESS if is_exposed else "Service") is not None
     has_ingress = is_exposed or _own(zone, observed, INGRESS) is not None

@@ -17,11 +17,12 @@ _WORKLOADS = frozenset({"Deployment", "StatefulSet"})
 
 
 def plan_drift(zone: OneZone, observed: ObservedZone, wanted: Iterable[Manifest]) -> Step | None:
-    """Plan to apply the objects that differ from their ``wanted`` manifests, or return None.
+    """Return the step that applies the ``wanted`` manifests whose live objects differ, or None.
 
-    Objects that another controller keeps reverting are skipped. Those that Kubernetes has refused
-    are left out while there are others. If only refused ones remain, the step applies one of them,
-    so that no caller assumes that everything is written.
+    The step skips objects that another controller keeps reverting, and an optional console object
+    that belongs to someone else. It also skips those that Kubernetes has refused, and workloads
+    that need a refused ConfigMap or NetworkPolicy. If nothing else remains, it applies one refused
+    object, so that no caller assumes that everything is written.
     """
     differing: list[Manifest] = []
     reasons: list[str] = []
