@@ -93,7 +93,7 @@ def check(
 def _enter(session: Session, zoneid: str | None) -> tuple[Session, int]:
     """Return a session with the zone ``zoneid`` (default: the current one), and that zone's ID.
 
-    Only the zone itself has its list of servers.
+    A zone must be asked directly, because the other zones of a federation do not list its servers.
 
     Raises:
         CommandError: another zone answers at the zone's endpoint.

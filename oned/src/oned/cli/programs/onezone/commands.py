@@ -1,6 +1,7 @@
 """Builds ``onezone``, and adds the commands about a zone's servers.
 
-For ``list`` and ``show``, it also adds the live status of zones and servers to their XML.
+For ``list`` and ``show``, it also adds the live status of zones and servers to their XML. An
+*impairment* is a fault that makes a server less fit to lead.
 """
 
 from __future__ import annotations
@@ -74,10 +75,11 @@ _STATUS_FIELDS = ("STATE", "TERM", "VOTEDFOR", "COMMIT", "LOG_INDEX", "FEDLOG_IN
 
 
 def _add_zone_status(session: Session, listed: Sequence[_Element]) -> None:
-    """Add FEDLOG_INDEX, and CURRENT for the zone that commands go to, to each zone's XML.
+    """Query each listed zone, and add the elements that ``onezone list`` shows to its XML.
 
-    The STATE of other zones is replaced with what they report, because in a federation only a zone
-    itself records whether it is disabled.
+    FEDLOG_INDEX is the zone's position in the federation's log. CURRENT is ``*`` for the session's
+    zone. The STATE of other zones is replaced with what they report, because in a federation only a
+    zone itself records whether it is disabled.
     """
     own = None
     if len(listed) > 1:
@@ -89,7 +91,11 @@ def _add_zone_status(session: Session, listed: Sequence[_Element]) -> None:
     ]
 
     def ask(zone: zones.Listed, endpoint: str) -> tuple[str, str | None]:
-        """Fetch a zone's federation log index, and its STATE or None to keep the listed one."""
+        """Query a zone, and return its position in the federation's log ("-" if unknown) and STATE.
+
+        STATE is fetched only from zones other than the session's. None means that the listed value
+        stands.
+        """
         if own not in (None, zone.oid) and zone.has_endpoint:
             if (state := _state_of(session, zone)) == SILENT:
                 return UNKNOWN, state
@@ -118,7 +124,12 @@ def _state_of(session: Session, zone: zones.Listed) -> str:
 
 
 def _add_server_status(session: Session, shown: Sequence[_Element]) -> None:
-    """Query each zone's servers, and add their status and the zone's own to the zone's XML."""
+    """Query each zone's servers, and add the live status that ``onezone show`` prints to its XML.
+
+    That is each server's Raft status and impairments, and any notes about the zone's activation,
+    standby role or takeover. For another zone of the federation, a note is printed, and STATE and
+    SERVER_POOL are first replaced with that zone's own.
+    """
     for zone in shown:
         first = survey.ask(session.client, session.client.endpoint)
         status = first.status
@@ -143,9 +154,10 @@ def _add_server_status(session: Session, shown: Sequence[_Element]) -> None:
 
 
 def _add_fitness(zone: _Element, fitness: Overview) -> None:
-    """Add the servers' impairments, and notes on why the leader stays, to the zone's XML.
+    """Add an IMPAIRMENT element to the zone's XML for each impairment of a server in ``fitness``.
 
-    Nothing is added for a healthy zone.
+    LEADERSHIP elements are added to explain why an impaired leader keeps leading. Nothing is added
+    for a healthy zone.
     """
     for server in fitness.servers:
         for impairment in server.impairments:
@@ -318,9 +330,10 @@ def server_promote(
 
 
 def _require_keeping(session: Session, zone: int) -> None:
-    """Raise ``CommandError`` if the zone's level (its feature version) is too low for --despite.
+    """Raise ``CommandError`` if the zone is too old for ``server-promote --despite``.
 
-    A leader of an earlier release would ignore the option, and report success.
+    That option keeps an impaired server as the leader, and needs a minimum zone level (feature
+    version). A leader of an earlier release would ignore the option, and report success.
     """
     from oned.model.tables.levels import Level  # noqa: PLC0415 (of use here alone)
 
@@ -435,7 +448,7 @@ def _check(option: str, text: str, kind: kinds.Kind) -> None:
 
 
 def _server_id(session: Session, zone: int, text: str) -> int:
-    """Return the ID of the zone's server whose ID or name is ``text``. Refuse an unknown name."""
+    """Convert a server's name or number to its ID. Raise ``CommandError`` for an unknown name."""
     if re.fullmatch(r"[0-9]{1,9}", text):
         return int(text)
     document = session.document("one.zone.info", zone)

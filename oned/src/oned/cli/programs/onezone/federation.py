@@ -157,13 +157,17 @@ class _Admin:
     """Makes calls during a join, in which oneadmin's password changes to the master's."""
 
     def __init__(self, session: Session, password: str) -> None:
+        """Prepare to call through ``session``, and later as oneadmin with the master's
+        ``password``.
+        """
         self._session = session
         self._joined = session.of("oneadmin", password)
 
     def do(self, step: Callable[[Session], T]) -> T:
-        """Return ``step(session)``. If the login fails, retry with the master's password.
+        """Call ``step`` with the current session, and return its result.
 
-        Later steps then keep using that password.
+        Joining replaces oneadmin's password with the master's. So if the login fails, retry with
+        the master's password, and keep that for later calls.
         """
         try:
             return step(self._session)
@@ -246,9 +250,10 @@ def _status(session: Session) -> _Element:
 
 
 def _follow(read: Callable[[], _Element], progress: Callable[[_Element], str], wait: float) -> bool:
-    """Poll ``read``, and print each new line from ``progress``, until that returns "".
+    """Poll a status until the work is done, and return True; False after ``wait`` seconds.
 
-    Returns True then, or False if ``wait`` seconds pass first.
+    ``read`` fetches the status. ``progress`` turns it into a line of text, or into "" when the work
+    is done. The line is printed whenever it changes.
     """
     deadline = time.monotonic() + wait
     shown = ""

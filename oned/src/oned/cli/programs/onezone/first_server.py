@@ -30,10 +30,13 @@ This server takes the name {name} (SERVER_ID = {id}) at its next start. Before y
 
 
 def add_itself(session: Session, zone: int, server: Mapping[str, str]) -> bool:
-    """Register ``server`` in place of the zone's only server, if both are the one on this machine.
+    """Handle ``server-add`` if ``server`` describes the zone's only server, on this machine.
+
+    That server's entry in the zone is replaced with the NAME and endpoints in ``server``. After a
+    rename, the user is told to restart it.
 
     Returns:
-        False if it is another server, which the caller must add.
+        True if the entry was replaced. False if the caller must add ``server`` in the usual way.
 
     Raises:
         CommandError: this machine's server cannot be renamed, or must restart first.

@@ -63,8 +63,11 @@ def offer(read_zone: Callable[[], etree._Element], server: str) -> None:
 def invite(zone: etree._Element, server: str) -> str:
     """Store a one-hour invitation for ``server``, and return the instructions for its machine.
 
+    ``server`` is a name or an ID.
+
     Raises:
-        OnedError: this machine has no CA of that zone, or the server is not a member.
+        OnedError: this machine has no CA of that zone, its own server runs without replication, or
+            either server is not a member.
     """
     path = default_path()
     key = path.with_name("ca") / pki.AUTHORITY_KEY
