@@ -133,9 +133,10 @@ def parse_text(
 
 
 def with_attributes(text: str, source: str, names: Iterable[str]) -> str:
-    """Return ``text`` with the attributes ``names`` copied from ``source``, with their comments.
+    """Return the template ``text``, with the attributes ``names`` replaced by those in ``source``.
 
-    One that ``source`` does not have is left out.
+    They are copied as written, including comments inside them. An attribute that ``text`` lacks is
+    appended, and one that ``source`` lacks is removed.
 
     Raises:
         TemplateError: one of the texts does not parse.
@@ -253,7 +254,10 @@ class _TextParser:
         self._skip_blanks()
 
     def _plain_value(self, name: str, expected: str, *, is_json: bool) -> str:
-        """Consume, validate and return a quoted or unquoted value. ``is_json`` follows ``:=``."""
+        """Consume, validate and return a quoted or unquoted value.
+
+        ``is_json`` says that the value follows ``:=``, and so is a JSON string.
+        """
         start = self._at
         first = self._text[start : start + 1]
         if first == '"':
@@ -297,9 +301,10 @@ class _TextParser:
         return bare[0].rstrip(_INVISIBLE)
 
     def _quoted_value(self) -> str:
-        r"""Consume a double-quoted value, and return its content.
+        r"""Consume a double-quoted value, and return its content, with ``\"`` decoded to a quote.
 
-        ``\"`` stands for a quote. The last one ends the value only if no unescaped quote follows.
+        The value ends at the first unescaped quote. If the rest of the text has none, it ends at
+        the last escaped one.
         """
         start = self._at + 1
         closing = _CLOSING_QUOTE.search(self._text, start)
@@ -343,7 +348,7 @@ class _TextParser:
         return match.group()
 
     def _equal(self, expected: str) -> bool:
-        """Read the equal sign, and return whether it announces a JSON string."""
+        """Consume ``=`` or ``:=``. Return True for ``:=``, which announces a JSON string."""
         self._skip_blanks()
         equal = _EQUAL.match(self._text, self._at)
         if not equal:

@@ -40,6 +40,10 @@ class BadValue(ValueError):
     """
 
     def __init__(self, text: str = "", brief: str = "") -> None:
+        """Create the error. ``text`` completes the sentence "NAME must be ...".
+
+        ``brief`` is a simpler version for web forms, and defaults to ``text``.
+        """
         super().__init__(text)
         self.brief = brief or text
 
@@ -52,6 +56,7 @@ class NotSupported(BadValue):
     """
 
     def __init__(self, supported: tuple[str, ...] = ()) -> None:
+        """Create the error for an unsupported feature. ``supported`` lists the values that work."""
         super().__init__(
             f"{' or '.join(supported) or 'left out'} (anything else is not supported yet)"
         )
@@ -93,7 +98,10 @@ class Type(ABC, Generic[T]):
         return str(value)
 
     def is_empty(self, text: str) -> bool:
-        """Whether the text counts as not given: forms send fields that nobody filled in."""
+        """Return True if the text has only blanks or empty quotes, and so counts as not given.
+
+        Web forms send such values for fields that nobody filled in.
+        """
         return not bare(text)
 
     def read(self, text: str, default: D) -> T | D:
@@ -115,15 +123,20 @@ class Type(ABC, Generic[T]):
             return text if fallback is None else fallback
 
     def lenient(self, instead: str = "") -> Self:
-        """A copy that accepts a bad value with a warning. It counts as ``instead``, or as unset."""
+        """Return a copy of this type whose fallback for invalid text is ``instead``; "" means
+        unset.
+
+        A schema then warns of invalid text, and does not refuse it.
+        """
         kind = copy(self)
         object.__setattr__(kind, "_instead", instead)
         return kind
 
     def tolerating(self, wider: Type[Any]) -> Self:
-        """A copy that accepts the values of ``wider`` with a warning, and passes them on.
+        """Return a copy of this type that falls back to the type ``wider`` for invalid text.
 
-        Every reader of ``canonical`` must be safe with them.
+        A schema only warns of text that ``wider`` accepts, and ``canonical`` returns it in the
+        spelling of ``wider``. So all code that uses ``canonical`` must be safe with such values.
         """
         kind = copy(self)
         object.__setattr__(kind, "_wider", wider)
@@ -149,6 +162,7 @@ class Text(Type[str]):
         return text
 
     def is_empty(self, text: str) -> bool:
+        """Return True only for "". In free text, blanks and quotes count as content."""
         return not text
 
 
@@ -201,12 +215,20 @@ def _whole(text: str) -> int | None:
 
 
 def _is_far(most: int, given: Decimal | int | None) -> bool:
-    """Return True if a message can omit the limit ``most``: it is ``INT_MAX``, and not exceeded."""
+    """Return True if an error message need not mention the upper limit ``most``.
+
+    That is so if the limit is merely ``INT_MAX``, and the user's value ``given`` does not exceed
+    it.
+    """
     return most == INT_MAX and (given or 0) <= most
 
 
 def _span(least: int, most: int, given: int | None) -> str:
-    """Describe a range for a message: "from 1 to 8", or "from 1 up" without a real maximum."""
+    """Describe the allowed range for an error message, such as "from 1 to 8".
+
+    The text is "from 1 up" if ``most`` is ``INT_MAX``, and the user's value ``given`` does not
+    exceed it.
+    """
     return f"from {least} up" if _is_far(most, given) else f"from {least} to {most}"
 
 
@@ -312,7 +334,11 @@ class Unsupported(Type[str]):
     """
 
     def __init__(self, *neutral: str) -> None:
-        """Accept only the ``neutral`` values, which leave the feature off; by default, any NO."""
+        """Declare the attribute of an unsupported feature.
+
+        Only empty text and the ``neutral`` values, which leave the feature off, are accepted.
+        Without any, zero and every spelling of NO are neutral.
+        """
         self.neutral = neutral
 
     def parse(self, text: str) -> str:
@@ -373,6 +399,9 @@ class Mac(Type[int]):
     """A MAC address: six bytes, separated by colons or hyphens."""
 
     def parse(self, text: str) -> int:
+        """Parse a MAC address with colons or hyphens into a 48-bit integer, or raise
+        ``BadValue``.
+        """
         word = bare(text).lower().replace("-", ":")
         if not re.fullmatch(r"[0-9a-f]{1,2}(:[0-9a-f]{1,2}){5}", word):
             raise BadValue("a MAC address such as 02:00:c0:00:02:01")

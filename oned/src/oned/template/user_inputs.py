@@ -1,4 +1,7 @@
-"""The USER_INPUTS of a VM template: ``M|type|description|choices|default``."""
+"""Parses the USER_INPUTS of a VM template: questions that are asked when it is instantiated.
+
+Each is defined as ``M|type|description|choices|default``, with M for mandatory or O for optional.
+"""
 
 from __future__ import annotations
 

@@ -4,6 +4,9 @@ The record of a change is stored in the same transaction as the change. A call t
 such as a login or a refused write, gets a *note*: a record that is written to this server's log
 file at once, and waits in memory until ``oned.api.auditor`` stores it. So creating a note never
 blocks and never fails.
+
+Nothing is recorded while auditing is disabled, and notes are subject to rate limits. The zone's
+*level* is a version number that determines which features and stored formats it may use.
 """
 
 from __future__ import annotations
@@ -65,11 +68,14 @@ class Audit:
     def add(
         self, call: Call, method: Method, arguments: list[Any], peek: Peek, *, is_read_only: bool
     ) -> Record | None:
-        """Append the call's audit record to ``call.changes``, if the call needs one.
+        """Append the INSERT of the call's audit record to ``call.changes``, if the call needs one.
+
+        ``peek`` gives the rows that the call has already read. ``is_read_only`` says that the zone
+        is read-only, as a standby is.
 
         Returns:
             The record, for the caller to write to the log file, if the audit table cannot take it
-                because the zone's level is too low or the zone is a standby. Otherwise None.
+            because the zone's level is too low or the zone is a standby. Otherwise None.
         """
         if not (
             call.changes
@@ -160,7 +166,10 @@ class Audit:
             self._keep(_ZONE, _LEFT_OUT, ("only in the log", count), "")
 
     def _admits(self, source: Source) -> bool:
-        """Count a note against its source's rate limit, and return True if it may be recorded."""
+        """Count a note against its source's rate limit, and return True if it may be recorded.
+
+        This first creates any notes that are due about earlier omitted ones.
+        """
         if not self.is_enabled:
             return False
         self.count_omitted()
@@ -192,8 +201,9 @@ class Audit:
 def _default_event(call: Call, method: Method) -> AuditEvent | None:
     """Return the audit event of a call whose handler set none; None if it needs no record.
 
-    All of a user's changes are recorded, except ``REPORT``. The leader's own are recorded only if
-    they run an API method, or change accounts other than by copying another zone's rows.
+    All of a user's changes are recorded, except the internal one that only queues hooks
+    (``REPORT``). The server's own changes are recorded only if they run an API method, or change
+    users, groups or ACL rules other than by copying another zone's rows.
     """
     if call.author is not SERVER:
         return None if method.name == REPORT else AuditEvent(call.author)

@@ -50,9 +50,11 @@ class Trimmer:
         self._aged_at: float | None = None
 
     async def trim(self, logged: int) -> None:
-        """Delete expired and excess records, among those with an ID below ``logged``.
+        """Delete the audit records that are too old, or that exceed the size limit.
 
-        The last record always stays, because the next record's ID is derived from it.
+        ``logged`` is the last ID that was written to the log file. Only lower IDs are deleted, so
+        the newest record always stays: the next ID is derived from it. Age is checked once in
+        ``AGE_SECONDS``, and only while the clock is trusted.
         """
         services = self._services
         async for batch in self._steps(self._counted, logged):

@@ -1,6 +1,8 @@
 """A memory budget with limits for each user and group (see ``shares``).
 
 Requests that do not fit wait until others release their bytes.
+
+A request above the limit for one caller counts as exactly that limit.
 """
 
 from __future__ import annotations
@@ -29,6 +31,7 @@ class Budget:
     """
 
     def __init__(self, total: int, each: int) -> None:
+        """Create a budget of ``total`` bytes, of which one caller may hold ``each``."""
         assert each <= total
         self._each = each
         self._shares = Shares(total, each)
@@ -60,7 +63,9 @@ class Budget:
             raise
 
     def give(self, caller: Hashable, size: int) -> None:
-        """Release a reservation."""
+        """Release ``size`` bytes that ``caller`` has reserved, and wake the requests that now
+        fit.
+        """
         self._shares.add(caller, -min(size, self._each))
         self._grant()
 
