@@ -34,7 +34,11 @@ class SharedStore(LocalStore):
         attempt.guards[self._directory] = lambda: self._check_epoch(self._directory)
 
     async def claim(self) -> None:
-        """Mark the datastore as shared, create the VM's directory if needed, and activate it."""
+        """Mark the datastore as shared, create the VM's directory if needed, and record this epoch
+        in it.
+
+        Another VM's directory of that name is renamed to ``*.aside-*``.
+        """
         await self._attempt.mounts.require_shared(self._datastore)
         await self._system.make_directory(self._datastore)
         await self._mark(f"{self._datastore}/{SHARED_MARKER}")
@@ -50,7 +54,11 @@ class SharedStore(LocalStore):
         await self._check_epoch(self._directory)
 
     async def activate(self) -> None:
-        """Check the directory, and record this epoch in it, which locks out earlier ones."""
+        """Record this placement's epoch in the VM's directory, which locks out earlier placements.
+
+        Raises ``Failed`` unless the datastore is mounted, and the directory is this VM's and has no
+        later epoch.
+        """
         await self.require()
         await self._attempt.check()
         await self._mark(self.path(f"{self._prefix}{self._epoch}"))
@@ -85,7 +93,11 @@ class SharedStore(LocalStore):
             )
 
     async def delete_all(self) -> None:
-        """Delete the VM's directory, except files unknown to the order. Another VM's stays."""
+        """Delete the VM's directory, unless it belongs to another VM.
+
+        Files that the zone's database lacks are kept in a directory ``*.aside-*``. Raises
+        ``Failed`` if a guest has a file open, or a later placement owns the directory.
+        """
         await self._attempt.mounts.require_shared(self._datastore)
         await self._system.remove(
             directories.scratch_path(self._attempt, self._directory, f".new-{self._epoch}")

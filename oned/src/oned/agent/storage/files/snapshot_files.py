@@ -30,7 +30,12 @@ async def numbers(system: System, file: Location) -> list[int]:
 
 
 async def copy(attempt: Attempt, source: Location, target: Location, wanted: Iterable[int]) -> None:
-    """Copy snapshots between a persistent image and its disk, replacing those with the same ID."""
+    """Copy the snapshots with the IDs in ``wanted`` from the file ``source`` to the file
+    ``target``.
+
+    The target's snapshots with those IDs are replaced. One of the two files is a persistent image,
+    and the other its disk.
+    """
 
     async def write(original: Location, temporary: str) -> None:
         """Copy one snapshot to a temporary file on the target's host."""
@@ -50,10 +55,11 @@ async def copy(attempt: Attempt, source: Location, target: Location, wanted: Ite
 
 
 async def save(attempt: Attempt, path: str, image: Location) -> None:
-    """Copy a disk's snapshots to its persistent image, and delete there those the disk lacks.
+    """Copy the snapshots of the disk at ``path`` to its persistent ``image``, and delete the
+    image's other snapshots.
 
-    Snapshots that the order does not know stay. Nothing happens if the disk has no directory of
-    snapshots.
+    Snapshots of the image that the zone's database lacks are kept. Nothing happens if the disk has
+    no directory of snapshots.
     """
     system = attempt.system
     disk = disks.local(path)
@@ -81,7 +87,10 @@ async def remove_former_name(attempt: Attempt, path: str) -> None:
 
 
 async def delete_expected(attempt: Attempt, path: str) -> None:
-    """Delete the snapshots of a VM's disk, except those that the order does not expect."""
+    """Delete the snapshots of the disk at ``path``.
+
+    Those that the zone's database lacks are kept, with a warning.
+    """
     folder = directory(path)
     kept = await unexpected.snapshot_files(attempt, basename(path), folder)
     if not kept:

@@ -28,9 +28,10 @@ class FileVolume(Volume):
         await self._store.create(self._disk)
 
     async def open(self, guest: Guest | None) -> Content:
-        """Check the VM's directory, and return the disk's ``Content``.
+        """Return the object that resizes, snapshots and exports this disk.
 
-        ``guest`` is the running guest that has the disk open, if any.
+        ``guest`` is the running guest that has the disk open, if any. Raises ``Failed`` if this
+        host may not use the VM's directory.
         """
         await self._store.require()
         path = data_path(self._machine, self._disk)
@@ -57,9 +58,10 @@ class FileVolume(Volume):
                 await files.rename(attempt.system, path, stale)
 
     async def delete(self) -> None:
-        """Delete the disk and its known snapshots.
+        """Delete the disk and its snapshots, except snapshots that the zone's database lacks.
 
-        Of an image used in place, delete only the link.
+        For an image that is used in place, delete only the link. Raises ``Failed`` if a guest has
+        the disk's own file open.
         """
         if self._disk.get("kind") == "link":
             await inspection.require_link(
@@ -88,7 +90,9 @@ class FileVolume(Volume):
 
 
 def data_path(machine: Machine, disk: Disk) -> str:
-    """Return the file that a guest writes to."""
+    """Return the path of a disk's data: the image itself if it is used in place, or else the
+    file in the VM's directory.
+    """
     if disk["source"] and disk.get("kind") == "link":
         return disk["source"]["path"]
     return f"{machine['directory']}/{disk['name']}"

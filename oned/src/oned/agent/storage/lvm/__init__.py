@@ -48,9 +48,12 @@ class LvmBackend(Backend):
         return LvmVolume(attempt, machine, disk)
 
     async def measure(self, mounts: Mounts, query: Measure) -> Result:
-        """Return a volume group's space and health warnings, and its orphans if ``vms`` is given.
+        """Return a result with a volume group's ``space``, and any warnings about its health as
+        ``message``.
 
-        Without the group, measure the query's ``fallback`` directory, or else raise ``Failed``.
+        If the query lists the known VMs, the result also has ``orphans``: the disks of other VMs,
+        and volumes that were renamed to ``*.aside-*``. If this host lacks the group, measure the
+        query's ``fallback`` directory, or raise ``Failed`` if there is none.
         """
         name = query["directory"]
         group = mounts.system.facet(LVM)(name)
@@ -96,7 +99,11 @@ class LvmBackend(Backend):
         await adoption.image(VolumeHandle(attempt, work["image"]))
 
     async def open_image(self, attempt: Attempt, image: Location, disk_format: str) -> LvmContent:  # noqa: ARG002
-        """Return the data of an image that no VM uses, or raise ``Failed`` if it is another's."""
+        """Return the object through which the data and snapshots of an image that no VM uses are
+        changed.
+
+        Raises ``Failed`` if the volume is missing, or another image or VM of this zone owns it.
+        """
         handle = VolumeHandle(attempt, image)
         handle.require_no_other_owner(activation.require(handle, await handle.read()))
         return LvmContent(handle, None, f"{attempt.system.home}/{handle.name}", stays=False)

@@ -1,8 +1,10 @@
 """Activates and deactivates a logical volume, and finishes what an interrupted order has left.
 
 ``handle`` names the volume, and ``found`` or ``listing`` has all volumes of its group by name. Tags
-name a volume's *holder*, the only host that may activate it for writing, and the *epoch* of its
-VM's latest placement on a host. A *thick* volume is one outside a thin pool.
+name a volume's *holder*, the only host that may activate it for writing, and the *epoch*, a number
+that grows with each *placement* of its VM on a host. A *thick* volume is one outside a thin pool. A
+*pending replacement* is a complete volume ``NAME.next``, from a revert or restore, that has yet to
+take the volume's name.
 """
 
 from __future__ import annotations
@@ -17,7 +19,10 @@ from oned.agent.storage.lvm.handle import Found, VolumeHandle
 
 
 def require(handle: VolumeHandle, found: Found) -> Lv:
-    """Return the volume, or its pending replacement. Raise ``Failed`` if neither exists."""
+    """Return the volume's pending replacement if it has one, or else the volume.
+
+    Raise ``Failed`` if neither exists.
+    """
     if (volume := handle.current(found)) is None:
         raise Failed(
             f"{handle.path} is missing or belongs to another VM. Check with: lvs {handle.path}"
@@ -108,9 +113,10 @@ def holds_any(handle: VolumeHandle, found: Found) -> bool:
 
 @asynccontextmanager
 async def briefly(handle: VolumeHandle) -> AsyncIterator[Lv]:
-    """Activate a volume, yield it, and deactivate it unless the order is going to be retried.
+    """Hold and activate a volume during the block, yield it, and then deactivate and release it.
 
-    This is for an image, or the disk of a VM without a host.
+    It stays active after an error other than ``Failed`` or ``Superseded``, because the order will
+    be retried. This is for an image, or the disk of a VM without a host.
     """
     async with _finally(lambda: deactivate(handle)):
         yield await activate(handle, await handle.read())
@@ -120,7 +126,8 @@ async def briefly(handle: VolumeHandle) -> AsyncIterator[Lv]:
 async def reading(handle: VolumeHandle) -> AsyncIterator[Lv]:
     """Keep an image active for reading during the block, and yield its volume.
 
-    Other copies of it on this host wait meanwhile. Other hosts may read a thick one concurrently.
+    Other orders on this host that copy the image wait meanwhile. Other hosts may read a thick image
+    concurrently.
     """
     async with holding.host_lock(handle, "copy"):
         volume = require(handle, await handle.read())
@@ -150,7 +157,7 @@ async def _shared(handle: VolumeHandle, volume: Lv) -> AsyncIterator[None]:
 
 @asynccontextmanager
 async def _finally(clean_up: Callable[[], Awaitable[None]]) -> AsyncIterator[None]:
-    """Call ``clean_up`` after the block succeeds, or raises ``Failed`` or ``Superseded``.
+    """Call ``clean_up`` if the block ends normally, or with ``Failed`` or ``Superseded``.
 
     After other errors, the order will be retried, so nothing is cleaned up. The block's error takes
     precedence over that of the clean-up.

@@ -20,10 +20,13 @@ _ACTIVATE_AT_BOOT = ".host"
 
 
 async def disk(handle: VolumeHandle, machine: Machine, link: str, *, is_shared: bool) -> None:
-    """Adopt a VM's volume, and become its holder unless the VM is stopped or undeployed.
+    """Tag a VM's volume with its owner, and with this host as holder unless the VM is stopped or
+    undeployed.
 
-    ``link`` is the disk's path in the VM's directory. With ``is_shared``, it is a CD-ROM's image:
-    unless thin, that is only checked here, and adopted by an order of its own.
+    This also turns off activation at boot, renames OpenNebula's snapshots, and deletes those of its
+    backups. ``link`` is the disk's path in the VM's directory. ``is_shared`` means that the volume
+    is a CD-ROM's image. Such a volume outside a thin pool is only checked, because a separate order
+    adopts the image.
     """
     system = handle.attempt.system
     is_placed = not machine.get("is_stored")
@@ -37,7 +40,12 @@ async def disk(handle: VolumeHandle, machine: Machine, link: str, *, is_shared: 
 
 
 async def image(handle: VolumeHandle) -> None:
-    """Adopt an image that no VM writes to."""
+    """Tag an image's volume with its owner, turn off its activation at boot, and deactivate it here
+    if it is thin.
+
+    OpenNebula's snapshots are renamed, and those of its backups deleted. No VM may be writing to
+    the image.
+    """
     await _mark(handle, _require(handle, await handle.read()), holds=False)
 
 
@@ -74,9 +82,11 @@ async def _check_use(handle: VolumeHandle, machine: Machine, link: str, volume: 
 
 
 async def _mark(handle: VolumeHandle, volume: Lv, *, holds: bool) -> None:
-    """Tag a volume with its owner, turn off its activation at boot, and convert its snapshots.
+    """Tag a volume with its owner, and turn off its activation at boot, unless it has those tags
+    already.
 
-    With ``holds``, this host becomes its holder. Otherwise a thin volume is deactivated here.
+    OpenNebula's snapshots are renamed, and those of its backups deleted. With ``holds``, this host
+    becomes the holder. Otherwise a thin volume is deactivated here.
     """
     if not volume.tags.issuperset(handle.new_tags):
         async with handle.locked() as (group, listing):
@@ -98,9 +108,10 @@ async def _mark(handle: VolumeHandle, volume: Lv, *, holds: bool) -> None:
 
 
 async def _sort_snapshots(handle: VolumeHandle, group: Group, listing: Found) -> None:
-    """Give OpenNebula 7.0's snapshots of a volume our names, and delete those of its backups.
+    """Rename a volume's snapshots from OpenNebula 7.0's scheme to OneZone's, and delete those taken
+    for backups.
 
-    No backup continues from the latter.
+    OneZone's backups never build on such a snapshot.
     """
     for snapshot in list(listing.values()):
         if not snapshot.name.startswith(handle.name) or snapshot.kind != "thin":

@@ -25,10 +25,10 @@ Write = Callable[[str], Awaitable[None]]
 
 
 async def is_published(handle: VolumeHandle) -> bool:
-    """Return True if the volume exists and has the expected owner.
+    """Return True if the volume exists and belongs to the order's VM or image.
 
-    A volume of that name with another owner is renamed by ``set_aside``, which may raise
-    ``Failed``.
+    Any other volume of that name is renamed to ``*.aside-*``. That raises ``Failed`` if the volume
+    is in use, or this zone did not create it.
     """
     listing = await handle.read()
     if handle.is_owned(volume := handle.current(listing)):
@@ -93,10 +93,12 @@ async def fill(handle: VolumeHandle, name: str, write: Write | None) -> None:
 
 
 async def clone(handle: VolumeHandle, image: VolumeHandle, size_mb: int) -> bool:
-    """Create the missing volume as a thin clone of a thick image, which becomes read-only.
+    """Create the volume as a thin clone of the thick ``image``, which becomes read-only, and return
+    True.
 
-    Return True on success, or False if the image is open here and has no clone yet. Then only a
-    copy is possible.
+    Return False, and create nothing, if the image is open on this host and has no clone yet. LVM
+    refuses that, so the caller must copy the image instead. ``size_mb`` is the space to reserve in
+    the pool; the clone has the image's size.
     """
     await handle.attempt.say(f"Cloning {image.path}")
     async with holding.host_lock(image, "copy"), handle.locked() as (group, listing):
@@ -171,14 +173,20 @@ async def remove_partials(handle: VolumeHandle) -> None:
 
 
 async def delete(handle: VolumeHandle, disk: str = IMAGE) -> None:
-    """Delete the volume with its snapshots and copies, and its pool if that is empty then.
+    """Delete the volume with its snapshots and unfinished copies, and then its pool if that is
+    empty.
 
-    Another owner's volume stays. Snapshots that the order does not expect of ``disk`` are renamed
-    and stay. Raises ``Failed`` if the volume is in use or has clones.
+    A volume of another VM or image stays. Snapshots that the zone's database lacks are renamed and
+    kept. ``disk`` is the name under which the order lists the known snapshots. Raises ``Failed`` if
+    the volume is in use or has clones.
     """
 
     def doomed(found: Found) -> list[Lv]:
-        """Return the volumes to delete: abandoned copies, and if ours, the volume and snapshots."""
+        """Return the volumes to delete.
+
+        These are the unfinished copies that no other host holds and, if the order's VM or image
+        owns the volume, the volume itself with its snapshots and any pending replacement.
+        """
         own = handle.family(found) if handle.is_owned(handle.current(found)) else []
         return [*_abandoned(handle, found), *own]
 
@@ -225,9 +233,10 @@ async def set_aside(handle: VolumeHandle, found: Found) -> None:
 
 
 async def _keep_unexpected(handle: VolumeHandle, group: Group, listing: Found, disk: str) -> None:
-    """Rename the snapshots that the order does not expect, warn of each, and update ``listing``.
+    """Rename the snapshots of ``disk`` that the zone's database lacks to ``*.aside-*``, so that
+    they are not deleted.
 
-    The caller holds the group's lock.
+    This adds a warning for each, and updates ``listing``. The caller holds the group's lock.
     """
     attempt = handle.attempt
     for number in unexpected.snapshots(attempt, disk, map(str, handle.snapshots(listing))):

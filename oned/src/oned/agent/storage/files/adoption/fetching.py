@@ -19,9 +19,11 @@ from oned.agent.storage.files.adoption.layers import Chain
 async def image(
     attempt: Attempt, path: str, front_ends: Sequence[str], layers: Sequence[int] | None
 ) -> None:
-    """Fetch an image and its snapshots from the first front-end that has it, unless it is here.
+    """Copy the image at ``path`` and its snapshots from the first of ``front_ends`` that has it.
 
-    Unless ``layers`` is None, its qcow2 chain is converted, and keeps the snapshots with those IDs.
+    Nothing is copied if ``path`` exists on this host. ``layers`` lists the snapshot IDs of a qcow2
+    image, whose backing chain is then converted to independent files. With None, nothing is
+    converted. Raises ``Failed`` if no front-end has the image.
     """
     system = attempt.system
     directory, name = split(path)
@@ -46,7 +48,12 @@ async def image(
 async def vm_directory(
     attempt: Attempt, directory: str, former: str, front_ends: Sequence[str]
 ) -> None:
-    """Copy a stopped or undeployed VM's ``former`` directory to ``directory``, unless done."""
+    """Copy a stopped or undeployed VM's files to ``directory``, and mark that as the VM's, unless
+    it is already.
+
+    They come from the path ``former`` on the first of ``front_ends`` that has it, or else on this
+    host.
+    """
     system = attempt.system
     if not await directories.is_owned(attempt, directory):
         # This host is last, for an administrator who has copied the files by hand.

@@ -56,6 +56,12 @@ class Chain:
         entry: str = "",
         source: str = "",
     ) -> None:
+        """Prepare to convert the chain of the disk or image at ``path``.
+
+        ``guest`` is the running guest that uses it, ``entry`` its path in a VM's directory, and
+        ``source`` the image that it was cloned from. With an empty ``base``, the result has no
+        backing file.
+        """
         self._attempt = attempt
         self._system = attempt.system
         self._guest = guest
@@ -126,10 +132,12 @@ class Chain:
         return await self._system.real_path(path)
 
     async def _top(self, snapshots: list[str]) -> str:
-        """Return the real path of the top layer, given the real paths of the snapshots' layers.
+        """Return the real path of the top layer.
 
-        For an image on shared storage, it is the last layer unless that is a snapshot. Otherwise
-        the disk's own path leads to it.
+        ``snapshots`` has the real paths of the snapshots' layers.
+
+        Usually the disk's own path resolves to the top layer. For an image on shared storage, the
+        layer with the highest number is the top, unless that layer is a snapshot.
         """
         is_image = self._entry != self._path
         if (
@@ -189,10 +197,12 @@ class Chain:
                 layers.append(real)
 
     async def _merge(self, layer: str, guest: Guest | None, *, is_top: bool) -> None:
-        """Copy the data of lower layers into ``layer``, so that it depends on the base at most.
+        """Copy the data of the lower layers into ``layer``, so that it has no backing file other
+        than the base.
 
-        With ``guest``, its QEMU does so. Raises ``Failed`` if space is lacking, or if that would
-        damage the top layer's system snapshots.
+        If ``guest`` is given, its QEMU copies the data while it runs. Raises ``Failed`` if space is
+        lacking, or if ``layer`` is the top and has internal snapshots, which the merge would
+        damage.
         """
         if guest:
             await self._wait_for_pull(guest)
@@ -233,7 +243,12 @@ class Chain:
             delay = progress.SECONDS
 
     async def _below(self, layer: str) -> tuple[list[str], str]:
-        """Return the backing files of a layer except the base, and the base if reached, else ""."""
+        """Follow the backing chain of ``layer``, and return the pair (files to merge into it,
+        base).
+
+        The files are real paths, nearest first, and exclude the base. The base is "" if the disk
+        keeps none, or the chain does not reach it.
+        """
         source = self._source and await self._system.real_path(self._source)
         lower: list[str] = []
         while backing := await self._backing(layer):
@@ -300,7 +315,10 @@ class Chain:
         return await links.own_name(self._system, path)
 
     async def _rename(self, path: str, target: str) -> None:
-        """Rename a file. A link at the target is replaced, and a file there is set aside."""
+        """Rename ``path`` to ``target`` durably, unless they are the same.
+
+        A link at ``target`` is replaced. A regular file there is first renamed to ``*.stale-*``.
+        """
         if await self._own_name(path) != await self._own_name(target):
             if await self._system.exists(target) and not await self._is_link(target):
                 await self._set_aside(target)

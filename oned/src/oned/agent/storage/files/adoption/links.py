@@ -27,8 +27,11 @@ async def is_link(system: System, path: str) -> bool:
 
 
 async def check(system: System, machine: Machine, disk: Disk) -> None:
-    """Raise ``Failed`` if a disk links to a device, or is a copy instead of a link or the
-    reverse.
+    """Raise ``Failed`` if a disk's entry in the VM's directory is not of the kind that ``disk``
+    describes.
+
+    It must never link to a block device. Unless it is missing or a CD-ROM, it must link to its
+    image if its ``kind`` is "link", and must not otherwise.
     """
     path = f"{machine['directory']}/{disk['name']}"
     source = disk["source"]
