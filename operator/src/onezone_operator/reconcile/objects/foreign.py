@@ -18,7 +18,11 @@ from onezone_operator.resources.tls import api_secret_name
 
 
 def plan_foreign(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Return the wait for the first foreign object that the zone cannot do without."""
+    """Return a ``Wait`` step that reports the first foreign object which blocks the zone, or None.
+
+    Secrets that a user may supply do not block it, nor do optional objects of the console, FireEdge
+    or OneFlow.
+    """
     for (kind, name), live in observed.objects.items():
         if (kind == "Secret" and _is_provided(zone, name, live)) or not is_foreign(zone, live):
             continue

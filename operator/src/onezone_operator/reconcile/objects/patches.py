@@ -1,4 +1,8 @@
-"""Plans the changes that no manifest describes: labels of Secrets and PVCs, and a second route."""
+"""Plans merge patches: the labels of Secrets and PVCs, and a second IP family's EndpointSlice.
+
+A dual-stack leader Service has one EndpointSlice for each IP family. The functions only return a
+``Step`` for the caller to execute, or None if there is nothing to do.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +34,10 @@ class PatchObject(Step):
 
 
 def plan_labels(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Plan to patch spec.labels onto the next Secret or PVC that differs, skipping refused ones."""
+    """Plan to patch the next Secret or PVC whose labels differ from spec.labels.
+
+    Patches that Kubernetes has refused are skipped.
+    """
     for key, patch in sorted(observed.label_patches.items()):
         if step := unless_refused(zone, observed, PatchObject(*key, "labels", {"metadata": patch})):
             return step

@@ -1,4 +1,4 @@
-"""Finds the backup storages that NetworkPolicies must allow, and deletes disabled policies."""
+"""Finds the backup storages that NetworkPolicies must allow, and the policies to delete."""
 
 from __future__ import annotations
 
@@ -10,7 +10,10 @@ from onezone_operator.resources.policies import POLICY, policy_names
 
 
 def backup_storages(zone: OneZone, observed: ObservedZone) -> tuple[BackupStorage, ...]:
-    """Return the storages that backup Jobs need: of future backups, and of those to be deleted."""
+    """Return the storages in spec.backup and in all the zone's OneZoneBackups, with duplicates.
+
+    Jobs must reach them to take backups, and to delete old ones.
+    """
     schedule = zone.spec.backup
     storages = [schedule.storage if schedule is not None else None]
     for backup in observed.backups:
@@ -20,7 +23,7 @@ def backup_storages(zone: OneZone, observed: ObservedZone) -> tuple[BackupStorag
 
 
 def plan_spare_policy(zone: OneZone, observed: ObservedZone) -> Step | None:
-    """Plan to delete the next leftover NetworkPolicy of a zone that has disabled them, if any."""
+    """Return the step that deletes a leftover NetworkPolicy if the spec disables them, or None."""
     if zone.spec.network_policy.enabled:
         return None
     for name in policy_names(zone.name):

@@ -1,4 +1,9 @@
-"""Evaluates the status conditions of a zone. A ``Verdict`` is one's status, reason and message."""
+"""Evaluates the status conditions of a zone.
+
+A ``Verdict`` is the status, reason and message of one condition. ``step`` is the action that this
+reconciliation has planned, and ``diagnosis`` names the zone's Raft leader, its members and their
+health.
+"""
 
 from __future__ import annotations
 
@@ -231,7 +236,9 @@ def _is_good(observed: ObservedZone, diagnosis: Diagnosis, name: str) -> bool:
 
 
 def _progressing(step: Step) -> Verdict:
-    """Evaluate Progressing: True unless the planned step is ``Nothing``."""
+    """Evaluate Progressing: True while the operator changes or awaits something, False when
+    idle.
+    """
     if isinstance(step, Nothing):
         return Verdict("False", step.reason, step.message)
     if isinstance(step, Wait):
@@ -240,10 +247,11 @@ def _progressing(step: Step) -> Verdict:
 
 
 def _degraded(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, step: Step) -> Verdict:
-    """Evaluate Degraded: whether a voter or the leader is missing, or the operator is stuck.
+    """Evaluate Degraded: True if a voter is unhealthy, no leader is confirmed, or ``step`` is a
+    wait that reports trouble.
 
-    It is also True if a host reports a takeover by another zone. A new server that is still
-    catching up does not count.
+    It is also True if a host reports a takeover by another zone. Missing servers do not count in a
+    new or hibernated zone, nor does a new server that is still catching up.
     """
     if reported := takeover(diagnosis, zone.namespace):
         return Verdict("True", "TakeoverReported", reported)

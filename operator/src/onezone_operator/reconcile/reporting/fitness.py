@@ -30,7 +30,7 @@ def without_figures(text: str) -> str:
 def judge_fitness(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis
 ) -> dict[str, Verdict]:
-    """Return AllServersFit by its type, or {} if no server has ever reported its fitness.
+    """Return ``{"AllServersFit": verdict}``, or {} if no server has ever reported its fitness.
 
     If only numbers in the message have changed, the old message is kept, to avoid a write of the
     status.

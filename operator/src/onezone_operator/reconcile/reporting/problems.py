@@ -23,7 +23,11 @@ _BACKUP_FAULTS = frozenset({"BadSchedule", "Failing", "Stale"})
 def build_problems_status(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> list[ProblemStatus]:
-    """Return the most severe problems, or the status's old list if only numbers have changed."""
+    """Return the ``PROBLEMS_MAX`` most severe problems, for ``status.problems``.
+
+    If only numbers in their texts have changed, return the status's old list, so that it is not
+    rewritten.
+    """
     problems = list_problems(zone, observed, diagnosis, now)[:PROBLEMS_MAX]
     before = zone.status.problems
     return before if list(map(_essence, before)) == list(map(_essence, problems)) else problems
@@ -32,9 +36,10 @@ def build_problems_status(
 def list_problems(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis, now: datetime
 ) -> list[ProblemStatus]:
-    """Return all problems with their present figures, the most severe first.
+    """Return the zone's current problems, the most severe first; [] for a new or hibernated zone.
 
-    The operator adds only what the servers cannot report, because they are down or too old.
+    The list comes from a server. The operator adds a missing leader and failing backups, if the
+    server does not list them.
     """
     if zone.spec.hibernated or not is_bootstrapped(zone, observed):
         return []

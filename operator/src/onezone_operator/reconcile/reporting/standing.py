@@ -4,6 +4,9 @@ A spec is stalled if the operator refuses it, or if somebody has to correct some
 reconciled only if the plan has nothing left to do, so every unknown wait counts as work in
 progress. Refusals are derived from the observed state, not only from the step, so that a repair
 cannot hide one.
+
+``step`` is the action that this reconciliation has planned. A *wait* is a step that changes
+nothing, and tells the user why. A *fenced* server keeps running, but is cut off from its zone.
 """
 
 from __future__ import annotations
@@ -173,7 +176,9 @@ def _is_stalling(
 
 
 def _has_template(zone: OneZone, conditions: _Conditions) -> bool:
-    """Return True unless ConfigInSync is False in a zone that is not hibernated."""
+    """Return True if no pod update is pending: ConfigInSync is not False, or the zone
+    hibernates.
+    """
     return zone.spec.hibernated or conditions["ConfigInSync"].status != "False"
 
 
@@ -198,7 +203,11 @@ def _invalid_fields(zone: OneZone, observed: ObservedZone, now: datetime) -> Ite
 def _overdue_servers(
     zone: OneZone, observed: ObservedZone, step: Step, now: datetime
 ) -> Iterator[_Cause]:
-    """Yield (reason, message) for each server that has not started by ``PROGRESS_DEADLINE``."""
+    """Yield (reason, message) for each pod that has not started within ``PROGRESS_DEADLINE``.
+
+    Fenced servers and hibernated zones are exempt. During a restore or import, only pods with a
+    reported failure count.
+    """
     known = zone.status.condition("AllServersReady")
     if known is None or known.status == "True" or zone.spec.hibernated:
         return

@@ -49,7 +49,10 @@ _SAME_CONTACT = timedelta(seconds=10)
 
 
 def build_status(zone: OneZone, observed: ObservedZone, step: Step, now: datetime) -> OneZoneStatus:
-    """The status after planning ``step``; equal to ``zone.status`` when nothing changed."""
+    """Build the OneZone's complete status from the observed state and the planned ``step``.
+
+    The result equals ``zone.status`` if nothing has changed.
+    """
     diagnosis = diagnose(observed, zone_uuid=zone_uuid(zone, observed))
     servers = _servers(zone, observed, diagnosis, now)
     members = [server for server in servers if server.id is not None]
@@ -92,9 +95,11 @@ def build_status(zone: OneZone, observed: ObservedZone, step: Step, now: datetim
 
 
 def build_unreadable_status(live: Manifest, message: str, now: datetime) -> Manifest | None:
-    """Build the status patch for a zone that cannot be planned for; None if it is up to date.
+    """Build a status patch that marks the OneZone ``live`` as Stalled, with the reason Unreadable.
 
-    The other conditions keep the generation that they describe.
+    It is for a zone that the operator cannot plan for, and ``message`` says why. Return None if the
+    status already says so. Conditions other than Reconciled, Reconciling and Stalled are kept as
+    they are.
     """
     return _build_patch(live, Standing.stalled(_UNREADABLE, message).verdicts, now)
 
@@ -127,7 +132,10 @@ def _build_patch(live: Manifest, verdicts: dict[str, Verdict], now: datetime) ->
 
 
 def _history(before: OneZoneStatus, planned: PlanStatus, now: datetime) -> list[PastStep]:
-    """Return the last ``HISTORY_MAX`` steps with ``planned`` appended, unless it is a retry."""
+    """Return ``before.history`` with ``planned`` appended, cut to the last ``HISTORY_MAX`` entries.
+
+    If ``planned`` repeats the previous plan, the history is returned unchanged.
+    """
     if planned == before.plan:
         return before.history
     message = planned.message[:_MESSAGE_MAX]

@@ -3,6 +3,9 @@
 The operator never makes a zone leave, never promotes one, and never resumes a master that waits:
 those need a person's decision. So does a second join, which a user requests by putting a new token
 into the Secret.
+
+A *federation* is a group of zones that share their accounts: one *master* and its *slaves*. A zone
+joins with a *token* from the Secret that spec.federation names.
 """
 
 from __future__ import annotations
@@ -22,10 +25,10 @@ NEEDS_A_PERSON = frozenset({"MasterWaiting", "OutOfFederation"})
 
 
 def plan_join(zone: OneZone, diagnosis: Diagnosis, token: str = "") -> JoinFederation | None:
-    """Plan to join with the token of spec.federation, whose hash is ``token``.
+    """Return the step that joins the federation. ``token`` is the hash of the Secret's token.
 
-    Return None if there is no unused token, or if the zone is already a member, is inactive, has no
-    leader or is changing its servers.
+    Return None if the spec names no token or that token was already used, or if the zone is already
+    a member, is inactive, has no leader or is changing its servers.
     """
     wanted = zone.spec.federation
     leader = diagnosis.leader
@@ -39,7 +42,12 @@ def plan_join(zone: OneZone, diagnosis: Diagnosis, token: str = "") -> JoinFeder
 
 
 def used_token(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> str | None:
-    """The hash of the token that the Secret had when the zone was last known to be a member."""
+    """Return the value for ``status.usedToken``: the hash of a token that must not be used again.
+
+    While the zone is known to be a member, that is the hash of the Secret's current token.
+    Otherwise the status's previous value is kept, which may be None. A master or a standby zone
+    only records its first token.
+    """
     known = zone.status.used_token
     leader = diagnosis.leader
     if leader is None or (federation := leader.federation) is None or federation.is_out:
@@ -55,7 +63,8 @@ def used_token(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> s
 def judge_federation(
     zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis
 ) -> dict[str, Verdict]:
-    """Return the condition FederationReady by its type, or {} for a standalone zone.
+    """Return ``{"FederationReady": verdict}`` for the status conditions, or {} for a standalone
+    zone.
 
     Without a leader, the previous value is kept. A zone that has left but still names a token keeps
     the condition.
@@ -95,9 +104,10 @@ def _verdict(zone: OneZone, leader: ServerReport) -> Verdict:
 
 
 def explain_federation(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Wait | None:
-    """Return a ``Wait`` if a restored master or a zone that is out needs a user's action, or None.
+    """Return a ``Wait`` step with advice if the federation needs a user's action, or else None.
 
-    This must block no other step, so the plan checks it last.
+    That is so for a restored master that waits to be resumed, and for a zone that has left or was
+    expelled. This must block no other step, so the plan checks it last.
     """
     verdict = judge_federation(zone, observed, diagnosis).get(CONDITION)
     if verdict is None or verdict.reason not in NEEDS_A_PERSON or diagnosis.leader is None:

@@ -14,12 +14,16 @@ from onezone_operator.reconcile.steps import FenceServer, Step, Wait
 
 
 def fenced_servers(observed: ObservedZone) -> frozenset[str]:
-    """Return the servers with a fenced pod. They are neither replaced nor removed."""
+    """Return the names of the servers whose pods are marked as fenced."""
     return frozenset(pod.name for pod in observed.pods if pod.is_fenced)
 
 
 def plan_fence(zone: OneZone, observed: ObservedZone, diagnosis: Diagnosis) -> Step | None:
-    """Plan to unfence or fence the next server as spec.fencedServers asks, if that is allowed."""
+    """Return the step that unfences or fences one server to match spec.fencedServers, or None.
+
+    Unfencing comes first. A server that the quorum cannot spare is skipped, unless the override is
+    set.
+    """
     pods = [pod for pod in observed.pods if not pod.is_terminating]
     for pod in pods:
         if pod.is_fenced and pod.name not in zone.spec.fenced_servers:
@@ -69,7 +73,11 @@ def _refusal(
 
 
 def _reason(zone: OneZone, server: str, voters: int, others: int) -> str | None:
-    """Return the message that too few ``others`` are healthy; None if the override is annotated."""
+    """Return the error message that ``server`` cannot be fenced without losing the quorum.
+
+    ``voters`` is the number of voters, and ``others`` the number of healthy ones that would remain.
+    Return None if the zone has the annotation that overrides this check.
+    """
     if zone.metadata.annotations.get(naming.FENCE_ANY_ANNOTATION) == "true":
         return None
     return (
