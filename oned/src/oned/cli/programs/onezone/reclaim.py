@@ -68,7 +68,11 @@ def reclaim(
     zone = outages.through_outages(session.zone_id)
 
     def ask(vm_id: int, *, check_only: bool) -> _Element:
-        """Reclaim one VM, or with ``check_only`` preview that, and return the server's answer."""
+        """Call ``one.zone.reclaim`` for one VM, and return the server's answer.
+
+        The call reclaims the VM, or with ``--dismiss`` keeps the database as it is. With
+        ``check_only`` it is only a preview.
+        """
         call = partial(session.document, "one.zone.reclaim", zone, vm_id, check_only, mode)
         return outages.through_outages(call)
 
@@ -101,7 +105,10 @@ def reclaim(
 
 
 def _give_up(session: Session, zone: int, names: tuple[str, ...], *, confirm: bool) -> None:
-    """End the zone's wait for these hosts or datastores, if that is confirmed."""
+    """Tell the zone to stop waiting for reports from the hosts or datastores ``names``.
+
+    A warning is printed first. Nothing changes unless ``confirm`` is set or the user agrees.
+    """
     echo(f"Guests that still run on {', '.join(names)} could run twice, or lose their addresses.")
     if _is_confirmed(confirm=confirm):
         for name in names:
@@ -145,7 +152,10 @@ def _show(answer: _Element) -> str:
 
 
 def _show_sources(listing: _Element) -> bool:
-    """Print the sources that are not compared. Return True if the zone waits for none of them."""
+    """Print the hosts and datastores that have not been compared with the database.
+
+    Return True if the comparison is finished, so that the zone waits for none of them.
+    """
     for source in listing.iterfind("SOURCE"):
         kind, name, status, error = map(source.findtext, ("KIND", "NAME", "STATUS", "ERROR"))
         echo(f"Not compared: {kind} {name} ({status}){f': {error}' if error else ''}")
@@ -155,9 +165,10 @@ def _show_sources(listing: _Element) -> bool:
 
 
 def _carry_out(ids: Iterable[int], take_in: Callable[[int], _Element]) -> dict[int, _Element]:
-    """Reclaim VMs until no call makes progress, and return the answers for those that remain.
+    """Reclaim each VM in ``ids`` with ``take_in``, and retry until only blocked VMs remain.
 
-    A VM may be blocked only until another one is reclaimed.
+    Return the last answer for each blocked VM, by ID. Retrying helps because reclaiming one VM may
+    unblock another.
     """
     while True:
         answers = {vm_id: take_in(vm_id) for vm_id in ids}

@@ -1,4 +1,7 @@
-"""``onezone serversync``: copies another front-end's configuration to this one, over SSH."""
+"""``onezone serversync``: copies another front-end's configuration to this one, over SSH.
+
+Replaced files are backed up. With ``dry_run``, functions only print what differs.
+"""
 
 from __future__ import annotations
 
@@ -129,7 +132,10 @@ _SAME = "The configuration is the same on both servers."
 
 
 def _sync_ssh_files(server: str, *, dry_run: bool) -> int:
-    """Copy the other server's SSH files for logins to hosts, and return how many differed."""
+    """Copy the SSH key, known_hosts and config from ``server``, and return how many differed.
+
+    These are the files with which oned logs in to hosts.
+    """
     from oned.config import Config, load_environment  # noqa: PLC0415 (as above)
     from oned.net.pki import ssh  # noqa: PLC0415
 
@@ -145,7 +151,10 @@ def _sync_ssh_files(server: str, *, dry_run: bool) -> int:
 
 
 def _sync_service_keys(server: str, *, dry_run: bool) -> list[Change]:
-    """Copy the other server's keys of FireEdge and OneFlow, and return those that differed."""
+    """Copy the key files of FireEdge and OneFlow from ``server``, and return the changes.
+
+    A change of only a file's mode or owner is returned only with ``dry_run``.
+    """
     from oned.cli.settings import key_directory  # noqa: PLC0415 (as above)
 
     directory = key_directory()
@@ -188,7 +197,10 @@ def _sync_scripts(server: str, *, keep_ha: bool, dry_run: bool) -> int:
 
 
 def _raft_scripts(folder: Path) -> list[str]:
-    """Return the paths of this server's leader and follower hooks, relative to ``folder``."""
+    """Return the paths of this server's leader and follower hooks, relative to ``folder``.
+
+    The list is empty if oned.conf cannot be loaded.
+    """
     from oned.cli.settings import default_path, settings  # noqa: PLC0415 (as above)
 
     with suppress(OnedError):  # A broken oned.conf is about to be replaced.
@@ -199,10 +211,14 @@ def _raft_scripts(folder: Path) -> list[str]:
 
 
 def install_keys(directory: Path, keys: Mapping[str, bytes], *, dry_run: bool) -> list[Change]:
-    """Write ``keys`` into ``directory``, readable only by the owner of its parent directory.
+    """Write the key files that differ into ``directory``, and print their paths.
 
-    Each file that differs is reported. Returns the changes of content, which need a restart. With
-    ``dry_run`` nothing is written, and changes of only the mode or owner are returned too.
+    ``keys`` maps file names to contents. The files get mode 0600, and the owner of ``directory``'s
+    parent.
+
+    Returns:
+        The changes of content, for which services must restart. With ``dry_run`` nothing is
+        written, and changes of only the mode or owner are returned too.
     """
     owner = directory.parent.stat()
     old = read(directory, keys)
@@ -334,9 +350,13 @@ def read(directory: Path, paths: Iterable[str]) -> dict[str, File]:
 
 
 def write(directory: Path, found: Iterable[Change], *, owner: os.stat_result | None = None) -> Path:
-    """Replace each file atomically, and return the directory with the previous files.
+    """Write each changed file below ``directory`` atomically, after backing up the old version.
 
-    A file keeps its owner and mode, unless ``owner`` is given.
+    A replaced file keeps its owner and mode. If ``owner`` is given, files get that owner and the
+    change's mode instead.
+
+    Returns:
+        The backup directory, which does not exist if all files are new.
 
     Raises:
         CommandError: a file cannot be written. The earlier ones have been replaced.
@@ -369,7 +389,10 @@ def write(directory: Path, found: Iterable[Change], *, owner: os.stat_result | N
 
 
 def restart(names: Iterable[str]) -> None:
-    """Restart the services that are running, and print what the user still has to do."""
+    """Restart those of the systemd services ``names`` that are running, and print the outcome.
+
+    A failure is not raised: the user is told to restart that service.
+    """
     for name in names:
         command = ["systemctl", "try-restart", f"{name}.service"]
         try:

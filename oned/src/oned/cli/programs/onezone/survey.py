@@ -68,7 +68,10 @@ def ask(client: Client, endpoint: str, *, fitness: bool = True) -> Answer:
 
 
 def ask_all(client: Client, endpoints: Sequence[str], *, fitness: bool = True) -> list[Answer]:
-    """Call ``ask`` for all endpoints concurrently, and return the answers in the same order."""
+    """Fetch each server's Raft status, and with ``fitness`` its view, concurrently.
+
+    The answers are in the order of ``endpoints``. A failure is returned in its answer, not raised.
+    """
     if not endpoints:
         return []
     with ThreadPoolExecutor(min(len(endpoints), STATUS_CALLS_AT_ONCE)) as pool:

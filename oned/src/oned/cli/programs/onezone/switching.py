@@ -47,7 +47,11 @@ def set_endpoint(session: Session, zoneid: str, keep: bool) -> None:
 
 
 def _require_effect(session: Session, zone: zones.Listed, typed: str) -> None:
-    """Raise ``CommandError`` if ONE_XMLRPC would keep sending commands elsewhere than ``zone``."""
+    """Raise ``CommandError`` if ONE_XMLRPC is set, and is not known to lead to ``zone``.
+
+    That variable overrides the file that ``onezone set`` writes. ``typed`` is the user's name for
+    the zone, for the message.
+    """
     exported = os.environ.get("ONE_XMLRPC")
     if not exported or exported == zone.endpoint:
         return

@@ -1,4 +1,8 @@
-"""``onezone configure``: writes the settings and keys of FireEdge and OneFlow."""
+"""``onezone configure``: writes the settings and keys of FireEdge and OneFlow.
+
+These two *programs* are OpenNebula's web interface and its service orchestrator. A ``Zone`` holds
+the facts from which their settings are computed.
+"""
 
 from __future__ import annotations
 
@@ -79,7 +83,11 @@ def configure(
 
 
 def _observe_zone(session: Session, config: Path, etc: Path, keys: Mapping[str, bytes]) -> Zone:
-    """Collect a ``Zone`` from the API, oned.conf, and the programs' settings and ``keys``."""
+    """Gather the facts about the zone from the API, oned.conf and the .conf files in ``etc``.
+
+    ``config`` is the path of oned.conf. ``keys`` are the existing key files by name, which may hold
+    serveradmin's password.
+    """
     settings = load_config(config.absolute(), server_variables(config))
     zone_id = session.zone_id()
     zone = session.document("one.zone.info", zone_id)
@@ -96,7 +104,11 @@ def _observe_zone(session: Session, config: Path, etc: Path, keys: Mapping[str, 
 
 
 def _password(session: Session, keys: Mapping[str, bytes]) -> str:
-    """Return serveradmin's password: the zone's, or else the first valid one in a key file."""
+    """Return serveradmin's password: from the API, or else from one of the key files ``keys``.
+
+    Raises:
+        CommandError: no candidate matches the password hash that the zone has stored.
+    """
     answer = session.document("one.serveradmin.info")
     candidates = [answer.findtext("PASSWORD") or ""]
     for content in keys.values():
@@ -126,7 +138,11 @@ def _text(path: Path) -> str:
 
 
 def _files(program: Program, zone: Zone, etc: Path) -> dict[str, str]:
-    """Return the new text of a program's .conf file, and of .env if it needs a CA, by file name."""
+    """Return the new text of a program's settings files in ``etc``, by file name.
+
+    That is its .conf file, and also its .env file if API_TLS names a CA that the program must
+    trust.
+    """
     conf = etc / f"{program.stem}.conf"
     env = etc / f"{program.stem}.env"
     wanted = {k: v for k, v in program.defaults().items() if k not in zone.settings[program.stem]}
@@ -140,7 +156,11 @@ def _files(program: Program, zone: Zone, etc: Path) -> dict[str, str]:
 
 
 def _with_open_events(zone: Zone, path: Path) -> tuple[Zone, list[Change]]:
-    """Return the zone with an event port on all addresses, and the change of oned.conf."""
+    """Plan to publish oned's events on all addresses, at the port that FireEdge expects.
+
+    Return a copy of ``zone`` with that setting, and the change to write to the oned.conf at
+    ``path``. The list is empty if the setting is already in place.
+    """
     events = zone.config.events
     address = "::" if ":" in zone.host else EVERYWHERE
     options = events.options._replace(address=address, port=FIREEDGE_EVENT_PORT)
@@ -166,7 +186,10 @@ def _changes(directory: Path, texts: Mapping[str, str]) -> list[Change]:
 
 
 def _write_forecasts(var: Path, programs: Iterable[Program]) -> None:
-    """Create the missing forecast settings files below ``var``, if a program reads them."""
+    """Create the missing settings files for usage forecasts below ``var``, and print their paths.
+
+    This does nothing unless one of ``programs`` reads them, as FireEdge does.
+    """
     if any(it.reads_forecasts for it in programs):
         for path, text in service_files.missing_forecasts(var):
             service_files.write(var, path, text)

@@ -96,10 +96,13 @@ class Program(Protocol):
         """Return the settings that the program needs to start. A user's values take precedence."""
 
     def settings(self, zone: Zone) -> Settings:
-        """Return the settings that are derived from the zone, and replace the file's values."""
+        """Return the settings that are derived from the zone. They override the file's values."""
 
     def keys(self, zone: Zone, present: Mapping[str, bytes]) -> Mapping[str, bytes]:
-        """Return the program's key files for /var/lib/one/.one, given the ``present`` ones."""
+        """Return the contents of the key files that the program needs, by file name.
+
+        ``present`` holds the files that are now in /var/lib/one/.one.
+        """
 
     def warnings(self, zone: Zone) -> Iterator[str]:
         """Yield a message for each setting of the zone that keeps the program from working."""
@@ -128,7 +131,11 @@ class FireEdge:
         }
 
     def keys(self, zone: Zone, present: Mapping[str, bytes]) -> Mapping[str, bytes]:
-        """Return the contents of sunstone_auth and fireedge_key. A valid present key is kept."""
+        """Return the contents of the files sunstone_auth and fireedge_key, by name.
+
+        A valid fireedge_key in ``present``, the existing files, is reused. Otherwise the key is
+        derived from serveradmin's password.
+        """
         key = present.get("fireedge_key", b"").strip()
         if len(key) != services.FIREEDGE_KEY_LENGTH or not key.isascii():
             key = services.fireedge_key(zone.password).encode()
@@ -171,7 +178,11 @@ class OneFlow:
         return {":host": "127.0.0.1", ":port": ONEFLOW_PORT}
 
     def settings(self, zone: Zone) -> Settings:
-        """Return the API and event addresses, and a wider listen address if others need it."""
+        """Return OneFlow's settings for the addresses of the API and the event port.
+
+        If OneFlow listens on loopback but the leader is reached at another address, they also make
+        it listen on all addresses.
+        """
         wanted = {":one_xmlrpc": zone.api, ":subscriber_endpoint": zone.events}
         host = zone.settings[self.stem].get(":host", "localhost")
         if _is_loopback(str(host)) and not _is_loopback(zone.leader_host):
@@ -198,7 +209,10 @@ PROGRAMS: Mapping[str, Program] = {"fireedge": FireEdge(), "oneflow": OneFlow()}
 
 
 def _reached_at(address: str) -> str:
-    """Return the host of a URL for a port of this machine that listens on ``address``."""
+    """Convert a listen address to the host part of a URL that connects to it.
+
+    A wildcard address becomes loopback, and an IPv6 address gets brackets.
+    """
     host = {EVERYWHERE: "127.0.0.1", "::": "::1"}.get(address, address)
     return f"[{host}]" if ":" in host else host
 
