@@ -54,10 +54,12 @@ class LeaseClient:
         return _facts(await self.client.create(manifest, manager=naming.FIELD_MANAGER))
 
     async def acquire(self, seen: LeaseFacts, transitions: int) -> LeaseFacts:
-        """Take over the Lease.
+        """Make this process the Lease's holder, and return the updated Lease.
+
+        ``transitions`` is the new value of ``leaseTransitions``.
 
         Raises:
-            Conflict: it has changed since it was read.
+            Conflict: the Lease has changed since it was read as ``seen``.
         """
         spec = {**self._held(), "acquireTime": self._moment(), "leaseTransitions": transitions}
         return await self._patch(seen, spec)

@@ -53,7 +53,10 @@ class MemoFailures:
     _retries: dict[str, tuple[int, datetime]] = field(default_factory=dict)
 
     def is_due(self, metadata: Metadata, now: datetime) -> bool:
-        """Return True unless the resource is being deleted, or a failed write's backoff lasts."""
+        """Return True if the resource's memo may be written now.
+
+        It may not while the resource is being deleted, or during the backoff after a failed write.
+        """
         _, due = self._retries.get(metadata.uid, (0, now))
         return metadata.deletion_timestamp is None and now >= due
 
@@ -65,7 +68,10 @@ class MemoFailures:
         error: KubeError,
         now: datetime,
     ) -> None:
-        """Delay the next attempt for a resource, and record a Warning on ``about``."""
+        """Record that the memo of the resource ``metadata`` was not written, and delay its retry.
+
+        Also logs ``error``, and tries to create a Warning Event on the resource ``about``.
+        """
         count = self._retries.pop(metadata.uid, (0, now))[0] + 1
         self._retries[metadata.uid] = count, now + timedelta(seconds=_RETRY.seconds(count))
         if len(self._retries) > FAILURES_MAX:

@@ -25,7 +25,7 @@ async def observe_nodes(kube: KubeApi, namespace: str) -> tuple[ObservedNode, ..
 
 
 def parse_node(live: Manifest) -> ObservedNode:
-    """Return the facts about a node."""
+    """Parse a Node's name, labels, readiness, cordon, and the taints that exclude pods."""
     spec = live.get("spec") or {}
     conditions = (live.get("status") or {}).get("conditions") or ()
     return ObservedNode(

@@ -1,6 +1,7 @@
-"""Reads a zone's Kubernetes objects, and turns them into facts.
+"""Reads a zone's Kubernetes objects, and turns them into *facts*.
 
-Facts never contain a key or a password.
+Facts are the parsed observations from which the operator plans. They never contain a key or a
+password.
 """
 
 from __future__ import annotations
@@ -93,11 +94,12 @@ async def read_zone(kube: KubeApi, namespace: str, name: str) -> Manifest | None
 
 
 async def observe_kubernetes(kube: KubeApi, zone: OneZone) -> Observation:
-    """Read all of the zone's objects concurrently.
+    """Read the zone's Kubernetes objects, and return the facts and oneadmin's credentials.
 
     Raises:
-        KubeError: a read failed. A partial view is never returned, because an unread object would
-            look like a missing one.
+        KubeError: a read failed. A partial view is not returned, because an unread object would
+            look like a missing one. Only Nodes and PersistentVolumes are left out if they cannot be
+            read.
     """
     keys = _object_keys(zone)
     selector = naming.zone_selector(zone.name)
@@ -172,7 +174,10 @@ async def observe_kubernetes(kube: KubeApi, zone: OneZone) -> Observation:
 def _unprotected(
     zone: OneZone, objects: Mapping[ObjectKey, Manifest], volumes: Sequence[Manifest]
 ) -> tuple[ObjectKey, ...]:
-    """Return the PVCs and retained Secrets that lack the annotations against Argo CD's pruning."""
+    """Return the keys of the objects that still need the annotations against Argo CD's pruning.
+
+    It checks the PVCs in ``volumes``, and the zone's Secrets that can outlive the OneZone.
+    """
     kept = {(_VOLUME, _name(each)): each for each in volumes}
     for name in naming.kept_secret_names(zone.name):
         if (live := objects.get(("Secret", name))) is not None and not is_foreign(zone, live):
@@ -216,7 +221,10 @@ async def _foreign_volumes(
 
 
 async def _certificate(kube: KubeApi, zone: OneZone) -> tuple[Manifest | None, bool]:
-    """Return the cert-manager Certificate, if any, and whether its CRD is missing."""
+    """Return (the zone's cert-manager Certificate or None, True if its CRD is missing).
+
+    Without ``spec.tls.issuerRef``, nothing is read, and the result is (None, False).
+    """
     if zone.spec.tls.issuer_ref is None:
         return None, False
     key = (naming.CERTIFICATE_KIND, naming.tls_secret_name(zone.name))
@@ -227,7 +235,11 @@ async def _certificate(kube: KubeApi, zone: OneZone) -> tuple[Manifest | None, b
 
 
 async def _tasks(kube: KubeApi, zone: OneZone) -> tuple[OneZoneTask, ...]:
-    """List the zone's tasks, oldest first. Users create them, so they have no label."""
+    """Return the OneZoneTasks whose ``zoneRef`` names this zone, oldest first.
+
+    Users create them, so they have no label to select by. Those that cannot be parsed are skipped,
+    and without the CRD there are none.
+    """
     try:
         manifests = await kube.list_objects(naming.TASK_KIND, zone.namespace, selector="")
     except NotFound:

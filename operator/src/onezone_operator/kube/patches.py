@@ -34,9 +34,10 @@ async def observe_label_patches(
 
 
 async def observe_spare_slice(kube: KubeApi, zone: OneZone) -> dict[ObjectKey, Manifest]:
-    """Return the EndpointSlice of a second IP family that the zone no longer has.
+    """Return the leftover EndpointSlice of a zone that is no longer dual-stack, or {}.
 
-    The cache answers a list, while getting a missing object would cost repeated requests.
+    It is found by listing, which the cache answers. Getting a missing object would cost repeated
+    requests.
     """
     if zone.has_second_family:
         return {}

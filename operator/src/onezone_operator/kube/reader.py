@@ -76,7 +76,12 @@ class KubeReader(KubeClient):
         self.namespace = (chosen.get("context") or {}).get("namespace") or "default"
 
     async def get(self, kind: str, namespace: str, name: str) -> Manifest:
-        """Get an object. If that is forbidden, record the kind and raise ``NotFound``."""
+        """Get an object.
+
+        If that is forbidden, add the kind to ``forbidden`` and raise ``NotFound``.
+
+        For OneZones, Pods, Nodes and PersistentVolumes, ``Forbidden`` is raised instead.
+        """
         try:
             return await super().get(kind, namespace, name)
         except Forbidden as error:
@@ -86,7 +91,10 @@ class KubeReader(KubeClient):
             raise NotFound(str(error)) from error
 
     async def list_objects(self, kind: str, namespace: str, *, selector: str) -> list[Manifest]:
-        """List objects. If that is forbidden, record the kind and return none."""
+        """List objects. If that is forbidden, add the kind to ``forbidden`` and return [].
+
+        For OneZones, Pods, Nodes and PersistentVolumes, ``Forbidden`` is raised instead.
+        """
         try:
             return await super().list_objects(kind, namespace, selector=selector)
         except Forbidden:
@@ -96,7 +104,7 @@ class KubeReader(KubeClient):
             return []
 
     async def list_zones(self, namespace: str | None) -> list[Manifest]:
-        """The OneZones of a namespace, or of all."""
+        """Return up to ``_ZONES_MAX`` OneZones of a namespace, or of all namespaces for None."""
         if namespace is not None:
             path = KINDS[naming.KIND].path(namespace)
         else:

@@ -24,7 +24,10 @@ log = structlog.get_logger()
 
 
 async def observe_refusals(kube: KubeApi, zone: OneZone, observed: ObservedZone) -> ObservedZone:
-    """Return ``observed`` with the refusals of its workloads, Jobs and Services."""
+    """Return a copy of ``observed`` with ``controller_refusals`` filled in.
+
+    These say why the zone's workloads and running Jobs lack pods, or its Services an address.
+    """
     refusals = [
         await _read_refusal(kube, zone, observed, kind, live)
         for (kind, _), live in observed.objects.items()

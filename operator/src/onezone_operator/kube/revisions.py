@@ -39,7 +39,11 @@ async def mark_current_pods(kube: KubeApi, zone: OneZone, observed: ObservedZone
 
 
 def carry_revisions(zone: OneZone, observed: ObservedZone) -> ObservedZone:
-    """Return ``observed``, counting scheduled pods as current if only their limits differ."""
+    """Return ``observed`` with the latest revision set on the pods that need no restart.
+
+    These are the scheduled pods whose annotation shows that only their limits are outdated. Nothing
+    is written.
+    """
     if observed.statefulset is None or not any(pod.template for pod in observed.pods):
         return observed
     template = _hash_template(zone, observed.objects["StatefulSet", zone.name])
@@ -53,7 +57,9 @@ def carry_revisions(zone: OneZone, observed: ObservedZone) -> ObservedZone:
 
 
 def _hash_template(zone: OneZone, stateful_set: Manifest) -> str:
-    """Hash the live pod template, with only the constraints that the spec states."""
+    """Return a hash of the StatefulSet's pod template, without the limits that the operator
+    adds.
+    """
     template = stateful_set["spec"]["template"]
     spec = {**template["spec"], "topologySpreadConstraints": [], **build_spread(zone)}
     return digest({**template, "spec": spec})

@@ -18,7 +18,11 @@ from onezone_operator.resources.rewrites import read_rewrites, with_rewrites
 async def apply_and_record(
     kube: KubeApi, manifest: Manifest, *, live: Manifest | None, condition: dict[str, str]
 ) -> None:
-    """Apply a manifest under a precondition, and again if the record of rewrites has changed.
+    """Apply ``manifest``, and record on the object which fields admission has changed.
+
+    ``condition`` has the uid or resourceVersion that the object must have, if any. ``live`` is the
+    object before, or None. If the rewrites differ from those recorded on it, a second apply updates
+    the record; a conflict in that one is ignored.
 
     Raises:
         Conflict: the precondition does not hold.

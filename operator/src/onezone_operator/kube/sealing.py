@@ -20,7 +20,12 @@ from onezone_operator.resources.metadata import is_foreign
 async def observe_sealing(
     kube: KubeApi, zone: OneZone, tasks: Sequence[OneZoneTask]
 ) -> ObservedSealing:
-    """Return whether bundle and deposit exist, and which pending restores' recovery keys do."""
+    """Return which of the Secrets for sealed backups exist.
+
+    The result says whether the zone has a bundle, and a deposit for its current spec. It also lists
+    the available recovery keys, among those that the zone's bootstrap and its unstarted ``tasks``
+    refer to.
+    """
     references = [
         task.spec.recovery_key_secret_ref
         for task in tasks

@@ -24,7 +24,7 @@ _SEALING_LINES = re.compile(rf"(age1[0-9a-z]{{58}})\n{_SIGNING_PREFIX}[0-9A-Fa-f
 
 
 def create_recovery_key() -> str:
-    """Return the text of a new key file, in the format of age-keygen."""
+    """Generate a recovery key, and return it as the text of a file in age-keygen's format."""
     import pyrage  # noqa: PLC0415
 
     identity = pyrage.x25519.Identity.generate()
@@ -35,7 +35,10 @@ def create_recovery_key() -> str:
 
 
 def derive_sealing_key(recovery_key: str) -> str:
-    """Return the sealing key for a key file's first identity. Raises ``Invalid``."""
+    """Return the sealing key for the first age identity in the text ``recovery_key``.
+
+    Raises ``Invalid`` if the text is not a recovery key file.
+    """
     import pyrage  # noqa: PLC0415
 
     try:
@@ -47,7 +50,11 @@ def derive_sealing_key(recovery_key: str) -> str:
 
 
 def build_deposit(files: Mapping[str, bytes], sealing_key: bytes) -> bytes:
-    """Encrypt files that servers add to their backups, but cannot read. Raises ``Invalid``."""
+    """Return ``files`` (content by name), encrypted so that only the recovery key decrypts them.
+
+    Servers add the result to their backups, but cannot read it. Raises ``Invalid`` if
+    ``sealing_key`` is malformed.
+    """
     import pyrage  # noqa: PLC0415
 
     match = _SEALING_LINES.fullmatch("\n".join(_lines(sealing_key.decode("utf-8-sig", "replace"))))
