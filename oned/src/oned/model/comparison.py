@@ -225,10 +225,10 @@ def may_write_record(reader: Reader, vm_id: int, hostname: str) -> bool:
 
 
 def wait_for_answers(call: Call) -> None:
-    """Suspend a client's call while the comparison is open, until it ends or stalls.
+    """Suspend a client's write call while the comparison is open, until it ends or stalls.
 
     The call's handler is aborted by an exception, and runs again after the wait. This function then
-    returns normally. The server's own calls never wait.
+    returns normally. Reads, dry runs and the server's own calls never wait.
     """
     if call.author is not SERVER and is_open(call.reader):
         call.reader.ask(Target(SSH, ""), cast("Query", {"query": AWAIT_QUERY}))

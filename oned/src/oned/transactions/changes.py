@@ -4,6 +4,10 @@ A *decision* is one run of a method's handler. Its *change* is the SQL statement
 replicated. A decision is valid only if no row that it read has a pending change. Otherwise the call
 waits for that change and is decided again. Nothing is awaited between the last read and queueing
 the change, so the reads are still current when it is applied.
+
+A *hook* is a program that an event, such as an API call, triggers. Each run is stored as a *job*.
+An *order* is stored work for a host. An imported or restored zone is not *active* until it may act
+on its hosts.
 """
 
 from __future__ import annotations
@@ -153,9 +157,11 @@ class Changes:
     async def decide(
         self, decision: Callable[Concatenate[Call, P], None], *args: P.args, **kwargs: P.kwargs
     ) -> None:
-        """Run one of the server's own decisions, and wait until its change is applied.
+        """Run ``decision`` as a handler on the server's own behalf, and wait until its change is
+        applied.
 
-        It is retried, and can fail, like an API call: see ``carry_out``.
+        It is repeated after a conflict. Like an API call, it can raise ``Failure``,
+        ``TemplateError`` or ``ProposalError``.
         """
 
         def handler(call: Call) -> str:
@@ -174,16 +180,21 @@ class Changes:
         caller: Caller,
         authenticate: Callable[[], Caller],
     ) -> bytes:
-        """Run a write method, and return its answer once the change is applied locally.
+        """Run a write method, and return its encoded answer once the change is applied locally.
+
+        In a federation, a method that writes shared rows may be forwarded to the master zone
+        instead. This also audits the call, reports it to hooks and subscribers, and runs the side
+        effect that the handler has requested, such as a leadership transfer.
 
         Args:
             method: the method to run.
-            arguments: its parameters.
+            arguments: its parameters. Templates among them are replaced by their parsed form.
             caller: the authenticated user.
             authenticate: checks the session again after each wait.
 
         Raises:
             Failure, TemplateError, ProposalError: nothing was changed, unless they say otherwise.
+            PassToNewLeader: this server has stepped down, and the next leader must run the call.
         """
         if caller is not SERVER and self._is_asking():
             await self._wait_while_asking(method)
@@ -228,11 +239,13 @@ class Changes:
     async def _wait_while_asking(self, method: Method) -> None:
         """Wait, up to a timeout, while the zone checks whether it may accept changes.
 
-        The call and its hooks can then run normally, if the zone turns out to be active.
-        ``one.zone.*`` methods never wait.
+        It may be checking whether it has lost changes (``is_held``) or, as a restored copy, whether
+        its original still runs. If the zone turns out to be active, the call and its hooks can then
+        run normally. ``one.zone.*`` methods never wait.
 
         Raises:
-            Failure: ``is_held`` was set, and the check has not ended in time.
+            Failure: the wait for the check of lost changes has timed out. The other wait just
+                returns.
         """
         if method.name.startswith("one.zone."):  # servers may be added meanwhile
             return
@@ -245,16 +258,22 @@ class Changes:
             raise transient("Nothing was changed: the zone is checking for lost changes, try again")
 
     def _is_asking(self) -> bool:
-        """Return True while the zone checks for lost changes, or whether it copies a live zone."""
+        """Return True while clients' writes must wait for one of two checks.
+
+        Either the zone is checking whether it has lost changes, or it is a restored copy that is
+        checking whether its original still runs.
+        """
         return self.is_held or self.services.zone.value.phase is activation.Phase.ASKING
 
     async def _report_forwarded(
         self, method: Method, arguments: list[Any], caller: Caller, error: Failure
     ) -> None:
-        """Tell hooks and subscribers that a write forwarded to the master zone has failed.
+        """Tell this zone's hooks and subscribers that a write forwarded to the master zone has
+        failed.
 
-        This applies only if the federation's log carries the events of calls. An unknown outcome is
-        not reported, because the call may have succeeded, and its event may be in that log.
+        This applies only in a federation whose shared log delivers the events of successful calls.
+        A failure with an unknown outcome is not reported, because the call may have succeeded, and
+        its event may still arrive in that log.
         """
         if error.kind is FailureKind.UNKNOWN or not self.outbox.wants(method.name):
             return
@@ -269,6 +288,8 @@ class Changes:
         """Publish the event of a call that changed nothing, and try to queue its hooks' jobs.
 
         The jobs get a log entry of their own, which only the leader can write.
+
+        No jobs are queued for a call forwarded by a zone that runs its own hooks.
         """
         self.outbox.publish(event)
         if caller.zone_id >= 0 and shared_calls.are_carried(self.services.membership):
@@ -385,10 +406,15 @@ class Changes:
         request: Request | None,
         long_work: LongWork,
     ) -> Decision | Key | NeedsHostQuery | Bulky | Unfinished:
-        """Run the handler once. Return its decision, or the reason to wait and retry.
+        """Run the handler once, and return its decision, or the reason to wait and retry.
 
-        The change is extended by its federation log record, hook jobs and audit record. A handler's
-        refusal is returned in ``Decision.error``. A ``Key`` names the row to wait for.
+        The change is extended by its federation log record, hook jobs and audit record. ``replies``
+        has the answers that hosts have given to this call so far.
+
+        Returns:
+            A ``Decision``, which has a handler's refusal in ``error``. Or what to wait for: a row
+            (``Key``), a host's answer (``NeedsHostQuery``), the throttle for large writes
+            (``Bulky``), or long work (``Unfinished``).
 
         Raises:
             NotLeader: this server no longer leads.
@@ -445,10 +471,13 @@ class Changes:
     def _propose(self, decision: Decision) -> _Change | None:
         """Propose a decision's change to Raft, and mark the rows that it writes as pending.
 
-        The allocated IDs are remembered, and the change counts toward the throttle.
+        The allocated IDs are remembered, and the change counts toward the throttle for large
+        writes.
 
         Returns:
-            The change's outcome and a future to wait on, or None if the decision changes nothing.
+            None if the decision changes nothing. Otherwise two futures: the first has the change's
+            outcome, and the second is done once its rows are no longer pending. Wait on the second,
+            which can be cancelled safely.
 
         Raises:
             Failure, TemplateError, ProposalError: the decision failed, or cannot be proposed now.
@@ -487,9 +516,10 @@ def _checked_size(call: Call, facts: TrackedReader) -> int:
 
 
 def _add_record(call: Call, event: CallEvent | None) -> int:
-    """Append the federation log's record, if one is needed, to ``call.changes``.
+    """Append the federation log's record to ``call.changes``, if the change needs one.
 
-    Return the number of characters added.
+    The record passes changes of shared rows, and the call's ``event``, to the other zones. Return
+    the number of characters added.
     """
     # No hook can take a longer event as its argument, and a cut one is still too long.
     added = shared.record(call, event.info[:ARGUMENTS_MAX] if event else "")

@@ -1,4 +1,7 @@
-"""The interface of the replicated database, which ``oned.node.Node`` implements."""
+"""The interface of the replicated database, which ``oned.node.Node`` implements.
+
+The zone's *level* is a version number that determines which features and stored formats it may use.
+"""
 
 from __future__ import annotations
 
@@ -89,7 +92,7 @@ class ReplicatedDatabase(Protocol):
         ...
 
     def hands_over(self) -> bool:
-        """Whether this server is transferring leadership, or last lost it that way."""
+        """Return True if this server is transferring leadership, or last lost it by a transfer."""
         ...
 
     def backup(self) -> AbstractAsyncContextManager[tuple[Path, Export]]:

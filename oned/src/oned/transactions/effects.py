@@ -48,11 +48,15 @@ class Effects:
         self._restarts = Restarts()
 
     async def carry_out(self, effect: Effect) -> int | None:
-        """Run an effect. Return a value that replaces the call's answer, or None.
+        """Run a side effect that a call has requested.
+
+        Returns:
+            A value that replaces the call's answer: the new leader's ID after a transfer, or the
+            zone's new ID after joining a federation. None for other effects.
 
         Raises:
             Failure: the effect failed, or its outcome is unknown.
-            PassToNewLeader: the next leader answers the call.
+            PassToNewLeader: this server has stepped down, and the next leader must answer the call.
         """
         match effect:
             case TransferLeadership(to, any_will_do):

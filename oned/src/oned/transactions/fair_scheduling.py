@@ -166,6 +166,8 @@ class Turns:
         """Return a caller's account, and create it if necessary.
 
         ``caller`` is an address before authentication, and a user afterwards.
+
+        If there are too many accounts, the least used half is dropped first.
         """
         account = self._accounts.get(caller)
         if account is None:
@@ -186,7 +188,11 @@ class Turns:
 
     @types.coroutine
     def run(self, work: Work, call: Coroutine[Any, Any, T]) -> Generator[Any, Any, T]:
-        """Await ``call``, scheduling each of its turns and charging it to ``work``."""
+        """Run the coroutine ``call`` under this scheduler, and return its result.
+
+        Each turn waits until the caller is due. Its duration is added to ``work``, the call's usage
+        record, and to the caller's account.
+        """
         error: BaseException | None = None
         while True:
             account = work.account
@@ -268,9 +274,10 @@ class Turns:
 
     @types.coroutine
     def _wait(self, account: Account, now: float) -> Generator[Any, Any, _Queue]:
-        """Queue for the caller's next turn. Return the queue whose time the turn uses.
+        """Wait in the modest or the greedy queue until the caller gets a turn. Return that queue.
 
-        A caller with ``BACKLOG`` waiting turns is marked greedy.
+        The turn's duration must then be subtracted from the queue's remaining time. A caller with
+        ``BACKLOG`` waiting turns is marked greedy.
         """
         self._number = number = self._number + 1
         if account.waiting + 1 >= BACKLOG:
@@ -289,7 +296,11 @@ class Turns:
                 return queue
 
     def _next_round(self) -> None:
-        """Wake the next calls. Runs once per loop iteration, after the turns granted before."""
+        """Start a new round: wake waiting modest calls, and then greedy ones.
+
+        During a rest, a timer is set to wake the greedy calls instead. This runs at most once per
+        loop iteration, after the turns granted before.
+        """
         self._round_ends = False
         self._spent = 0.0
         left = self._modest.wake(ROUND_SECONDS)

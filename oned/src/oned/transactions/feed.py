@@ -23,6 +23,7 @@ class Feed:
     """
 
     def __init__(self, follow: Callable[[frozenset[str]], None]) -> None:
+        """Create a feed without listeners. ``follow`` tells the store which tables to report."""
         self._follow = follow
         self._listeners: dict[Listener, frozenset[str]] = {}
 

@@ -1,4 +1,8 @@
-"""Adds the jobs of hooks to a decision's log entry, and reports API calls to a listener."""
+"""Adds the jobs of hooks to a call's log entry, and reports API calls to a listener.
+
+A *hook* is a program that an event triggers, such as an API call or a VM's change of state. A *job*
+is one queued run of a hook. The *listener* passes events to external subscribers.
+"""
 
 from __future__ import annotations
 
@@ -49,7 +53,10 @@ class Outbox:
 
     @property
     def triggers(self) -> Collection[str]:
-        """The events that run a hook: none while the zone is not active."""
+        """The names of the events that have a hook.
+
+        Empty while an imported or restored zone is inactive.
+        """
         hooks = self.hooks.value
         return hooks if not hooks or self._services.phase is Phase.ACTIVE else ()
 
@@ -59,7 +66,7 @@ class Outbox:
         return is_hooked or bool(self.listener and self.listener.wants(method))
 
     def view(self) -> Call:
-        """Return a call for rendering events. Its reads are not tracked for conflicts."""
+        """Return a read-only ``Call`` on the current tables, to render the objects in events."""
         return self._services.call("event", bodies.SUBSCRIBER, Current(self._services))
 
     def add(self, call: Call, event: CallEvent | None) -> int:

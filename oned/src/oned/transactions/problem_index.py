@@ -41,6 +41,7 @@ class ProblemIndex:
     """
 
     def __init__(self, changes: Changes, feed: Feed) -> None:
+        """Create an empty index, and subscribe to the row changes in ``feed``."""
         self.affected: dict[str, list[Affected]] = {}
         self.version = 0
         self._changes = changes
@@ -57,9 +58,12 @@ class ProblemIndex:
         feed.subscribe(self._note, self._readers)
 
     async def refresh(self) -> None:
-        """Examine the stale objects, with pauses, and update ``affected`` and ``version``.
+        """Bring ``affected``, the objects by problem, up to date.
 
-        After a cancellation or a failure, the next call resumes the work.
+        Increment ``version`` if it changes.
+
+        The work yields to the event loop regularly. After a cancellation or a failure, the next
+        call resumes it.
         """
         now = self._changes.services.sources.now
         async with self._lock:

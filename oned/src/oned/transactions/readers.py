@@ -1,5 +1,9 @@
 """How calls read the tables: directly for reads, and with conflict detection for writes.
 
+A *decision* is one run of a write method's handler. It is aborted by an exception, and repeated
+later, if it must wait: for a *pending* change that is still being replicated (``Contended``), for a
+host's answer (``NeedsHostQuery``), or for the throttle on very large objects (``Bulky``).
+
 A decision reads on demand from the local SQLite file, even with a MySQL mirror. Restarting it for
 each missing row would take quadratic time: 70 ms for a typical VM, and seconds for a hostile one.
 """
@@ -107,6 +111,11 @@ class TrackedReader:
         replies: Mapping[str, Result],
         zone_id: int,
     ) -> None:
+        """Create the reader for one decision.
+
+        ``ids`` has the leader's last allocated ID for each table, ``hold`` the call's lock and
+        throttle state, and ``replies`` the answers that hosts have already given to this call.
+        """
         self.observed = services.observed
         self._services = services
         self._ids = ids
@@ -139,7 +148,10 @@ class TrackedReader:
         return answer
 
     def scan(self, sql: str, parameters: tuple[Value, ...] = ()) -> Generator[Row, None, None]:
-        """Yield the result of ``rows``, with the same conflict detection."""
+        """Run a query and yield its rows.
+
+        Like ``rows``, this may raise ``Contended`` or ``Bulky``.
+        """
         yield from self.rows(sql, parameters)
 
     def peek(self, sql: str, key: Value) -> list[Row] | None:

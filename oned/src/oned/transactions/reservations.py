@@ -2,6 +2,8 @@
 
 A large change must reserve its size, in characters, from the ``WriteBudget``. The row lock is held
 until the change is queued, and the reservation until the change has an outcome.
+
+A ``Hold`` manages both for one call, and releases them when its ``with`` block ends.
 """
 
 from __future__ import annotations
@@ -42,9 +44,12 @@ IN_FLIGHT = CHANGE_MAX
 
 
 def change_limit(stored: Iterable[int]) -> int:
-    """Return the characters that a change may have, given the sizes of the values that it read.
+    """Return the most characters that a call may write.
 
-    A stored value above ``CHANGE_MAX`` can no longer be created, but must stay writable.
+    ``stored`` has the sizes of the values it read.
+
+    The limit is ``CHANGE_MAX``, unless one of those values is larger. Such a value can no longer be
+    created, but must stay writable, so the limit then grows, up to ``OVERSIZED_CHANGE_MAX``.
     """
     room = sum(ceiling(size, CHANGE_MAX) for size in stored if size > CHANGE_MAX)
     return min(room, OVERSIZED_CHANGE_MAX) or CHANGE_MAX
@@ -113,10 +118,13 @@ class Hold:
         return Payer.of(self._caller)
 
     async def admit(self, size: int) -> None:
-        """Release everything, and wait until the throttle admits a bulk write.
+        """Release the row lock and the reservation, and wait until the rate limit allows a large
+        write.
+
+        ``size`` is the write's estimated characters. The call is not throttled again afterwards.
 
         Raises:
-            Failure: it has waited too long.
+            Failure: the wait has timed out.
         """
         self.release()
         await self._throttle.admit(self._caller, size)
@@ -134,10 +142,10 @@ class Hold:
         self.row = row
 
     def try_room(self, size: int) -> bool:
-        """Return True if ``size`` fits the reservation, which is enlarged if the budget allows.
+        """Try to have ``size`` characters reserved without waiting, and return True on success.
 
-        After False nothing is reserved. The caller must await ``make_room``, and repeat the
-        decision.
+        A small change needs no reservation. On failure, any earlier reservation is released too:
+        the caller must await ``make_room``, and run the handler again.
         """
         if size > self.size:
             self._release_reservation()
@@ -146,10 +154,11 @@ class Hold:
         return size <= self.size
 
     async def make_room(self, size: int) -> None:
-        """Release the row lock, and wait until ``size`` is reserved.
+        """Release the row lock and any reservation, and wait until ``size`` characters are
+        reserved.
 
         Raises:
-            Busy: too many calls wait.
+            Busy: too many large changes are already waiting.
         """
         self.release()
         await self._budget.take(self._payer, size)

@@ -120,6 +120,9 @@ class Facts(Reader, Protocol):
         """Return a host's reply to a query. Only calls that write may contact hosts.
 
         The outcome is ``failed`` if the host cannot be reached.
+
+        In a write, the first request aborts the decision with an exception. The server fetches the
+        reply, and repeats the decision.
         """
         ...
 
