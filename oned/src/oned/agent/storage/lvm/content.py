@@ -22,9 +22,11 @@ class LvmContent:
     def __init__(
         self, handle: VolumeHandle, guest: Guest | None, scratch: str, *, stays: bool
     ) -> None:
-        """Open a volume, which ``guest`` has open unless that is None.
+        """Wrap the logical volume that ``handle`` names.
 
-        ``scratch`` is the prefix of temporary files. With ``stays``, the volume is left active
+        ``guest`` is the running guest that uses it, if any.
+
+        ``scratch`` is the path prefix of temporary files. With ``stays``, the volume is left active
         after each operation.
         """
         self._handle = handle
@@ -85,7 +87,11 @@ class LvmContent:
             await self._remove(self._handle.snapshot(number))
 
     async def export(self, image: Location, snapshot: int | None) -> None:
-        """Copy a snapshot or the present content to a standalone image. A guest may be writing."""
+        """Copy a snapshot, or for None the present content, to the standalone ``image``, unless
+        that exists.
+
+        The image is a raw file or a logical volume. A running guest may be writing to the disk.
+        """
         system = self._attempt.system
         async with self._active() as volume:
             await self._clean_up()
@@ -102,7 +108,11 @@ class LvmContent:
             await self._clean_up()
 
     async def save(self, image: Location, disk_format: str) -> None:
-        """Replace the file of a persistent image with a disk that no guest has open."""
+        """Replace the file of the persistent ``image`` with a copy of this volume in
+        ``disk_format``.
+
+        Raises ``Failed`` if a guest has the volume open.
+        """
         await holding.require_unused(self._handle, await self._handle.recent())
         async with self._active():
             await sources.to_file(
@@ -128,7 +138,11 @@ class LvmContent:
                 yield volume
 
     async def _announce(self, volume: Lv) -> None:
-        """Pass the volume's size on to its running guest and to its stand-in device, if any."""
+        """Tell the running guest, if any, the volume's current size.
+
+        If the guest uses the volume through a device-mapper placeholder from a live migration,
+        resize that device first.
+        """
         if await self._handle.group.has_stand_in(volume.name):
             await self._handle.group.connect_stand_in(volume.name, volume.size_mb)
         if self._guest:
@@ -185,7 +199,12 @@ class LvmContent:
             return listing[name]
 
     async def _capture(self, volume: Lv, name: str) -> None:
-        """Create a snapshot unless it exists. A guest is frozen only once the group is locked."""
+        """Create the thin snapshot ``name`` of the volume unless it exists, and grow the pool to
+        fit it.
+
+        A running guest's file systems are frozen if possible, but only after the wait for the
+        volume group's lock.
+        """
         handle = self._handle
         async with handle.locked() as (group, listing), AsyncExitStack() as stack:
             if name not in listing:

@@ -66,7 +66,10 @@ class Inspector(Protocol):
         """Return the facts about a volume group, or None if this host does not see it."""
 
     async def is_unlisted(self, group: str) -> bool:
-        """Whether this host would see the group without its devices file."""
+        """Return True if this host sees the volume group when LVM's devices file is ignored.
+
+        For a group that is otherwise invisible, this means that the file omits its disks.
+        """
 
 
 LVM_FACTS = Facet[Inspector]("lvm_facts", linux=f"{__package__}.linux_facts")

@@ -59,7 +59,10 @@ class Group(Protocol):
     # is inactive, and no boot activates it. Changing a thin volume may leave its pool active.
 
     async def create(self, name: str, size_mb: int, tags: Collection[str]) -> None:
-        """Create a thick volume. It holds whatever its extents held before."""
+        """Create an inactive thick volume.
+
+        It is not zeroed, so it may contain the data of deleted volumes.
+        """
 
     async def create_pool(self, name: str, size_mb: int, tags: Collection[str]) -> None: ...
 
@@ -69,14 +72,18 @@ class Group(Protocol):
     async def create_snapshot(
         self, name: str, origin: str, pool: str, tags: Collection[str]
     ) -> None:
-        """Create a writable thin volume with the content of ``origin``.
+        """Create the writable thin volume ``name`` as a snapshot of ``origin``.
 
-        That is thin, and then ``pool`` is empty; or it is an external origin for ``pool``: thick,
-        read-only, and inactive here unless it is an origin already.
+        If ``origin`` is thin, pass "" as ``pool``. If it is thick, it becomes the external origin
+        of a snapshot in ``pool``. It must then be read-only and, for its first snapshot, inactive
+        on this host.
         """
 
     async def extend(self, name: str, size_mb: int) -> None:
-        """Extend a smaller volume or pool. A thick volume's new part holds earlier data."""
+        """Grow a volume or pool to ``size_mb``, which must exceed its present size.
+
+        The new part of a thick volume is not zeroed, so it may contain the data of deleted volumes.
+        """
 
     async def rename(self, name: str, target: str) -> None: ...
 
@@ -86,10 +93,16 @@ class Group(Protocol):
         """Make a volume read-only. It must be writable now."""
 
     async def skip_activation(self, name: str) -> None:
-        """Keep hosts from activating a volume or pool of OpenNebula when they boot."""
+        """Set LVM's activation skip flag on a volume or pool, so that no host activates it at
+        boot.
+        """
 
     async def remove(self, name: str) -> None:
-        """Remove a volume that is not open here, and all whose pool or external origin it is."""
+        """Delete a volume, which must not be open on this host.
+
+        If it is a thin pool or an external origin, the thin volumes that depend on it are deleted
+        too.
+        """
 
     # These change only this host. For thin volumes and pools, the first two need the group's lock.
 
@@ -139,7 +152,12 @@ class Group(Protocol):
     async def zero(self, name: str, from_mb: int, to_mb: int) -> None: ...
 
     async def write(self, name: str, path: str, disk_format: str, *, is_zero: bool) -> None:
-        """Copy a file or a ``device`` to the start of a volume. With ``is_zero``, skip zeroes."""
+        """Copy the disk file or block device at ``path`` to the start of the active volume
+        ``name``.
+
+        ``is_zero`` promises that the volume already reads as zeroes, so that zeroes need not be
+        written.
+        """
 
     async def read(self, name: str, path: str, disk_format: str) -> None:
         """Copy a volume to a new sparse file."""

@@ -38,6 +38,10 @@ class VolumeHandle:
     """
 
     def __init__(self, attempt: Attempt, location: Location, epoch: int | None = None) -> None:
+        """Refer to the volume at ``location``, which need not exist.
+
+        ``epoch`` is None for an image.
+        """
         self.attempt = attempt
         self.path = location["path"]
         self.epoch = epoch
@@ -105,7 +109,11 @@ class VolumeHandle:
                 self._last = {}
 
     def current(self, found: Found) -> Lv | None:
-        """Return the volume's pending ``.next`` replacement, else the volume, else None."""
+        """Return the logical volume that has this disk's current data, or None if there is none.
+
+        That is ``NAME.next`` if a revert or restore has yet to rename it, and otherwise ``NAME``
+        itself.
+        """
         return found.get(self.next) or found.get(self.name)
 
     def is_owned(self, volume: Lv | None) -> bool:
@@ -113,9 +121,11 @@ class VolumeHandle:
         return volume is not None and self.owner in volume.tags
 
     def is_known(self, volume: Lv) -> bool:
-        """Whether this VM has created or used it since the zone was last restored.
+        """Return True if the order's VM owns ``volume``, and has created or used it since the
+        zone's last restore.
 
-        If the zone does not list such a volume, a fenced host or a failed deletion has left it.
+        If the zone's database lacks such a volume, it is only a leftover of a fenced host or a
+        failed deletion.
         """
         return self.is_owned(volume) and bool(tags.named(volume, tags.epochs(self.attempt)))
 
@@ -142,8 +152,10 @@ class VolumeHandle:
         return [volume for volume in found.values() if volume.name.startswith(self.name + PARTIAL)]
 
     def family(self, found: Found) -> list[Lv]:
-        """Return the snapshots, the volume and its pending replacement that exist, in this
-        order.
+        """Return the volume's snapshots (also that of an export), the volume, and its replacement
+        ``NAME.next``.
+
+        They are in this order, and those that do not exist are left out.
         """
         names = *map(self.snapshot, self.snapshots(found)), self.name + EXPORT, self.name, self.next
         return [found[it] for it in names if it in found]

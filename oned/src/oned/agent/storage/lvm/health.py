@@ -27,8 +27,9 @@ class Health(NamedTuple):
 
     @property
     def room(self) -> int:
-        """The bytes of metadata left for new volumes, after a reserve to activate and delete
-        all.
+        """The bytes of free metadata space that new volumes may use. It can be negative.
+
+        This excludes a reserve, so that all existing volumes can still be activated and deleted.
         """
         return self.metadata_free - _RESERVE_BYTES - _TAG_BYTES * self.volumes
 

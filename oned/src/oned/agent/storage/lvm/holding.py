@@ -84,7 +84,10 @@ async def evict(handle: VolumeHandle, is_anothers: Callable[[Lv], bool]) -> None
     """
 
     def held_elsewhere(found: Found) -> set[Lv]:
-        """Return the volumes and pools whose tag must go; none if the volume is another's."""
+        """Return the related volumes and pools (snapshots and copies too) that another host holds.
+
+        Return an empty set if the volume belongs to another VM or image.
+        """
         if (volume := handle.current(found)) and is_anothers(volume):
             return set()
         own = (
@@ -123,9 +126,11 @@ async def release(handle: VolumeHandle, group: Group, found: Found, volumes: Ite
 
 
 async def require_unused(handle: VolumeHandle, found: Found) -> Found:
-    """Wait briefly for the volume to be closed here, and return the latest listing.
+    """Wait up to ten seconds until nothing on this host has the volume open, and return the latest
+    listing.
 
-    Its stand-in is removed. Raises ``Failed`` if it stays open, or if another host holds it.
+    The volume's stand-in, if any, is removed. Raises ``Failed`` if the volume stays open, or if
+    another host holds it.
     """
     deadline = clock() + _CLOSE_SECONDS
     while volume := found.get(handle.name):
@@ -178,9 +183,11 @@ async def _require_no_foreign_devices(handle: VolumeHandle, volumes: Iterable[Lv
 
 @asynccontextmanager
 async def _naming_foreign_devices(handle: VolumeHandle, volumes: list[Lv]) -> AsyncIterator[None]:
-    """Replace a ``Failed`` from the block with one that names devices on these volumes, if any.
+    """If the block raises ``Failed`` while other software has devices on ``volumes``, raise an
+    error that names them.
 
-    LVM and dmsetup say only that a device is busy.
+    An example is a RAID device that mdadm has assembled. LVM and dmsetup say only that a device is
+    busy.
     """
     try:
         yield

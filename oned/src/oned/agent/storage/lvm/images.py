@@ -70,16 +70,21 @@ async def restore(attempt: Attempt, work: Work, fetch: Fetch) -> None:
 
 
 async def overwrite(handle: VolumeHandle, name: str, chain: list[str]) -> None:
-    """Write a chain of backups to an active volume."""
+    """Write the qcow2 files in ``chain``, a full backup and its increments, over the active
+    volume ``name``.
+    """
     attempt = handle.attempt
     device = handle.group.device(name)
     await attempt.system.facet(BACKUPS).overwrite(chain, disks.local(device), "raw", attempt.lock)
 
 
 async def remove(attempt: Attempt, work: Work) -> Result:
-    """Delete an image's volume and staging file, and release the ``original`` of a clone.
+    """Delete an image's volume with its snapshots, its pool if that is then empty, and its staging
+    file.
 
-    Raises ``Failed`` if another host holds an unfinished copy.
+    If the image was being cloned from ``work["original"]``, this host also stops holding that.
+    Another owner's volume stays, and so do snapshots that the zone's database lacks. Raises
+    ``Failed`` if the volume is in use or has clones, or if another host holds an unfinished copy.
     """
     image = VolumeHandle(attempt, work["volume"])
     if original := work.get("original"):
@@ -105,9 +110,11 @@ async def release(image: VolumeHandle) -> None:
 
 
 async def reclaim(image: VolumeHandle) -> None:
-    """Remove other hosts' holder tags from the image that a VM's disk is exported to.
+    """End any other host's hold on ``image``, the target of a disk's export, and on its unfinished
+    copies.
 
-    Another host can hold it only if that host has been fenced since.
+    That is safe, because only a host that was fenced during the export can still hold them. A
+    volume of that name that belongs to another image is left alone.
     """
     await holding.evict(image, lambda volume: not image.is_owned(volume))
 

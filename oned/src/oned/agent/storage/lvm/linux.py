@@ -72,9 +72,11 @@ class Group:
         return Health(*(int(row[it]) for it in fields))
 
     async def fields(self, names: str, *options: str) -> dict[str, str] | None:
-        """Return the comma-separated fields ``names`` of ``vgs``, or None if the group is absent.
+        """Run ``vgs`` with ``options``, and return the group's values by field name, or None if the
+        group is absent.
 
-        ``--select`` is not used, because it would also skip an unreadable group.
+        ``names`` is a comma-separated list of fields. ``--select`` is not used, because it would
+        also skip an unreadable group.
         """
         try:
             return (await self._report("vgs", "vg", names, *options, self._group))[0]
@@ -107,7 +109,10 @@ class Group:
         )
 
     async def create(self, name: str, size_mb: int, tags: Collection[str]) -> None:
-        """Create a thick volume. It holds whatever its extents held before."""
+        """Create an inactive thick volume.
+
+        It is not zeroed, so it may contain the data of deleted volumes.
+        """
         await self._create(name, tags, f"--size={size_mb}m", "--zero=n", "-Wn", self._group)
 
     async def create_pool(self, name: str, size_mb: int, tags: Collection[str]) -> None:
@@ -123,16 +128,20 @@ class Group:
     async def create_snapshot(
         self, name: str, origin: str, pool: str, tags: Collection[str]
     ) -> None:
-        """Create a writable thin volume with the content of ``origin``.
+        """Create the writable thin volume ``name`` as a snapshot of ``origin``.
 
-        That is thin, and then ``pool`` is empty; or it is an external origin for ``pool``: thick,
-        read-only, and inactive here unless it is an origin already.
+        If ``origin`` is thin, pass "" as ``pool``. If it is thick, it becomes the external origin
+        of a snapshot in ``pool``. It must then be read-only and, for its first snapshot, inactive
+        on this host.
         """
         options = [f"--thinpool={pool}"] if pool else []
         await self._create(name, tags, "--snapshot", "-prw", *options, self._path(origin))
 
     async def extend(self, name: str, size_mb: int) -> None:
-        """Extend a smaller volume or pool. A thick volume's new part holds earlier data."""
+        """Grow a volume or pool to ``size_mb``, which must exceed its present size.
+
+        The new part of a thick volume is not zeroed, so it may contain the data of deleted volumes.
+        """
         fields = "lv_metadata_size"
         (row,) = await self._report("lvs", "lv", fields, self._path(name))
         if row[fields] and int(row[fields]) < _metadata_mb(size_mb) * MB:
@@ -151,11 +160,17 @@ class Group:
         await self._lvm("lvchange", "--permission=r", self._path(name))
 
     async def skip_activation(self, name: str) -> None:
-        """Keep hosts from activating a volume or pool of OpenNebula when they boot."""
+        """Set LVM's activation skip flag on a volume or pool, so that no host activates it at
+        boot.
+        """
         await self._lvm("lvchange", "--setactivationskip=y", self._path(name))
 
     async def remove(self, name: str) -> None:
-        """Remove a volume that is not open here, and all whose pool or external origin it is."""
+        """Delete a volume, which must not be open on this host.
+
+        If it is a thin pool or an external origin, the thin volumes that depend on it are deleted
+        too.
+        """
         await self._lvm("lvremove", "--yes", self._path(name))
 
     async def activate(self, name: str) -> None:
@@ -250,7 +265,12 @@ class Group:
             await programs.run("sync", self.device(name), lock=self._lock)
 
     async def write(self, name: str, path: str, disk_format: str, *, is_zero: bool) -> None:
-        """Copy a file or a ``device`` to the start of a volume. With ``is_zero``, skip zeroes."""
+        """Copy the disk file or block device at ``path`` to the start of the active volume
+        ``name``.
+
+        ``is_zero`` promises that the volume already reads as zeroes, so that zeroes need not be
+        written.
+        """
         options = ["-n", "-t", "none", "-O", "raw"]
         if is_zero:
             options.append("--target-is-zero")
@@ -331,7 +351,11 @@ class Group:
         return mapped_name(self._path(name))
 
     def _own_devices(self, name: str, present: Collection[str]) -> list[str]:
-        """Return the ``present`` devices of a volume or pool, each before those that it uses."""
+        """Return the device-mapper names in ``present`` that belong to the volume or pool ``name``.
+
+        They are in an order in which they can be removed: a pool comes before its data and metadata
+        devices.
+        """
         devices = (self._mapped(name) + suffix for suffix in _POOL_PARTS)
         return [it for it in devices if it in present]
 

@@ -22,7 +22,10 @@ class _Reader(Group):
         programs.find("thin_check")
 
     async def is_unlisted(self) -> bool:
-        """Whether this host would see the group without its devices file."""
+        """Return True if this host sees the volume group when LVM's devices file is ignored.
+
+        For a group that is otherwise invisible, this means that the file omits its disks.
+        """
         with suppress(Failed):  # LVM before 2.03.12 has no devices file.
             return bool(await self.fields("vg_name", "--shared", "--devicesfile="))
         return False
@@ -87,7 +90,10 @@ class _Inspector:
         )
 
     async def is_unlisted(self, group: str) -> bool:
-        """Whether this host would see the group without its devices file."""
+        """Return True if this host sees the volume group when LVM's devices file is ignored.
+
+        For a group that is otherwise invisible, this means that the file omits its disks.
+        """
         return await _Reader(group).is_unlisted()
 
 

@@ -4,7 +4,8 @@ Two hosts can have a *thick* (ordinary) volume open during a live migration, but
 So for a thin volume, the target gives QEMU a placeholder device, the *stand-in*, and connects it
 once the source has closed the pool.
 
-A *placement* is a VM's stay on one host. A *stored* VM is stopped or undeployed.
+A *placement* is a VM's stay on one host. To *take a volume over* is to tag it with this host and
+placement, which locks out other hosts. A *stored* VM is stopped or undeployed.
 """
 
 from __future__ import annotations
@@ -44,7 +45,12 @@ class LvmVolume(Volume):
         self._scratch = f"{machine['directory']}.{disk['name']}" if self._is_stored else self._link
 
     async def create(self) -> None:
-        """Create an empty volume or clone an image, and activate it. An existing one stays."""
+        """Create the volume, empty or from its image, and then take it over, activate it and link
+        it.
+
+        Nothing is created if the VM has the volume already, or uses the image in place. Another
+        owner's volume of that name is first renamed to ``*.aside-*``.
+        """
         handle = self._handle
         disk = self._disk
         if not (self._is_link or await allocation.is_published(handle)):
@@ -69,10 +75,11 @@ class LvmVolume(Volume):
         self._handle.require_no_other_owner(self._require(await self._handle.recent()))
 
     async def set_aside(self) -> None:
-        """Free the disk's name of the volume of an earlier disk with this ID.
+        """Free the disk's name, if an earlier disk with this ID has left a volume there.
 
-        That is deleted if this VM has used it since the zone's last restore, and otherwise renamed.
-        An image that is used in place is left alone.
+        The old volume and its snapshots are deleted if this VM has used it since the zone's last
+        restore, and otherwise renamed to ``*.aside-*``. An image that is used in place is left
+        alone.
         """
         handle = self._handle
         if self._is_link or not (volume := handle.current(listing := await handle.read())):
@@ -87,7 +94,11 @@ class LvmVolume(Volume):
         await (await self.open(None)).save(image, self._disk.get("source_format", "raw"))
 
     async def delete(self) -> None:
-        """Delete the volume and its link. An image that is used in place is only deactivated."""
+        """Delete the volume with its snapshots and its link, and its pool if that is then empty.
+
+        Snapshots that the zone's database lacks are renamed and kept. An image that is used in
+        place is only deactivated and unlinked.
+        """
         if not self._is_link:
             await allocation.delete(self._handle, self._disk["name"])
             await disks.remove_partial(self._attempt.system, disks.local(self._scratch))
@@ -155,9 +166,10 @@ class LvmVolume(Volume):
         return bool(volume.pool)
 
     async def activate(self, *, is_open: bool) -> None:
-        """Take the volume over, activate it and link it. That of a stored VM is only checked.
+        """Take the volume over, activate it, and link it into the VM's directory.
 
-        ``is_open`` means that the guest already runs on this host.
+        ``is_open`` means that the guest already runs on this host. A CD-ROM's thick image is not
+        taken over. For a stored VM, this only checks that the volume exists and is the VM's.
         """
         if self._is_stored:
             self._require(await self._handle.read())
@@ -184,19 +196,29 @@ class LvmVolume(Volume):
             await self._unlink()
 
     async def evict(self) -> None:
-        """Revoke a fenced host's hold on the disk, so that ``activate`` can follow."""
+        """Remove the tags that reserve the volume for another host, which was fenced, so that this
+        host can activate it.
+
+        Another VM's volume is left alone.
+        """
         await holding.evict(self._handle, self._is_anothers)
 
     async def adopt(self) -> None:
-        """Mark a volume of OpenNebula as this VM's."""
+        """Tag a volume that OpenNebula created with its owner, and take it over unless the VM is
+        stored.
+
+        This also turns off its activation at boot, renames its snapshots, and deletes those of
+        backups. A CD-ROM's thick image is only checked.
+        """
         is_shared = self._is_link and bool(self._disk.get("is_cdrom"))
         await adoption.disk(self._handle, self._machine, self._link, is_shared=is_shared)
 
     async def _activate(self, *, is_open: bool) -> Lv:
         """Take the volume over, activate it, connect its link or stand-in, and return it.
 
-        Unless the guest already runs here (``is_open``), a writable volume that is in use raises
-        ``Failed``.
+        A CD-ROM's thick image is only activated and linked. For any other volume, raises ``Failed``
+        if it is read-only, or if it is in use although the guest does not run here (``is_open`` is
+        False).
         """
         handle = self._handle
         listing = await self._handle.read()
@@ -237,9 +259,10 @@ class LvmVolume(Volume):
         return volume
 
     def _is_anothers(self, volume: Lv) -> bool:
-        """Return True if the volume is not this VM's.
+        """Return True if the volume does not belong to this VM.
 
-        A persistent image passes from VM to VM, so for that, the last VM that activated it counts.
+        An image that is used in place passes from VM to VM. For such an image, return True only if
+        another VM was the last to take it over.
         """
         if not self._is_link:
             return not self._handle.is_owned(volume)
